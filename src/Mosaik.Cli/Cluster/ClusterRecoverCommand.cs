@@ -42,11 +42,12 @@ internal static class ClusterRecoverCommand
     private static async Task<List<Step>> PlanAsync(ClusterSession session, CancellationToken cancellation) =>
     [
         .. from members in await session.SurveyAsync(session.Node.Parsed.GetValue(ClusterCommands.Group), cancellation)
-           let plan = RecoveryPlan.Of(members)
+           let plan = RecoveryPlan.Of(members, session.Running)
            select new Step(plan.Survivor ?? members[0], plan, plan.Verdict switch
            {
                RecoveryVerdict.HasQuorum => "a quorum is reachable",
                RecoveryVerdict.Disconnected => "a quorum of its voters is running, so restore the connection between them",
+               RecoveryVerdict.VoterIsIdle => "a missing voter is running without reporting its data, so correct the cause that 'mosaik status' shows, or stop it",
                RecoveryVerdict.Conflict => "it has several histories, so connect its members and run 'mosaik cluster resolve'",
                RecoveryVerdict.NoSurvivor => "no running voter has a usable copy, so start one that has, or restore a backup",
                _ => session.ObstacleOf(members[0]),

@@ -19,6 +19,9 @@ internal sealed class ClusterSession(Node node, TimeSpan wait, UniqueId? secret,
 
     public Node Node => node;
 
+    /// <summary>The nodes that were running at the last survey.</summary>
+    public PeerId[] Running { get; private set; } = [];
+
     public ClusterClient Client => field ??= new ClusterClient(node.Network.Local, KeyOf);
 
     public string NameOf(PeerId peer) => _watcher.Picture.NameOf(peer);
@@ -30,10 +33,10 @@ internal sealed class ClusterSession(Node node, TimeSpan wait, UniqueId? secret,
     public async Task<List<MemberReport[]>> SurveyAsync(string? group, CancellationToken cancellation)
     {
         var picture = await WatchOptions.SettleAsync(node, _watcher, wait, cancellation);
-        PeerId[] running = [.. picture.Nodes.Where(peer => peer.State != NodeState.Silent && peer.Id != node.Network.Local.Id).Select(static peer => peer.Id)];
-        var answers = await Task.WhenAll(running.Select(TrySurveyAsync));
-        _mute = [.. running.Where((_, i) => answers[i] is null)];
-        if (_mute.Length == running.Length)
+        Running = [.. picture.Nodes.Where(peer => peer.State != NodeState.Silent && peer.Id != node.Network.Local.Id).Select(static peer => peer.Id)];
+        var answers = await Task.WhenAll(Running.Select(TrySurveyAsync));
+        _mute = [.. Running.Where((_, i) => answers[i] is null)];
+        if (_mute.Length == Running.Length)
             throw new ToolException("no node has answered; the nodes must be reachable, run a version with 'mosaik cluster', and have SharesStatus enabled");
         var groups = answers.SelectMany(static answer => answer ?? []).GroupBy(static member => member.Group)
             .Where(members => group is null || GroupWord.Begins(members.Key, group) || members.Any(member => member.Name == group || member.Store == StoreId.From(group)))

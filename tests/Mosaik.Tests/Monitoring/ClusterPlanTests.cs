@@ -39,6 +39,7 @@ public sealed class ClusterPlanTests
         Assert.Equal(RecoveryVerdict.HasQuorum, RecoveryPlan.Of([A, C with { Shortfall = 0 }]).Verdict);
         var isolated = C with { Unreached = [new GroupMember(A.Node, A.Incarnation)] };
         Assert.Equal(RecoveryVerdict.Disconnected, RecoveryPlan.Of([A, isolated]).Verdict);
+        Assert.Equal(RecoveryVerdict.VoterIsIdle, RecoveryPlan.Of([isolated], A.Node).Verdict);
         Assert.Same(isolated, RecoveryPlan.Of([A with { Incarnation = Incarnation.FromRaw("a restarted node"u8) }, isolated]).Survivor);
     }
 

@@ -26,7 +26,7 @@ internal sealed class Operator(DisastersWorld world)
         {
             var members = ledger.Members.FindAll(member => reached.Contains(member.Server));
             List<MemberReport> reports = [.. answers.SelectMany(static answer => answer).Where(report => report.Group == members[0].Driver.GroupId)];
-            var plan = RecoveryPlan.Of(reports);
+            var plan = RecoveryPlan.Of(reports, reports.ConvertAll(static report => report.Node));
             world.Log($"OPERATOR {ledger.Kind}: {plan.Verdict}");
             if (ConflictPlan.Of(reports) is { } conflict)
                 await ResolveAsync(client, ledger, conflict);

@@ -48,6 +48,7 @@ internal sealed class Server(DisastersWorld world, int index, NodeDisk? volume)
             DefaultName = Name,
             Replicas = world.Plan.Replicas,
             ClusterId = world.ClusterId,
+            ShutdownTimeout = TimeSpan.FromSeconds(20), // as in a host, which has the grace period of its pod
             BindAddresses = [new IPEndPoint(Address, Port)],
             Peers = [$"dns:service:{Port}"],
             HostLookup = (_, _) => Task.FromResult<IPAddress[]>([.. world.Servers.Select(static server => server.Address)]),

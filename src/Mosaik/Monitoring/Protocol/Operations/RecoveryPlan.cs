@@ -1,4 +1,5 @@
 using Mosaik.Groups;
+using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Operations;
 
@@ -9,7 +10,8 @@ namespace Mosaik.Monitoring.Protocol.Operations;
 internal sealed record RecoveryPlan(RecoveryVerdict Verdict, MemberReport? Survivor = null, MemberReport? Ahead = null)
 {
     /// <param name="members">The reports of all members of the group that have answered.</param>
-    public static RecoveryPlan Of(IReadOnlyList<MemberReport> members)
+    /// <param name="running">The nodes that are known to run, whether or not they have opened the group.</param>
+    public static RecoveryPlan Of(IReadOnlyList<MemberReport> members, params IReadOnlyCollection<PeerId> running)
     {
         var holders = MemberReport.Holders(members);
         var voters = holders.FindAll(static member => member.Has(MemberFacts.CanVote));
@@ -26,6 +28,8 @@ internal sealed record RecoveryPlan(RecoveryVerdict Verdict, MemberReport? Survi
             return new(RecoveryVerdict.HasQuorum);
         if (members.Count(member => best.Unreached.Contains(new GroupMember(member.Node, member.Incarnation))) >= best.Shortfall)
             return new(RecoveryVerdict.Disconnected);
+        if (best.Unreached.Any(voter => running.Contains(voter.PeerId) && !members.Any(member => member.Node == voter.PeerId && member.Has(MemberFacts.HasData))))
+            return new(RecoveryVerdict.VoterIsIdle);
         return new(RecoveryVerdict.Recover, best, best.Log.IsBehind(holders[0].Log) ? holders[0] : null);
     }
 }
@@ -37,6 +41,9 @@ internal enum RecoveryVerdict
 
     /// <summary>A quorum of the voters is running, but they are not connected to each other.</summary>
     Disconnected,
+
+    /// <summary>The node of a missing voter is running, but has not opened its log, which may have later writes.</summary>
+    VoterIsIdle,
 
     /// <summary>The members have several histories.</summary>
     Conflict,
