@@ -128,6 +128,14 @@ internal sealed partial class DisksWorld
             throw new InvariantViolationException("on a majority of the voter count", $"{process} acknowledges {assigned}");
     }
 
+    // Counting copies misses this, because a voter that was just removed usually still receives the entry.
+    private void CheckMinority(Process process)
+    {
+        if (process.Core.VotersInForce.Count <= _voters / 2 && Array.Exists(_places, static place => !place.HasDisk)
+            && process.Log.TryGet(process.Log.Last.Index, out var last) && last.Bytes.Span is [(byte)EntryKind.Command, ..])
+            throw new InvariantViolationException("on a majority of the voter count", $"{process} has a write after a minority's voter set");
+    }
+
     private void CheckDisksKeepVotes(Process process)
     {
         if (_mustKeepDisks && process.Core.Role == RaftRole.Leader

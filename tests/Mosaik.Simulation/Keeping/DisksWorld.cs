@@ -91,6 +91,7 @@ internal sealed partial class DisksWorld
             _oracle.Read(process, (int)done.Token, done.Result.IsEmpty ? 0 : done.Result.Span.Count((byte)',') + 1);
         CheckHandovers(process);
         CheckDisksKeepVotes(process);
+        CheckMinority(process);
         effects.Clear();
     }
 
