@@ -73,9 +73,12 @@ internal sealed class Claim(ulong number, string name, bool waits, object? calle
     /// <summary>Whether its caller stopped waiting without ever holding the lock, so that its fencing token is unused.</summary>
     public bool HasGivenUp { get; set; }
 
+    /// <summary>How often its place in the queue was granted to a caller that had given up.</summary>
+    public int WastedGrants { get; set; }
+
     /// <summary>What it asks for. Waiting claims with equal targets are interchangeable.</summary>
     public object Target => (object?)Ticket ?? Name;
 
     /// <summary>Adopts the request of a claim whose release was never sent.</summary>
-    public void TakePlaceOf(Claim other) => (Number, Name, WasSent) = (other.Number, other.Name, true);
+    public void TakePlaceOf(Claim other) => (Number, Name, WasSent, WastedGrants) = (other.Number, other.Name, true, other.WastedGrants);
 }

@@ -6,6 +6,9 @@ internal sealed partial class LockSessionCore
 {
     private const int MaxBatch = 1024;
 
+    /// <summary>Callers that all give up within a round trip would otherwise pass a lock among themselves forever, and starve all other waiters.</summary>
+    private const int MaxWastedGrants = 4;
+
     private static readonly TimeSpan CongestionTime = TimeSpan.FromSeconds(1);
 
     // The targets that were recently granted to a caller that had given up, and until when they count as congested.
@@ -47,6 +50,7 @@ internal sealed partial class LockSessionCore
 
     private void NoteWastedGrant(Claim claim)
     {
+        claim.WastedGrants++;
         if (_congested.Count < MaxBatch)
             _congested[claim.Target] = Now + CongestionTime;
     }
@@ -59,7 +63,8 @@ internal sealed partial class LockSessionCore
     {
         foreach (var claims in _unsent.Select(number => _claims[number]).Where(claim => _congested.GetValueOrDefault(claim.Target) > Now).ToLookup(static claim => claim.Target))
         {
-            foreach (var (abandoned, heir) in claims.Where(static claim => claim.HasGivenUp).Zip(claims.Where(static claim => claim is { Waits: true, WasSent: false })))
+            var places = claims.Where(static claim => claim is { HasGivenUp: true, WastedGrants: < MaxWastedGrants });
+            foreach (var (abandoned, heir) in places.Zip(claims.Where(static claim => claim is { Waits: true, WasSent: false })))
             {
                 Forget(abandoned, ClaimNews.Released);
                 _claims.Remove(heir.Number);

@@ -123,7 +123,7 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
             _claims.Add(request, claim = new Claim(request, name, waits: false, caller: null) { WasSent = true });
             Close(claim);
         }
-        else if (claim is { HasGivenUp: true, Ticket: null })
+        else if (claim.HasGivenUp && (claim.Ticket is null || _tickets.IsAdmitted(claim.Ticket, fencingToken)))
         {
             NoteWastedGrant(claim);
         }

@@ -44,6 +44,27 @@ public sealed class BatchTests
         Assert.Equal([(first, ClaimNews.Released), (isWasted ? third : second, ClaimNews.Held)], _session.News);
     }
 
+    [Theory, InlineData(true), InlineData(false)]
+    public void Callers_that_cancel_within_a_round_trip_do_not_keep_a_lock_from_other_replicas(bool isSemaphore)
+    {
+        var ticket = isSemaphore ? Ticket.For(TicketKind.Permit, "a", 1) : null;
+        _table.Apply(new LockCommand(LockVerb.Acquire, 2, default, Lease, 1, ticket?.NameOf(2, 1) ?? "a"), 0);
+        var first = _session.Open("a", waits: true, this, ticket);
+        Commit();
+        _session.Close(first);
+        _table.Apply(new LockCommand(LockVerb.Release, 2, default, Lease, 1), 0);
+        for (var round = 0; round < 50; round++)
+        {
+            _session.Now += TimeSpan.FromMilliseconds(isSemaphore ? 10 : 100);
+            var claim = _session.Open("a", waits: true, this, ticket);
+            var batch = _session.TakeCommands();
+            _session.Close(claim);
+            batch.ForEach(command => _table.Apply(command, 0));
+        }
+
+        Assert.DoesNotContain(_table.RequestsOf(1), request => request.Number == first.Number);
+    }
+
     [Fact]
     public void A_snapshot_with_an_appended_field_is_rejected() =>
         Assert.Throws<PostcardDecodeException>(() => _table.Load([(byte[])[.. _table.Save().Single().Span, 0]]));
