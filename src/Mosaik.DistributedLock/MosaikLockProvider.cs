@@ -5,6 +5,7 @@ using Mosaik.DistributedLock.Driver;
 using Mosaik.Groups;
 using Mosaik.Networking;
 using Mosaik.Primitives;
+using Mosaik.Waiting;
 
 namespace Mosaik.DistributedLock;
 
@@ -17,7 +18,8 @@ namespace Mosaik.DistributedLock;
 /// This class is thread-safe. Create one instance per node and <see cref="MosaikLockOptions.Name"/>. Waiters acquire a
 /// lock in first-in, first-out order. Under overload, a new caller may take the place of a waiter that has timed out.
 /// </remarks>
-public sealed class MosaikLockProvider : IDistributedLockProvider, IDistributedSemaphoreProvider, IDistributedReaderWriterLockProvider, IAsyncDisposable
+public sealed class MosaikLockProvider
+    : IDistributedLockProvider, IDistributedSemaphoreProvider, IDistributedReaderWriterLockProvider, IAsyncDisposable, IDisposable
 {
     private readonly LockDriver _driver;
     private int _isDisposed;
@@ -87,6 +89,9 @@ public sealed class MosaikLockProvider : IDistributedLockProvider, IDistributedS
     /// Leaves the lock group. Locks that are still held are lost, and become available when the lease expires.
     /// </summary>
     public ValueTask DisposeAsync() => Interlocked.Exchange(ref _isDisposed, 1) == 0 ? _driver.DisposeAsync() : default;
+
+    /// <summary>Blocks on <see cref="DisposeAsync"/>, for service providers that are disposed synchronously.</summary>
+    void IDisposable.Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
 
     private static MosaikConfigurationException Invalid(string property, string problem) => new($"{nameof(MosaikLockOptions)}.{property}", problem);
 }

@@ -93,7 +93,7 @@ public sealed partial class MosaikBuilder
     /// <summary>Registers a part as a service of its type, by its name and, where it is the only one of the type, without.</summary>
     private MosaikBuilder Add<T>(
         string kind, string name, Func<NodeStarter, T> open, Func<NodePart, Func<IServiceProvider, T>, NodePart>? describe = null)
-        where T : class, IAsyncDisposable
+        where T : class, IAsyncDisposable, IDisposable
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
         var known = Services.Where(static s => s.IsKeyedService && s.ServiceType == typeof(T)).Select(static s => s.ServiceKey).ToArray();

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Mosaik.Collections;
+using Mosaik.Waiting;
 using Orleans;
 using Orleans.Runtime;
 using Orleans.Serialization.Serializers;
@@ -9,7 +10,7 @@ using Orleans.Storage;
 namespace Mosaik.Orleans.Driver;
 
 /// <summary>Stores grain state in a table. The ETag is the revision of the row.</summary>
-internal sealed class GrainStorage : IGrainStorage, ILifecycleParticipant<ISiloLifecycle>, IAsyncDisposable
+internal sealed class GrainStorage : IGrainStorage, ILifecycleParticipant<ISiloLifecycle>, IAsyncDisposable, IDisposable
 {
     private readonly Table<(string Type, string Key, string State), byte[]> _table;
     private readonly IGrainStorageSerializer _serializer;
@@ -58,6 +59,8 @@ internal sealed class GrainStorage : IGrainStorage, ILifecycleParticipant<ISiloL
     }
 
     public ValueTask DisposeAsync() => _table.DisposeAsync();
+
+    public void Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
 
     private static (string, string, string) KeyOf(string stateName, GrainId grain) =>
         (SiloTables.TextOf(grain.Type.AsSpan()), SiloTables.TextOf(grain.Key.AsSpan()), stateName);

@@ -13,7 +13,7 @@ using Schedule = (long StartTicks, long PeriodTicks);
 namespace Mosaik.Orleans.Driver;
 
 /// <summary>Stores reminders in the order of their grains' hashes, so that a silo's part of the ring is a range of keys.</summary>
-internal sealed class ReminderTable(IServiceProvider services) : IReminderTable, IAsyncDisposable
+internal sealed class ReminderTable(IServiceProvider services) : IReminderTable, IAsyncDisposable, IDisposable
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
@@ -58,6 +58,8 @@ internal sealed class ReminderTable(IServiceProvider services) : IReminderTable,
         await Task.WhenAll((await CurrentAsync().ConfigureAwait(false)).Select(row => _table.RemoveAsync(row.Key).ForOrleansAsync())).ConfigureAwait(false);
 
     public ValueTask DisposeAsync() => _table.DisposeAsync();
+
+    public void Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
 
     private static Key KeyOf(GrainId grain, string name) =>
         (grain.GetUniformHashCode(), SiloTables.TextOf(grain.Type.AsSpan()), SiloTables.TextOf(grain.Key.AsSpan()), name);

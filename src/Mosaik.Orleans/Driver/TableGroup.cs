@@ -4,12 +4,13 @@ using Mosaik.Groups;
 using Mosaik.Networking;
 using Mosaik.Orleans.Protocol;
 using Mosaik.Primitives;
+using Mosaik.Waiting;
 using Orleans.Configuration;
 
 namespace Mosaik.Orleans.Driver;
 
 /// <summary>This process in the group that keeps the table of a cluster. Its calls wait through a change of the leader, and no longer.</summary>
-internal sealed class TableGroup : IAsyncDisposable
+internal sealed class TableGroup : IAsyncDisposable, IDisposable
 {
     private const int MaxCommandBytes = 32 * 1024;
 
@@ -79,6 +80,8 @@ internal sealed class TableGroup : IAsyncDisposable
 
     /// <inheritdoc/>
     public ValueTask DisposeAsync() => _group.DisposeAsync();
+
+    public void Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
 
     private static MosaikConfigurationException Invalid(string property, string problem) =>
         new($"{nameof(MosaikClusteringOptions)}.{property}", problem);

@@ -7,6 +7,7 @@ using Mosaik.Collections.Protocol.Values;
 using Mosaik.Networking;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
+using Mosaik.Waiting;
 
 namespace Mosaik.Collections;
 
@@ -27,7 +28,7 @@ namespace Mosaik.Collections;
 /// </remarks>
 /// <typeparam name="TKey">The type of the keys.</typeparam>
 /// <typeparam name="TValue">The type of the values.</typeparam>
-public sealed class Cache<TKey, TValue> : IAsyncDisposable
+public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     where TKey : notnull
 {
     private const int StackBuffer = 256;
@@ -218,6 +219,9 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable
     /// cache.
     /// </returns>
     public ValueTask DisposeAsync() => Interlocked.Exchange(ref _disposed, 1) == 0 ? _collections.ReleaseAsync(_driver) : default;
+
+    /// <summary>Blocks on <see cref="DisposeAsync"/>, for service providers that are disposed synchronously.</summary>
+    void IDisposable.Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
 
     /// <inheritdoc cref="CacheDriver.IsOpenOn"/>
     internal bool IsOpenOn(PeerId peer) => _driver.IsOpenOn(peer);

@@ -7,6 +7,7 @@ using Mosaik.Groups;
 using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Primitives;
+using Mosaik.Waiting;
 
 namespace Mosaik.Collections;
 
@@ -17,7 +18,7 @@ namespace Mosaik.Collections;
 /// this node, reads throw <see cref="CollectionClosedException"/>.
 /// </summary>
 /// <remarks>Handles are thread-safe. The node leaves the collection when its last handle is disposed.</remarks>
-public abstract partial class CollectionReader : IAsyncDisposable
+public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
 {
     private readonly CollectionHandle _handle;
     private int _disposed;
@@ -108,6 +109,13 @@ public abstract partial class CollectionReader : IAsyncDisposable
         GC.SuppressFinalize(this);
         if (Interlocked.Exchange(ref _disposed, 1) == 0)
             await _handle.Collections.ReleaseAsync(_handle).ConfigureAwait(false);
+    }
+
+    /// <summary>Blocks on <see cref="DisposeAsync"/>, for service providers that are disposed synchronously.</summary>
+    void IDisposable.Dispose()
+    {
+        GC.SuppressFinalize(this);
+        NodeWork.Block(() => DisposeAsync().AsTask());
     }
 
     /// <summary>The codec of the values; a set has none.</summary>

@@ -8,6 +8,7 @@ using Mosaik.Groups.Driver.Telling;
 using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Primitives;
+using Mosaik.Waiting;
 
 namespace Mosaik.Groups;
 
@@ -29,7 +30,7 @@ namespace Mosaik.Groups;
 /// <typeparam name="TCommand">The type of the commands that change the state.</typeparam>
 /// <typeparam name="TQuery">The type of the queries.</typeparam>
 /// <typeparam name="TResult">The type of the query results.</typeparam>
-public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
+public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDisposable
 {
     private readonly NetworkGroups _groups;
     private readonly GroupInstance<TCommand, TQuery, TResult> _instance;
@@ -257,6 +258,13 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
         GC.SuppressFinalize(this);
         if (Interlocked.Exchange(ref _disposed, 1) == 0)
             await _groups.ReleaseAsync(_instance).ConfigureAwait(false);
+    }
+
+    /// <summary>Blocks on <see cref="DisposeAsync"/>, for service providers that are disposed synchronously.</summary>
+    void IDisposable.Dispose()
+    {
+        GC.SuppressFinalize(this);
+        NodeWork.Block(() => DisposeAsync().AsTask());
     }
 
     private protected static TCommand[] ToArray(IEnumerable<TCommand> commands)

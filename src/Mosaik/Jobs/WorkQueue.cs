@@ -6,6 +6,7 @@ using Mosaik.Jobs.Driver;
 using Mosaik.Jobs.Protocol;
 using Mosaik.Networking;
 using Mosaik.Primitives;
+using Mosaik.Waiting;
 
 namespace Mosaik.Jobs;
 
@@ -15,7 +16,7 @@ namespace Mosaik.Jobs;
 /// <remarks>The queue is a Raft group, and every node that opens it keeps the whole backlog in memory. The handle is thread-safe.</remarks>
 /// <typeparam name="T">The type of the jobs' payload.</typeparam>
 [SuppressMessage("Naming", "CA1711", Justification = "work queue is the field's term")]
-public sealed class WorkQueue<T> : IAsyncDisposable
+public sealed class WorkQueue<T> : IAsyncDisposable, IDisposable
 {
     private readonly ValueCodec<T> _values;
     private int _isDisposed;
@@ -125,6 +126,9 @@ public sealed class WorkQueue<T> : IAsyncDisposable
     /// <summary>Stops this node's workers, waits up to five seconds for them to return their jobs, and leaves the queue.</summary>
     /// <returns>A task that completes when the node has left the queue's group.</returns>
     public ValueTask DisposeAsync() => Interlocked.Exchange(ref _isDisposed, 1) == 0 ? Driver.DisposeAsync() : default;
+
+    /// <summary>Blocks on <see cref="DisposeAsync"/>, for service providers that are disposed synchronously.</summary>
+    void IDisposable.Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
 
     /// <summary>Enqueues a recurring job until it is canceled. Its name is its ordering key, so that its runs never overlap.</summary>
     internal Task RecurAsync(

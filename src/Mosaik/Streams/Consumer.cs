@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Threading.Channels;
 using Mosaik.Primitives;
 using Mosaik.Streams.Driver;
+using Mosaik.Waiting;
 
 namespace Mosaik.Streams;
 
@@ -17,7 +18,7 @@ namespace Mosaik.Streams;
 /// message.</para>
 /// </remarks>
 /// <typeparam name="T">The message type.</typeparam>
-public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncDisposable
+public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncDisposable, IDisposable
 {
     private readonly ConsumerDriver<T> _driver;
 
@@ -167,6 +168,9 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
 
     /// <summary>Closes all subscriptions and discards unread messages. Completes within half a second.</summary>
     public ValueTask DisposeAsync() => _driver.DisposeAsync();
+
+    /// <summary>Blocks on <see cref="DisposeAsync"/>, for service providers that are disposed synchronously.</summary>
+    void IDisposable.Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
 
     private async ValueTask<T> WaitAndReadAsync(CancellationToken cancellationToken)
     {

@@ -3,6 +3,7 @@ using Mosaik.Diagnostics;
 using Mosaik.Primitives;
 using Mosaik.Streams.Driver;
 using Mosaik.Streams.Protocol;
+using Mosaik.Waiting;
 
 namespace Mosaik.Streams;
 
@@ -16,7 +17,7 @@ namespace Mosaik.Streams;
 /// closes the stream.</para>
 /// </remarks>
 /// <typeparam name="T">The message type.</typeparam>
-public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable
+public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable, IDisposable
 {
     private readonly NetworkStreams _streams;
     private readonly ProducerDriver<T> _driver;
@@ -132,6 +133,9 @@ public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable
         if (_driver.IsClosed)
             await _driver.WhenClosedAsync().ConfigureAwait(false);
     }
+
+    /// <summary>Blocks on <see cref="DisposeAsync"/>, for service providers that are disposed synchronously.</summary>
+    void IDisposable.Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
 
     /// <summary>Queues a message for some subscriptions, or for all if <paramref name="recipients"/> is null.</summary>
     internal ValueTask WriteToAsync(List<Backlog>? recipients, T datum) =>
