@@ -56,7 +56,8 @@ public static class MosaikCachingExtensions
             provider.RequireNode(nameof(AddMosaikCache)).Collections,
             name,
             (configure?.Invoke(new CacheOptions()) ?? new CacheOptions()) with { Format = DatumFormat.Postcard },
-            provider.GetService<TimeProvider>() ?? TimeProvider.System));
+            provider.GetService<TimeProvider>() ?? TimeProvider.System,
+            expectsTags: services.Any(static s => s.ServiceType.Name == "IFusionCacheProvider")));
         services.RemoveAll<IDistributedCache>();
         services.AddSingleton<IDistributedCache>(static provider => provider.GetRequiredService<MosaikDistributedCache>());
         services.AddSingleton<IBufferDistributedCache>(static provider => provider.GetRequiredService<MosaikDistributedCache>());

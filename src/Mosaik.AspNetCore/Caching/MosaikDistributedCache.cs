@@ -7,13 +7,16 @@ namespace Mosaik.AspNetCore.Caching;
 
 /// <summary><see cref="IDistributedCache"/> on a cache of strings and bytes, and whether it is ready.</summary>
 /// <remarks>The synchronous methods promise what the asynchronous ones do, and so block where those wait.</remarks>
-internal sealed class MosaikDistributedCache(NetworkCollections collections, string name, CacheOptions settings, TimeProvider time)
+internal sealed class MosaikDistributedCache(NetworkCollections collections, string name, CacheOptions settings, TimeProvider time, bool expectsTags)
     : IBufferDistributedCache, IAsyncDisposable, IDisposable
 {
     private readonly Cache<string, byte[]> _cache = collections.Cache<string, byte[]>(name, settings);
 
     /// <summary>FusionCache takes a missing record of a tag for "never removed", so its records have a second copy that values cannot evict.</summary>
-    private readonly Lazy<Cache<string, byte[]>> _tags = new(() => collections.Cache<string, byte[]>($"{name}/tags", settings with { AffectsReadiness = false }));
+    /// <remarks>Where they are expected, it opens at startup: a rolling update would lose them to replicas that have served no request yet.</remarks>
+    private readonly Lazy<Cache<string, byte[]>> _tags = expectsTags
+        ? new(collections.Cache<string, byte[]>($"{name}/tags", settings))
+        : new(() => collections.Cache<string, byte[]>($"{name}/tags", settings with { AffectsReadiness = false }));
 
     public byte[]? Get(string key) => NodeWork.Block(() => ReadAsync(KeyOf(key), CancellationToken.None));
 

@@ -136,12 +136,13 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
             MaxDatagramSize = settings.MaxDatagramSize ?? options.MaxDatagramSize,
         };
         Options = plan.Configure(options);
-        if (Options.Key is null && IsReachableFromOtherHosts(Options))
+        if (IsOpenToStrangers(Options))
             HostingLog.NoKey(provider.Logger, plan.Section);
         return await Network.StartAsync(name, Options, _end.Token).ConfigureAwait(false);
     }
 
-    private static bool IsReachableFromOtherHosts(NetworkOptions options) => options.TransportFactory is null
+    /// <summary>Whether other hosts can reach a node and join without a network key.</summary>
+    public static bool IsOpenToStrangers(NetworkOptions options) => options.Key is null && options.TransportFactory is null
         && (options.Relay.Urls.Count > 0 || options.BindAddresses.Count == 0 || options.BindAddresses.Any(static at => !IPAddress.IsLoopback(at.Address)));
 
     /// <summary>The first node of the host checks the settings of all nodes.</summary>

@@ -7,7 +7,11 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Mosaik.AspNetCore;
+using Mosaik.Collections;
+using Mosaik.Hosting.Tests.Web.Caching;
+using Mosaik.Jobs;
 using Mosaik.Primitives;
+using Mosaik.Streams;
 
 namespace Mosaik.Hosting.Tests.Web;
 
@@ -23,6 +27,34 @@ public sealed class ReplacementTests
         var stopped = provider.GetRequiredService<Network>().Local.Termination;
         provider.Dispose();
         Assert.True(stopped.IsCancellationRequested);
+    }
+
+    [Fact]
+    public void Collections_groups_queues_and_streams_can_be_disposed_synchronously()
+    {
+        using var host = Hosts.Build(
+            static services => services.AddMosaik("shop", Hosts.Curt).AddMap<int, int>("map").AddTable<int, int>("table").AddCache<int, int>("cache")
+                .AddProducer<int>("out").AddConsumer<int>("in").AddRateLimits().AddWorkQueue<int>("jobs"),
+            "Replicas=1", $"Key={Hosts.GroupKey}");
+        Type[] parts = [typeof(Map<int, int>), typeof(Table<int, int>), typeof(Producer<int>), typeof(Consumer<int>), typeof(WorkQueue<int>), typeof(MosaikRateLimits)];
+        Array.ForEach(parts, part => host.Services.GetRequiredService(part));
+        var (cache, stopped) = (host.Services.GetRequiredService<Cache<int, int>>(), host.Services.GetRequiredService<Network>().Local.Termination);
+        ((IDisposable)host.Services).Dispose();
+        Assert.True(stopped.IsCancellationRequested);
+        Assert.Throws<ObjectDisposedException>(() => cache.TryGet(0, out _));
+    }
+
+    [Fact]
+    public async Task A_replica_without_traffic_keeps_the_tag_records_of_FusionCache()
+    {
+        await using var farm = await new Farm(static builder => builder.Services.AddSingleton<IFusionCacheProvider>(static _ => throw new NotSupportedException())
+            .AddMosaikCache(static options => options with { MaxBytes = 16 << 10 }, "l2")).StartAsync();
+        await using var tags = farm.Service<Network>(0).Collections.Cache<string, byte[]>("l2/tags");
+        await BusyMachine.UntilAsync(() => tags.Members.Count == 2);
+        foreach (var key in Enumerable.Range(0, 100).Select(static i => $"{i}").Prepend("v2:__fc:t:prices"))
+            await farm.Service<IDistributedCache>(0).SetStringAsync(key, "value");
+        await farm.StopAsync(0);
+        await BusyMachine.UntilAsync(async () => await farm.Service<IDistributedCache>(1).GetStringAsync("v2:__fc:t:prices") == "value");
     }
 
     [Fact]
@@ -68,6 +100,9 @@ public sealed class ReplacementTests
         add(services.AddMosaik("shop", Hosts.Curt).Services);
         return services.BuildServiceProvider();
     }
+
+    /// <summary>Has the name of the service that <c>AddFusionCache</c> registers.</summary>
+    private interface IFusionCacheProvider;
 
     [WireName("Shop::ChatHub")]
     private sealed class RenamedHub : Hub;

@@ -11,26 +11,36 @@ internal readonly record struct CallerScheduler(TaskScheduler Scheduler, Synchro
     /// <summary>A caller that blocks its context on the result would otherwise deadlock.</summary>
     private static readonly TimeSpan MaxContextDelay = TimeSpan.FromSeconds(1);
 
-    public async ValueTask<T> RunAsync<T>(Func<ValueTask<T>> factory)
+    /// <summary>The same for a scheduler. It is longer, because the factory of a grain that is merely busy may fail on any other thread.</summary>
+    private static readonly TimeSpan MaxSchedulerDelay = TimeSpan.FromSeconds(5);
+
+    public async ValueTask<T> RunAsync<T>(Func<ValueTask<T>> factory, Action<TimeSpan>? onBlocked = null)
     {
-        if (Scheduler != TaskScheduler.Default && Scheduler != TaskScheduler.Current)
-            return await Task.Factory.StartNew(InvokeAsync, CancellationToken.None, TaskCreationOptions.DenyChildAttach, Scheduler).Unwrap().ConfigureAwait(false);
-        if (Context is null || Context == SynchronizationContext.Current)
+        var needsScheduler = Scheduler != TaskScheduler.Default && Scheduler != TaskScheduler.Current;
+        if (!needsScheduler && (Context is null || Context == SynchronizationContext.Current))
             return await factory().ConfigureAwait(false);
 
-        var (started, starts) = (new Completion<Task<T>>(), 0);
+        var (started, starts, delay) = (new Completion<Task<T>>(), 0, needsScheduler ? MaxSchedulerDelay : MaxContextDelay);
 #pragma warning disable VSTHRD001 // the timer prevents the deadlock that this rule is about
-        Context.Post(StartOnce, null);
+        if (needsScheduler)
+            _ = Task.Factory.StartNew(StartOnce, false, CancellationToken.None, TaskCreationOptions.DenyChildAttach, Scheduler);
+        else
+            Context?.Post(StartOnce, false);
 #pragma warning restore VSTHRD001
-        await using var fallback = TimeProvider.System.CreateTimer(StartOnce, null, MaxContextDelay, Timeout.InfiniteTimeSpan).ConfigureAwait(false);
+        await using var fallback = TimeProvider.System.CreateTimer(StartOnce, true, delay, Timeout.InfiniteTimeSpan).ConfigureAwait(false);
         return await (await started.WaitAsync().ConfigureAwait(false)).ConfigureAwait(false);
 
-        async Task<T> InvokeAsync() => await factory().ConfigureAwait(false);
+        async Task<T> InvokeAsync(object? isBlocked)
+        {
+            if (isBlocked is true)
+                onBlocked?.Invoke(delay);
+            return await factory().ConfigureAwait(false);
+        }
 
-        void StartOnce(object? state)
+        void StartOnce(object? isBlocked)
         {
             if (Interlocked.Increment(ref starts) == 1)
-                started.TrySetResult(InvokeAsync());
+                started.TrySetResult(InvokeAsync(isBlocked));
         }
     }
 }

@@ -29,4 +29,14 @@ internal static partial class HybridLog
         "AddMosaik() has replaced both the HybridCache with the key {Key} and the unkeyed one, because it cannot determine which it was called "
         + "for. Call AddMosaik() directly after AddHybridCache(), or register the unkeyed cache last to keep .NET's implementation for it.")]
     public static partial void ReplacedBoth(ILogger logger, object? key);
+
+    [LoggerMessage(7236, LogLevel.Warning,
+        "HybridCache does not send the values of SetAsync to other servers, because anyone who can reach this node could read and forge them. "
+        + "Those servers drop the old value and may have to load the new one. Set Mosaik:Key to the same random value on all replicas.")]
+    public static partial void OpenNetwork(ILogger logger);
+
+    [LoggerMessage(7237, LogLevel.Warning,
+        "HybridCache starts a value factory on the thread pool, because the scheduler or synchronization context of its caller was blocked for "
+        + "{Delay}. Await GetOrCreateAsync instead of blocking on its result ({Suppressed} similar messages suppressed).")]
+    public static partial void CallerBlocked(ILogger logger, TimeSpan delay, int suppressed);
 }

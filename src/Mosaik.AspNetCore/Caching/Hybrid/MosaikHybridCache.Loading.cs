@@ -14,7 +14,13 @@ internal sealed partial class MosaikHybridCache
         // With a token or an L2 cache, .NET's implementation leaves the synchronization context too.
         var caller = new CallerScheduler(TaskScheduler.Current, cancellationToken.CanBeCanceled || request.ReadableL2 is not null ? null : SynchronizationContext.Current);
         await WaitForPendingSetAsync(request.Key).ConfigureAwait(false);
-        return await Join(request, token => caller.RunAsync(() => factory(state, token))).WaitAsync(cancellationToken).ConfigureAwait(false);
+        return await Join(request, token => caller.RunAsync(() => factory(state, token), WarnCallerBlocked)).WaitAsync(cancellationToken).ConfigureAwait(false);
+    }
+
+    private void WarnCallerBlocked(TimeSpan delay)
+    {
+        if (_logLimiter.TryPass(nameof(HybridLog.CallerBlocked), out var suppressed))
+            HybridLog.CallerBlocked(_logger, delay, suppressed);
     }
 
     /// <summary>Joins the load that is in progress, unless its key or a tag was invalidated after it started.</summary>

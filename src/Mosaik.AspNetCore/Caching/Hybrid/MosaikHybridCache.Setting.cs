@@ -29,7 +29,9 @@ internal sealed partial class MosaikHybridCache
             WarnNotCached("its value cannot be serialized", e);
         }
 
-        var isShared = payload is not null && request.IsShareable && (request.L2 is null ? SurvivesSerialization(value, bytes) : FitsSecondLevel(bytes));
+        if (request.IsShareable && !_values.IsEnabled && !Interlocked.Exchange(ref _hasWarnedOfOpenNetwork, true))
+            HybridLog.OpenNetwork(_logger);
+        var isShared = payload is not null && request.IsShareable && (request.L2 is null ? _values.IsEnabled && SurvivesSerialization(value, bytes) : FitsSecondLevel(bytes));
         var (pending, generation) = (new Completion(), _generations.Create(request.Id, isShared));
         Task publishing, restoring = Task.CompletedTask;
         ValueTask earlier;
@@ -80,13 +82,13 @@ internal sealed partial class MosaikHybridCache
         _ = SendAsync(_values.RemoveAsync(previous));
     }
 
-    /// <summary>Without an L2 cache, .NET's implementation never deserializes an immutable struct, so its fields may be invisible to the serializer.</summary>
+    /// <summary>Without an L2 cache, .NET's implementation never deserializes an immutable value, so its fields may be invisible to the serializer.</summary>
     private bool SurvivesSerialization<T>(T value, byte[]? bytes)
     {
-        const string Reason = "its value changes when it is deserialized. The entry is only in this server's memory";
+        const string Reason = "its immutable value does not equal its deserialized copy. The entry is only in this server's memory";
         try
         {
-            if (!typeof(T).IsValueType || !Payload<T>.IsImmutable || EqualityComparer<T>.Default.Equals(value, Deserialize<T>(bytes).Read()))
+            if (!Payload<T>.IsImmutable || EqualityComparer<T>.Default.Equals(value, Deserialize<T>(bytes).Read()))
                 return true;
             WarnNotCached(Reason);
         }

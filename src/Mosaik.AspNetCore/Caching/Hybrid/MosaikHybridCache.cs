@@ -8,6 +8,8 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Mosaik.Collections;
+using Mosaik.Hosting;
+using Mosaik.Hosting.Driver;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
@@ -40,6 +42,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
     private readonly LogLimiter _logLimiter;
     private readonly ConcurrentDictionary<(string Key, HybridCacheEntryFlags Flags, Type Type), object> _flights = new();
     private long _lastTime;
+    private bool _hasWarnedOfOpenNetwork;
 
     public MosaikHybridCache(IServiceProvider services, HybridCacheOptions options, Network node, string name)
     {
@@ -57,7 +60,12 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         _generations = new Generations(
             node.Collections.Cache<ulong, ulong>($"hybrid-cache/{name}", new CacheOptions { Format = DatumFormat.Postcard }),
             CacheText.Digest(FormattableString.Invariant($"{node.Local.Id} {TimeProvider.System.GetUtcNow().UtcTicks}")));
-        _values = new SharedValues(node.Collections.Cache<ulong, byte[]>(
+
+        // A stranger could read and forge values that the application expects only in its own memory and in its L2 cache.
+        var isPrivate = services.GetKeyedService<NodeStarter>(MosaikBuilder.RootSection)?.Options is { } own
+            ? !NodeStarter.IsOpenToStrangers(own)
+            : node.Local.Guarded is KeyedTransport;
+        _values = new SharedValues(!isPrivate ? null : node.Collections.Cache<ulong, byte[]>(
             $"hybrid-cache-values/{name}", new CacheOptions { Format = DatumFormat.Postcard, MaxBytes = SharedValues.MaxBytes, AffectsReadiness = false }));
         var channel = node.Streams.Broadcast<string>($"hybrid-cache/1/{name}", new BroadcastOptions { Format = DatumFormat.Postcard });
         _legacyPeers = new LegacyPeers(channel, _generations, OnLegacyInvalidation, OnLegacyGap);

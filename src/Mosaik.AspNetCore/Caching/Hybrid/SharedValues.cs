@@ -16,15 +16,20 @@ internal sealed record SharedValue(ulong Type, Dependency[] Tags, StoredEntry En
 /// The values of <c>SetAsync</c> on all servers, each under the generation that it gave its key. A value is unreachable once that generation
 /// is replaced, so servers that do not open this cache still invalidate it, and its loss causes only a miss.
 /// </summary>
-internal sealed class SharedValues(Cache<ulong, byte[]> cache) : IAsyncDisposable
+/// <param name="cache">The shared cache, or null if no value may be exchanged.</param>
+internal sealed class SharedValues(Cache<ulong, byte[]>? cache) : IAsyncDisposable
 {
     public const int MaxBytes = 64 << 20;
 
     private const int MaxValueBytes = 15 << 20;
 
+    public bool IsEnabled => cache is not null;
+
     /// <summary>Stores a value on this server immediately, unless it is too large. The task completes when all servers have it.</summary>
     public async Task AddAsync(Dependency generation, string key, SharedValue value, TimeSpan lifetime)
     {
+        if (cache is null || value.Entry.Value?.Length > MaxValueBytes || lifetime <= TimeSpan.Zero)
+            return;
         var bytes = value.Entry.Encode(key, writer =>
         {
             writer.Write(value.Type);
@@ -35,7 +40,7 @@ internal sealed class SharedValues(Cache<ulong, byte[]> cache) : IAsyncDisposabl
                 writer.Write(tag.Generation);
             }
         });
-        if (bytes.Length <= MaxValueBytes && lifetime > TimeSpan.Zero)
+        if (bytes.Length <= MaxValueBytes)
             await cache.SetAsync(generation.Generation, bytes, lifetime, null, CancellationToken.None).ConfigureAwait(false);
     }
 
@@ -44,7 +49,7 @@ internal sealed class SharedValues(Cache<ulong, byte[]> cache) : IAsyncDisposabl
     {
         try
         {
-            if (!generation.MayHaveValue || (await cache.GetAsync(generation.Generation, CancellationToken.None).ConfigureAwait(false)).Value is not { } bytes)
+            if (cache is null || !generation.MayHaveValue || (await cache.GetAsync(generation.Generation, CancellationToken.None).ConfigureAwait(false)).Value is not { } bytes)
                 return null;
             using var reader = new BinaryReader(new MemoryStream(bytes));
             var (type, tags) = (reader.ReadUInt64(), new List<Dependency>());
@@ -60,9 +65,9 @@ internal sealed class SharedValues(Cache<ulong, byte[]> cache) : IAsyncDisposabl
 
     public async Task RemoveAsync(Dependency generation)
     {
-        if (generation.MayHaveValue)
+        if (cache is not null && generation.MayHaveValue)
             await cache.RemoveAsync(generation.Generation, CancellationToken.None).ConfigureAwait(false);
     }
 
-    public ValueTask DisposeAsync() => cache.DisposeAsync();
+    public ValueTask DisposeAsync() => cache?.DisposeAsync() ?? default;
 }

@@ -1,3 +1,5 @@
+using System.ComponentModel;
+using System.Net;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
@@ -104,6 +106,8 @@ public sealed partial class HybridCacheTests
         await caches[0].SetAsync("type", 42);
         await caches[0].SetAsync("local", "secret", new() { Flags = HybridCacheEntryFlags.DisableDistributedCacheWrite });
         await caches[0].SetAsync("opaque", (Opaque?)new Opaque(7));
+        await caches[0].SetAsync("immutable", new OpaqueClass { Number = 7 });
+        Assert.Null(await caches[1].GetOrCreateAsync<OpaqueClass>("immutable", static _ => default));
         await caches[0].SetAsync("lossy", new Lossy { Number = 7 });
         Assert.Equal(("new", "new"), (await ReadAsync(caches[1], "type", "new"), await ReadAsync(caches[1], "local", "new")));
         Assert.Null(await caches[1].GetOrCreateAsync<Opaque?>("opaque", static _ => default));
@@ -126,6 +130,34 @@ public sealed partial class HybridCacheTests
             var isInContext = await new CallerScheduler(TaskScheduler.Default, context).RunAsync(() => ValueTask.FromResult(SynchronizationContext.Current == context));
             Assert.Equal(!context.IsBlocked, isInContext);
         }
+    }
+
+    [Fact]
+    public async Task A_caller_that_blocks_its_scheduler_gets_its_value()
+    {
+        await using var farm = await StartAsync(hasSecondLevel: false);
+        var scheduler = new ConcurrentExclusiveSchedulerPair().ExclusiveScheduler;
+        Assert.True(await Task.Factory.StartNew(Block, default, default, scheduler));
+
+        bool Block() => ((IAsyncResult)ReadAsync(farm.Service<HybridCache>(0), "k", "value")).AsyncWaitHandle.WaitOne(BusyMachine.Patience);
+    }
+
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task Values_leave_a_reachable_server_only_if_the_network_has_a_key(bool hasKey)
+    {
+        // The settings describe a reachable node, but its socket is on the loopback interface.
+        using var socket = new SwitchedSocket(new IPEndPoint(IPAddress.Loopback, 0));
+        var log = new Lines();
+        using var host = Hosts.Build(
+            services => services.AddSingleton<ILoggerProvider>(log)
+                .AddMosaik("shop", options => Hosts.Curt(options) with { SocketFactory = _ => socket, Key = hasKey ? Hosts.GroupKey : null })
+                .Services.AddHybridCache().AddMosaik(),
+            "Listen=0.0.0.0:0");
+        var cache = host.Services.GetRequiredService<HybridCache>();
+        await using var values = Values(host.Services.GetRequiredService<Network>());
+        await cache.SetAsync("k", "secret");
+        Assert.Equal((hasKey ? 1 : 0, "secret"), (values.Count, await ReadAsync(cache, "k", "loaded")));
+        Assert.Equal(!hasKey, log.Alarms.Any(static line => line.Contains("does not send the values")));
     }
 
     [Fact]
@@ -164,6 +196,12 @@ public sealed partial class HybridCacheTests
     private readonly record struct Opaque(int Number)
     {
         internal int Number { get; } = Number;
+    }
+
+    [ImmutableObject(true)]
+    private sealed record OpaqueClass
+    {
+        internal int Number { get; init; }
     }
 
     private sealed class Lossy
