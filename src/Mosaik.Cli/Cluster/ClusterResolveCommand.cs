@@ -40,7 +40,8 @@ internal static class ClusterResolveCommand
             [.. conflicts.SelectMany(conflict => conflict.Plan.Sides.Select(side => RowOf(session, conflict, side)))]);
         if (choice is null)
         {
-            await errors.WriteLineAsync("Save what you need with 'export --from NODE'. Then run this command with --keep older or --keep younger.");
+            await errors.WriteLineAsync(
+                "Save the collections and tables that you need with 'export --from NODE'. Then run this command with --keep older or --keep younger.");
             return ExitCode.Broken;
         }
 
@@ -53,7 +54,10 @@ internal static class ClusterResolveCommand
 
         await ClusterCommands.ConfirmAsync(
             node.Parsed,
-            ["The writes of a discarded history are not merged. A node with a disk sets its files aside, and a node without one loses them."],
+            [
+                "The writes of a discarded history are not merged. A node with a disk sets its files aside, and a node without one loses them.",
+                "The waiting jobs of a discarded work queue will not run.",
+            ],
             cancellation);
         var (current, resolved) = (await FindAsync(session, cancellation), new List<GroupId>());
         foreach (var (any, plan, kept) in conflicts)

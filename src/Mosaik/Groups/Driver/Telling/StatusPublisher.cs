@@ -49,13 +49,15 @@ internal sealed class StatusPublisher
         Invariant.Holds(_context.Loop.IsCurrent);
         foreach (var divergence in divergences)
         {
-            // With a quorum, only a replaced history is rolled back, and that has its own log event.
-            if (divergence.IsRebuilt && !(_context.CountsVoters && divergence.To == LogCursor.Zero))
+            // A replaced history has its own log event, and is no fault that the status should report.
+            var isReplaced = _context.CountsVoters && divergence.To == LogCursor.Zero;
+            if (divergence.IsRebuilt && !isReplaced)
                 GroupsLog.Diverged(_context.Logger, _context.GroupId, divergence.From, divergence.To, divergence.Leader);
             else if (!divergence.IsRebuilt)
                 GroupsLog.MachineNotRebuildable(_context.Logger, _context.GroupId, divergence.From, divergence.To, divergence.Leader);
             _context.Metrics.Reverted();
-            _context.Account.OnTakenBack(divergence);
+            if (!isReplaced)
+                _context.Account.OnTakenBack(divergence);
             var before = Status.Current;
             Status.Publish(before.Next(before.Core with { Committed = divergence.To, IsOnline = false }));
             Divergences.Post(divergence);
