@@ -6,13 +6,18 @@ using System.Diagnostics;
 using Microsoft.AspNetCore.DataProtection;
 using Mosaik;
 using Mosaik.EndToEnd.Service;
+using Mosaik.Groups;
 
 var builder = WebApplication.CreateSlimBuilder(args);
 builder.Logging.AddSimpleConsole(static o => o.SingleLine = true).SetMinimumLevel(LogLevel.Warning).AddFilter("Mosaik.Groups", LogLevel.Information);
-builder.Services.AddMosaik("deployed")
+var mosaik = builder.Services.AddMosaik("deployed")
     .AddMap<int, string>("items")
-    .AddGroup("ledger", static _ => new Ledger())
-    .AddAccounts(builder.Configuration["AccountRelease"]);
+    .AddGroup("ledger", static _ => new Ledger(), o => builder.Configuration.GetValue<bool>("Learner") ? o with { Role = GroupRole.Learner } : o);
+mosaik.AddAccounts(builder.Configuration["AccountRelease"]);
+#if HAS_QUEUES
+if (builder.Configuration.GetValue<bool>("Orders"))
+    mosaik.AddOrders();
+#endif
 builder.Services.AddMosaikLocks();
 builder.Services.AddDataProtection().SetApplicationName("deployed").PersistKeysToMosaik();
 
@@ -22,6 +27,10 @@ app.MapMosaikHealthChecks();
 app.MapData();
 app.MapLocks();
 app.MapAccounts(builder.Configuration["AccountRelease"]);
+#if HAS_QUEUES
+if (builder.Configuration.GetValue<bool>("Orders"))
+    app.MapOrders();
+#endif
 
 var node = app.Services.GetRequiredService<Network>().Local;
 Console.WriteLine($"node {node.Id}@{node.Address.EndPoints.First()}");

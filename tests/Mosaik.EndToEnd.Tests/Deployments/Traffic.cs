@@ -2,15 +2,18 @@ using System.Globalization;
 
 namespace Mosaik.EndToEnd.Tests.Deployments;
 
-/// <summary>Four clients that never retry: one each for the map, the state machine, a lock and Data Protection.</summary>
+/// <summary>Clients that never retry: one each for the map, the state machine, a lock and Data Protection, and optionally a table and a queue.</summary>
 internal sealed class Traffic : IAsyncDisposable
 {
+    /// <summary>The setting that adds the table and the queue to the service.</summary>
+    public const string WithOrders = "Orders=true";
+
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50);
 
     private readonly Cluster _cluster;
     private readonly Findings _findings;
     private readonly CancellationTokenSource _stop = new();
-    private readonly List<int> _inMap = [], _inLedger = [];
+    private readonly Dictionary<string, List<int>> _acknowledged = new(StringComparer.Ordinal) { ["map"] = [], ["ledger"] = [] };
     private readonly Task _clients;
     private string? _firstToken;
     private long _fencingToken;
@@ -18,19 +21,21 @@ internal sealed class Traffic : IAsyncDisposable
     public Traffic(Cluster cluster, Findings findings)
     {
         (_cluster, _findings) = (cluster, findings);
+        if (cluster.Settings.Contains(WithOrders, StringComparer.Ordinal))
+            (_acknowledged["table"], _acknowledged["queue"]) = ([], []);
         _clients = Task.WhenAll(
-            RepeatAsync(n => WriteAsync("map", n, _inMap)), RepeatAsync(n => WriteAsync("ledger", n, _inLedger)), RepeatAsync(_ => LockAsync()), RepeatAsync(ProtectAsync));
+            [.. _acknowledged.Select(target => RepeatAsync(n => WriteAsync(target.Key, n, target.Value))), RepeatAsync(_ => LockAsync()), RepeatAsync(ProtectAsync)]);
     }
 
     /// <summary>The number of acknowledged writes.</summary>
-    public int Writes => _inMap.Count + _inLedger.Count;
+    public int Writes => _acknowledged.Values.Sum(static numbers => numbers.Count);
 
-    /// <summary>Waits until both the map and the state machine have acknowledged more writes.</summary>
+    /// <summary>Waits until all targets have acknowledged more writes.</summary>
     public async Task ProgressAsync()
     {
         const int More = 10;
-        var (map, ledger) = (_inMap.Count + More, _inLedger.Count + More);
-        await BusyMachine.UntilAsync(() => _clients.IsCompleted || (_inMap.Count >= map && _inLedger.Count >= ledger), "writes continue");
+        var goals = _acknowledged.Values.Select(static numbers => (Numbers: numbers, Count: numbers.Count + More)).ToList();
+        await BusyMachine.UntilAsync(() => _clients.IsCompleted || goals.TrueForAll(static goal => goal.Numbers.Count >= goal.Count), "writes continue");
         if (_clients.IsCompleted)
             await _clients;
     }
@@ -42,11 +47,17 @@ internal sealed class Traffic : IAsyncDisposable
         await _clients;
         foreach (var pod in _cluster.Serving)
         {
-            Assert.Empty(_inMap.Except(await ReadAsync(pod, "/map")));
+            Assert.Empty(_acknowledged["map"].Except(await ReadAsync(pod, "/map")));
             var ledger = await ReadAsync(pod, "/ledger");
-            Assert.Empty(_inLedger.Except(ledger));
+            Assert.Empty(_acknowledged["ledger"].Except(ledger));
             Assert.Distinct(ledger);
             Assert.Equal("first", await _cluster.SendAsync(pod, $"/unprotect/{_firstToken}"));
+            if (!_acknowledged.TryGetValue("queue", out var jobs))
+                continue;
+            Assert.Empty(_acknowledged["table"].Except(await ReadAsync(pod, "/table")));
+            await BusyMachine.UntilAsync(
+                async () => await ReadAsync(pod, "/queue") is var done && !jobs.Except(done).Any() && (await ReadAsync(pod, "/archived"))[0] == done.Length,
+                $"every job has run, and {pod.Name} stores each one once");
         }
     }
 
