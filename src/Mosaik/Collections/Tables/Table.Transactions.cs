@@ -29,6 +29,7 @@ public sealed partial class Table<TKey, TValue>
 
         // A state is current if it has all writes that were acknowledged before this call.
         var isCurrent = false;
+        Proposal? rejected = null;
         try
         {
             for (var conflicts = 0u; ; conflicts++)
@@ -47,14 +48,14 @@ public sealed partial class Table<TKey, TValue>
                 var obstacle = _driver.Contention.FindObstacle(proposal, hasTurn: turn is not null);
                 if (obstacle is null)
                 {
-                    var outcome = NeedsLog(state, proposal) ? await CommitAsync(proposal, Remaining(), discarded, cancellationToken).ConfigureAwait(false) : 0;
+                    var outcome = NeedsLog(state, proposal, rejected) ? await CommitAsync(proposal, Remaining(), discarded, cancellationToken).ConfigureAwait(false) : 0;
                     if (outcome is { } revision)
                     {
                         error?.Throw();
                         return revision == 0 ? Revision : new Revision(revision);
                     }
 
-                    isCurrent = true;
+                    (isCurrent, rejected) = (true, proposal);
                     Instance.Metrics.Conflicted();
                 }
 
@@ -118,8 +119,9 @@ public sealed partial class Table<TKey, TValue>
     }
 
     /// <summary>A read of a current state needs no log entry, unless the leader has to decide whether one of its rows has expired.</summary>
-    private bool NeedsLog(TableState state, Proposal proposal) =>
-        proposal.Writes.Length > 0 || Array.Exists(proposal.Conditions, read => state.Items.Overdue(read, WallTime).Any());
+    /// <remarks>It has decided that for the keys of a rejected attempt. Asking again would never end while rows keep expiring.</remarks>
+    private bool NeedsLog(TableState state, Proposal proposal, Proposal? rejected) => proposal.Writes.Length > 0 || Array.Exists(proposal.Conditions, read =>
+        state.Items.Overdue(read, WallTime).Any(row => rejected is not { } earlier || !Array.Exists(earlier.Conditions, decided => decided.Covers(row.SortKey))));
 
     private byte[]? FindStaleKey(Proposal proposal)
     {

@@ -11,13 +11,30 @@ namespace Mosaik.Collections;
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct TableCheckpoint
 {
-    internal TableCheckpoint(ulong epoch, ulong observed, ulong delivered) => (Epoch, Observed, Delivered) = (epoch, observed, delivered);
+    // The layout of an extended checkpoint (docs/protocol/tables.md#change-feed). A version that does not know it resets the feed.
+    private const int RevisionBits = 44, RemainingBits = 14, LowLagBits = 19;
+    private const ulong Extended = 1UL << 63, MaxRevision = (1UL << RevisionBits) - 1, MaxRemaining = (1 << RemainingBits) - 1;
+    private const ulong LowLag = (1 << LowLagBits) - 1, NoScan = (1 << 24) - 1;
+
+    private readonly ulong _observed, _delivered;
+
+    internal TableCheckpoint(ulong epoch, ulong observed, ulong delivered, ulong scanStart = 0, int remaining = 0)
+    {
+        (Epoch, _observed, _delivered) = (epoch, observed, delivered);
+        var isScanning = scanStart > delivered;
+        var lag = isScanning ? observed - scanStart : NoScan;
+        if ((isScanning ? lag < NoScan : remaining > 0) && observed <= MaxRevision && (ulong)remaining <= MaxRemaining)
+        {
+            _observed |= Extended | ((lag & LowLag) << RevisionBits);
+            _delivered |= (((lag >> LowLagBits) << RemainingBits) | (uint)remaining) << RevisionBits;
+        }
+    }
 
     /// <summary>Gets the checkpoint as opaque text of at most 50 characters, which is safe in a URL.</summary>
     /// <exception cref="FormatException">The assigned text is not a checkpoint.</exception>
     public string Token
     {
-        get => string.Create(CultureInfo.InvariantCulture, $"{Epoch:x}-{Observed:x}-{Delivered:x}");
+        get => string.Create(CultureInfo.InvariantCulture, $"{Epoch:x}-{_observed:x}-{_delivered:x}");
         init => this = Parse(value);
     }
 
@@ -25,10 +42,20 @@ public readonly record struct TableCheckpoint
     internal ulong Epoch { get; }
 
     /// <summary>The revision of that state.</summary>
-    internal ulong Observed { get; }
+    internal ulong Observed => IsExtended ? _observed & MaxRevision : _observed;
 
     /// <summary>The revision up to which the reader has that state's changes.</summary>
-    internal ulong Delivered { get; }
+    internal ulong Delivered => IsExtended ? Math.Min(_delivered & MaxRevision, Observed) : _delivered;
+
+    /// <summary>The revision at the reset whose rows the reader is still receiving, or 0. The reader needs no earlier removal.</summary>
+    internal ulong ScanStart => IsExtended && Lag < Math.Min(NoScan, Observed) ? Observed - Lag : 0;
+
+    /// <summary>How many changes of the next revision the reader still needs; 0 for all.</summary>
+    internal int Remaining => IsExtended ? (int)((_delivered >> RevisionBits) & MaxRemaining) : 0;
+
+    private bool IsExtended => _observed >= Extended;
+
+    private ulong Lag => ((_observed >> RevisionBits) & LowLag) | ((_delivered >> (RevisionBits + RemainingBits)) << LowLagBits);
 
     /// <summary>Parses a <see cref="Token"/>.</summary>
     /// <param name="token">The text.</param>

@@ -31,8 +31,13 @@ public sealed class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<T
     /// <summary>Finds the row of a key.</summary>
     /// <param name="key">The key.</param>
     /// <returns>The row, or null if there is none.</returns>
-    public TableRow<TKey, TValue>? Find(TKey key) =>
-        _rows.PositionOf(RowProbe.Of(_codec.SortKeyOf(key)), out var isFound) is var at && isFound && at >= _start && at < _start + Count ? RowOf(_rows[at]) : null;
+    public TableRow<TKey, TValue>? Find(TKey key)
+    {
+        var bound = _codec.BoundOf(key);
+        var position = _rows.PositionOf(RowProbe.Of(bound.SortKey), out var isFound);
+        var index = bound.SignedEnums.Length == 0 ? position : _rows.IndexOf(bound);
+        return isFound && index >= _start && index < _start + Count ? RowOf(_rows[position]) : null;
+    }
 
     /// <summary>Returns the rows in a range of keys.</summary>
     /// <param name="from">The first key, inclusive.</param>
@@ -43,7 +48,11 @@ public sealed class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<T
     /// <summary>Returns the rows after a key, for example the last key of the previous page.</summary>
     /// <param name="key">The key, exclusive.</param>
     /// <returns>The rows, in key order.</returns>
-    public TableSnapshot<TKey, TValue> After(TKey key) => Slice(_rows.PositionOf([.. _codec.SortKeyOf(key), 0]), int.MaxValue);
+    public TableSnapshot<TKey, TValue> After(TKey key)
+    {
+        var bound = _codec.BoundOf(key);
+        return Slice(_rows.IndexOf(bound with { SortKey = [.. bound.SortKey, 0] }), int.MaxValue);
+    }
 
     /// <summary>Returns the rows before a key.</summary>
     /// <param name="key">The key, exclusive.</param>
@@ -60,7 +69,7 @@ public sealed class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<T
     public TableSnapshot<TKey, TValue> StartingWith<TPrefix>(TPrefix prefix)
     {
         var (from, to) = _codec.Order.RangeOf(prefix);
-        return Slice(_rows.PositionOf(from), _rows.PositionOf(to));
+        return Slice(_rows.IndexOf(from), _rows.IndexOf(to));
     }
 
     /// <summary>Enumerates the rows from the last to the first, without buffering them.</summary>
@@ -72,7 +81,7 @@ public sealed class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<T
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-    private int PositionOf(TKey key) => _rows.PositionOf(_codec.SortKeyOf(key));
+    private int PositionOf(TKey key) => _rows.IndexOf(_codec.BoundOf(key));
 
     private TableRow<TKey, TValue> RowOf(StoredItem item) => new((TableItem)item, _codec.Values, _isPrivate);
 
@@ -82,7 +91,11 @@ public sealed class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<T
         return new(_rows, (start, Math.Clamp(end, start, _start + Count) - start), _codec, Checkpoint, _isPrivate);
     }
 
-    private IEnumerable<TableRow<TKey, TValue>> Walk(int first, int step)
+    private IEnumerable<TableRow<TKey, TValue>> Walk(int first, int step) => _codec.Order.HasSignedEnums
+        ? Enumerable.Range(0, Count).Select(i => RowOf(_rows.RowAt(first + (i * step), _codec.Order)))
+        : WalkAsStored(first, step);
+
+    private IEnumerable<TableRow<TKey, TValue>> WalkAsStored(int first, int step)
     {
         foreach (var item in new TreeRange<StoredItem>(_rows, first, Count, step))
             yield return RowOf(item);

@@ -51,7 +51,7 @@ public sealed class TableTransaction<TKey, TValue>
 
     /// <summary>Reads a range of keys. The transaction runs again if any row in the range is added, changed or removed before it commits.</summary>
     /// <inheritdoc cref="TableSnapshot{TKey, TValue}.Range"/>
-    public TableSnapshot<TKey, TValue> Range(TKey from, TKey to) => Read((_codec.SortKeyOf(from), _codec.SortKeyOf(to)));
+    public TableSnapshot<TKey, TValue> Range(TKey from, TKey to) => Read((_codec.BoundOf(from), _codec.BoundOf(to)));
 
     /// <summary>Reads the keys with a prefix. The transaction runs again if any such row is added, changed or removed before it commits.</summary>
     /// <inheritdoc cref="TableSnapshot{TKey, TValue}.StartingWith"/>
@@ -90,11 +90,15 @@ public sealed class TableTransaction<TKey, TValue>
         return _known[sortKey] = item;
     }
 
-    private TableSnapshot<TKey, TValue> Read((byte[] From, byte[] To) range)
+    private TableSnapshot<TKey, TValue> Read((KeyBound From, KeyBound To) range)
     {
         ThrowIfClosed();
-        var condition = new ReadCondition(range.From, range.To, 0, _state.Revision);
-        Require(condition with { Count = (uint)_state.Items.Locate(condition).Count });
+        foreach (var (from, to) in SignedEnumOrder.StoredRanges(range.From, range.To))
+        {
+            var condition = new ReadCondition(from, to, 0, _state.Revision);
+            Require(condition with { Count = (uint)_state.Items.Locate(condition).Count });
+        }
+
         if (_overlay is null)
             (_overlay = RowIndex.ByKey()).Tree.Reset(_state.Items);
         for (; _overlaid < _writes.Count; _overlaid++)
@@ -107,7 +111,8 @@ public sealed class TableTransaction<TKey, TValue>
         }
 
         var rows = _overlay.Tree.Freeze();
-        return new TableSnapshot<TKey, TValue>(rows, rows.Locate(condition), _codec, _state.Checkpoint, isPrivate: true);
+        var start = rows.IndexOf(range.From);
+        return new TableSnapshot<TKey, TValue>(rows, (start, Math.Max(0, rows.IndexOf(range.To) - start)), _codec, _state.Checkpoint, isPrivate: true);
     }
 
     private void Require(ReadCondition condition)

@@ -81,6 +81,33 @@ public sealed class TableFormatTests
         static bool Resets(TableCore table, TableCheckpoint after) => table.Freeze().ChangesAfter(after, null).Any(static change => change.Row is null);
     }
 
+    [Theory, InlineData(1), InlineData(7)]
+    public void A_paged_feed_gets_through_a_large_transaction_behind_the_horizon(int page)
+    {
+        var table = new TableCore(TableLimits.Default with { Tombstones = 5 });
+        table.Apply(Batch(1, [], [.. Enumerable.Range(0, 100).Select(static key => Set((byte)key))]).Encode(), term: 1, time: 1000);
+        for (byte key = 90; key < 100; key++)
+            Remove(key);
+        var (copy, checkpoint, resets) = (new SortedSet<byte>(), default(TableCheckpoint), 0);
+        for (var call = 0; call < 110 / page; call++)
+        {
+            foreach (var (row, next) in table.Freeze().ChangesAfter(TableCheckpoint.Parse(checkpoint.Token), null).Take(page))
+            {
+                (checkpoint, resets) = (next, resets + (row is null ? 1 : 0));
+                _ = row is not null && (row.Kind == TableChangeKind.Set ? copy.Add(row.SortKey[0]) : copy.Remove(row.SortKey[0]));
+            }
+
+            if (call is 3 or 5)
+                Remove(call == 3 ? (byte)0 : (byte)89);
+        }
+
+        Assert.Equal((1, table.Freeze().Checkpoint), (resets, checkpoint));
+        Assert.Equal(Enumerable.Range(1, 88).Select(static key => (byte)key), copy);
+        Assert.Equal(9UL, TableCheckpoint.Parse(new TableCheckpoint(1, 16_000_000, 5, scanStart: 9, remaining: 9999).Token).ScanStart);
+
+        void Remove(byte key) => table.Apply(Batch(key + 2UL, [], new RowWrite(WriteKind.Remove, [key], [], default, 0)).Encode(), term: 1, time: 1000);
+    }
+
     [Fact]
     public void Sort_keys_have_the_order_of_their_keys()
     {

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Mosaik.Collections;
+using Mosaik.Collections.Protocol.Tables;
 using Mosaik.Groups;
 using Mosaik.Networking;
 using Mosaik.Testing;
@@ -32,6 +33,48 @@ public sealed class TableTests : IDisposable
         Assert.Throws<ArgumentException>(() => table.StartingWith(5));
 
         static int[] Values(IEnumerable<TableRow<(string, long), int>> rows) => [.. rows.Select(static row => row.Value)];
+    });
+
+    [Fact]
+    public void Negative_enums_sort_by_value_under_their_unsigned_sort_keys() => _world.Run(async () =>
+    {
+        var (table, random) = ((await OpenAsync<(Rank, int, Rank?), int>(1))[0], new Random(1));
+        Assert.Equal("88FFFFFFFFFFFFFFFF8080", Convert.ToHexString(table.Codec.SortKeyOf((Rank.Low, 0, null))));
+        var ranks = Enum.GetValues<Rank>();
+        var all = (from a in ranks from b in Enumerable.Range(-1, 3) from c in ranks.Cast<Rank?>().Append(null) select (a, b, c)).Order().ToArray();
+        int[] present = [.. Enumerable.Range(0, all.Length).Where(_ => random.Next(3) > 0)];
+        await table.TransactAsync(t => Array.ForEach(present, i => t.Set(all[i], i)));
+        Assert.Equal(present, Values(table.Snapshot().Reverse()).Reverse());
+        for (var round = 0; round < 200; round++)
+        {
+            var (from, to) = (random.Next(all.Length), random.Next(all.Length));
+            var inside = Array.FindAll(present, i => i >= from && i < to);
+            Assert.Equal(inside, Values(table.Range(all[from], all[to])));
+            Assert.Equal(inside, present.Where(i => table.Range(all[from], all[to]).Find(all[i]) is not null));
+            Assert.Equal(present.Where(i => i > from), Values(table.Snapshot().After(all[from])));
+            Assert.Equal(present.Where(i => all[i].a == all[from].a), Values(table.StartingWith(all[from].a)));
+
+            var transaction = new TableTransaction<(Rank, int, Rank?), int>(TableState.Of(table.State), table.Codec, int.MaxValue);
+            Assert.Equal(inside, Values(transaction.Range(all[from], all[to])));
+            var reads = transaction.Close(0, hasFailed: false).Conditions;
+            Assert.Equal(all.Take(from..to), all.Where(key => Array.Exists(reads, read => read.Covers(table.Codec.SortKeyOf(key)))));
+        }
+
+        static IEnumerable<int> Values(IEnumerable<TableRow<(Rank, int, Rank?), int>> rows) => rows.Select(static row => row.Value);
+    });
+
+    [Fact]
+    public void A_read_only_transaction_ends_while_rows_keep_expiring() => _world.Run(async () =>
+    {
+        var tables = await OpenAsync<int, int>(3);
+        foreach (var table in tables)
+        {
+            await table.TransactAsync(static t => Enumerable.Range(0, 2000).ToList().ForEach(i => t.Set(i, i, TimeSpan.FromMilliseconds(1 + i))));
+            await Task.Delay(TimeSpan.FromMilliseconds(500), _world.Time);
+            var runs = 0;
+            Assert.InRange(await table.TransactAsync(t => (++runs, t.Range(0, 2000).Count).Count), 1000, 1500);
+            Assert.InRange(runs, 1, 3);
+        }
     });
 
     [Fact]
@@ -225,6 +268,8 @@ public sealed class TableTests : IDisposable
             await table.When.Online();
         return tables;
     }
+
+    private enum Rank { Lowest = -300, Low = -1, Normal, High }
 
     private sealed record OldBooking(int Seats);
 

@@ -15,31 +15,50 @@ internal sealed class KeyOrder
     private const int MaxNodes = 256;
 
     private readonly Field[] _fields;
+    private readonly List<PostcardConverter?>? _converters;
     private int _nodes;
 
     /// <exception cref="NotSupportedException">The type has no order.</exception>
-    public KeyOrder(Layout layout, int type) => _fields = FieldsOf(layout, type);
+    public KeyOrder(Layout layout, int type, List<PostcardConverter?>? converters = null)
+    {
+        _converters = converters;
+        _fields = FieldsOf(layout, type);
+    }
 
-    private delegate bool Transcoder(ref PostcardReader reader, ref PostcardWriter writer);
+    private delegate bool Transcoder(ref PostcardReader reader, ref PostcardWriter writer, List<int>? signedEnums);
+
+    /// <summary>Whether the stored order needs <see cref="SignedEnumOrder"/>.</summary>
+    public bool HasSignedEnums { get; private set; }
 
     /// <summary>Whether a key is a single string or byte array, so that a prefix may end within it.</summary>
     private bool IsText => _fields is [{ Name: "string" or "bytes" }];
 
     /// <exception cref="NotSupportedException">The type has no order.</exception>
-    public static KeyOrder Of<T>() => Cached<T>.Order ??= Of(Layout.Of(("key", LayoutUse.Key, PostcardSerializer.Default.GetConverter<T>())));
+    public static KeyOrder Of<T>()
+    {
+        if (Cached<T>.Order is { } order)
+            return order;
+        var builder = new LayoutBuilder();
+        var layout = builder.Build([("key", LayoutUse.Key, PostcardSerializer.Default.GetConverter<T>())]);
+        return Cached<T>.Order = new(layout, layout.Roles[0].Type, builder.Converters);
+    }
 
     /// <summary>The order of the first role of a layout.</summary>
     public static KeyOrder Of(Layout layout) => new(layout, layout.Roles[0].Type);
 
     /// <exception cref="ArgumentException">The bytes are not a key of the type.</exception>
-    public byte[] SortKeyOf(ReadOnlySpan<byte> key)
+    public byte[] SortKeyOf(ReadOnlySpan<byte> key) => BoundOf(key).SortKey;
+
+    /// <inheritdoc cref="SortKeyOf"/>
+    public KeyBound BoundOf(ReadOnlySpan<byte> key)
     {
+        var signedEnums = HasSignedEnums ? new List<int>() : null;
         scoped var reader = new PostcardReader(key);
         var writer = new PostcardWriter(stackalloc byte[128]);
         try
         {
-            return Write(_fields, ref reader, ref writer) && reader.IsAtEnd
-                ? writer.Written.ToArray()
+            return Write(_fields, ref reader, ref writer, signedEnums) && reader.IsAtEnd
+                ? new(writer.Written.ToArray(), signedEnums?.ToArray() ?? [])
                 : throw new ArgumentException("The key must be a valid value of the table's key type.", nameof(key));
         }
         finally
@@ -49,7 +68,7 @@ internal sealed class KeyOrder
     }
 
     /// <summary>The range of the sort keys that start with a prefix.</summary>
-    public (byte[] From, byte[] To) RangeOf<TPrefix>(TPrefix prefix)
+    public (KeyBound From, KeyBound To) RangeOf<TPrefix>(TPrefix prefix)
     {
         if (prefix is null)
             throw new ArgumentNullException(nameof(prefix));
@@ -61,21 +80,27 @@ internal sealed class KeyOrder
                 nameof(prefix));
         }
 
-        var from = order.SortKeyOf(ValueForm<TPrefix>.Instance.Converter.Encode(in prefix));
+        var (from, signedEnums) = order.BoundOf(ValueForm<TPrefix>.Instance.Converter.Encode(in prefix));
         from = IsText ? from[..^2] : from;
+
+        // No member starts with 0xff, and this end has the same enums as the prefix.
+        if (signedEnums.Length > 0)
+            return (new(from, signedEnums), new([.. from, byte.MaxValue], signedEnums));
 
         // No sort key starts with 0xff, so that byte is the end of the table.
         var last = from.AsSpan().LastIndexOfAnyExcept(byte.MaxValue);
-        return (from, last < 0 ? [byte.MaxValue] : [.. from.AsSpan(0, last), (byte)(from[last] + 1)]);
+        return (new(from, []), new(last < 0 ? [byte.MaxValue] : [.. from.AsSpan(0, last), (byte)(from[last] + 1)], []));
     }
 
     private static string NamesOf(Field[] fields) => string.Concat(fields.Select(static field => $"[{field.Name}]"));
 
-    private static bool Write(Field[] fields, ref PostcardReader reader, ref PostcardWriter writer)
+    private static bool Write(Field[] fields, ref PostcardReader reader, ref PostcardWriter writer, List<int>? signedEnums)
     {
         foreach (var field in fields)
         {
-            if (!field.Write(ref reader, ref writer))
+            if (field.IsSignedEnum)
+                signedEnums?.Add(writer.Written.Length);
+            if (!field.Write(ref reader, ref writer, signedEnums))
                 return false;
         }
 
@@ -109,16 +134,16 @@ internal sealed class KeyOrder
         return true;
     }
 
-    private static Field Text(string name) => new(name, static (ref r, ref w) => r.TryReadBytes(out var bytes) && WriteBytes(ref w, bytes));
+    private static Field Text(string name) => new(name, static (ref r, ref w, _) => r.TryReadBytes(out var bytes) && WriteBytes(ref w, bytes));
 
     private static Field Number<T>(string name, Func<T, Int128> numberOf)
-        where T : struct => new(name, (ref r, ref w) => ValueForm<T>.Instance.Converter.TryRead(ref r, out var value) && WriteNumber(ref w, numberOf(value)));
+        where T : struct => new(name, (ref r, ref w, _) => ValueForm<T>.Instance.Converter.TryRead(ref r, out var value) && WriteNumber(ref w, numberOf(value)));
 
     private static Field Id<T>(string name, Func<T, byte[]> bytesOf)
-        where T : struct => new(name, (ref r, ref w) => ValueForm<T>.Instance.Converter.TryRead(ref r, out var value) && WriteBytes(ref w, bytesOf(value)));
+        where T : struct => new(name, (ref r, ref w, _) => ValueForm<T>.Instance.Converter.TryRead(ref r, out var value) && WriteBytes(ref w, bytesOf(value)));
 
     private static Field Optional(Field[] inner) => new(
-        $"nullable {NamesOf(inner)}", (ref r, ref w) => r.TryReadOption(out var isSome) && WriteNumber(ref w, isSome ? 1 : 0) && (!isSome || Write(inner, ref r, ref w)));
+        $"nullable {NamesOf(inner)}", (ref r, ref w, enums) => r.TryReadOption(out var isSome) && WriteNumber(ref w, isSome ? 1 : 0) && (!isSome || Write(inner, ref r, ref w, enums)));
 
     private Field[] FieldsOf(Layout layout, int type)
     {
@@ -131,7 +156,7 @@ internal sealed class KeyOrder
         {
             (NodeKind.Signed, _) => Number<Int128>("integer", static number => number),
             (NodeKind.Unsigned or NodeKind.Enum or NodeKind.Flags, _) => new Field(
-                node.IsEnum ? "enum" : "integer", static (ref r, ref w) => r.TryReadUInt128(out var number) && WriteNumber(ref w, number, isNegative: false)),
+                node.IsEnum ? "enum" : "integer", static (ref r, ref w, _) => r.TryReadUInt128(out var number) && WriteNumber(ref w, number, isNegative: false)),
             (NodeKind.Option, _) => Optional(FieldsOf(layout, node.Members[0].Type)),
             (NodeKind.Sequence, _) when layout.Nodes[node.Members[0].Type] is { Kind: NodeKind.Scalar, Name: "byte" } => Text("bytes"),
             (NodeKind.Scalar, "string" or "char") => Text("string"),
@@ -148,10 +173,14 @@ internal sealed class KeyOrder
                 $"{(node.Name is [_, ..] name ? name : "A collection")} has no order in a table. Use strings, integers, enums, Guids, dates, times "
                 + "or byte arrays, or a tuple or record of those."),
         };
-        return [field];
+
+        // A layout does not say whether an enum is signed. Without the type, a member with the highest bit is taken to be negative.
+        var isSigned = node.IsEnum && node.Members.Any(static member => member.Tag > long.MaxValue) && Type.GetTypeCode(_converters?[type]?.Type) != TypeCode.UInt64;
+        HasSignedEnums |= isSigned;
+        return [field with { IsSignedEnum = isSigned }];
     }
 
-    private sealed record Field(string Name, Transcoder Write);
+    private sealed record Field(string Name, Transcoder Write, bool IsSignedEnum = false);
 
     private static class Cached<T>
     {

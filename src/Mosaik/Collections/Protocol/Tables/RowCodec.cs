@@ -11,8 +11,10 @@ internal sealed class RowCodec<TKey, TValue>(StoreId store, ValueCodec<TValue> v
     /// <summary>The order of the keys. The CLI sets it from the members' layout.</summary>
     public KeyOrder Order { get => field ??= KeyOrder.Of<TKey>(); set; }
 
-    public byte[] SortKeyOf(TKey key) =>
-        key is null ? throw new ArgumentNullException(nameof(key)) : Order.SortKeyOf(ValueForm<TKey>.Instance.Converter.Encode(in key));
+    public byte[] SortKeyOf(TKey key) => BoundOf(key).SortKey;
+
+    public KeyBound BoundOf(TKey key) =>
+        key is null ? throw new ArgumentNullException(nameof(key)) : Order.BoundOf(ValueForm<TKey>.Instance.Converter.Encode(in key));
 
     /// <summary>Encodes a row. The value keeps the members of <paramref name="original"/> that this release does not know.</summary>
     public RowWrite Set(byte[] sortKey, TKey key, TValue value, RowLifetime lifetime, TableItem? original = null)

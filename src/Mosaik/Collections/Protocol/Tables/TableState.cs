@@ -28,28 +28,34 @@ internal sealed class TableState(ulong revision, Tree<StoredItem> rows, Tree<Sto
     /// <param name="before">The state at the checkpoint if the reader has it, which avoids a scan of all rows.</param>
     public IEnumerable<(TableItem? Row, TableCheckpoint Checkpoint)> ChangesAfter(TableCheckpoint checkpoint, TableState? before)
     {
-        var isReset = checkpoint.Delivered < horizon || !DescendsFrom(checkpoint);
+        var removalsAfter = Math.Max(checkpoint.Delivered, checkpoint.ScanStart);
+        var isReset = removalsAfter < horizon || !DescendsFrom(checkpoint);
         var after = isReset ? 0 : checkpoint.Delivered;
+        var scanStart = !isReset ? checkpoint.ScanStart : horizon > 0 ? Revision : 0;
         var changes = TreeDifference.Enumerate(isReset || before is null ? default : before.Items, Items, StoredItem.CompareKeys)
             .Select(static change => change.After).OfType<TableItem>().Where(row => row.Revision > after).ToList();
         if (isReset)
         {
-            yield return (null, CheckpointAt(changes.Count == 0 ? Revision : 0));
+            yield return (null, CheckpointAt(changes.Count == 0 ? Revision : 0, scanStart));
         }
         else
         {
-            foreach (var tombstone in tombstones.Range(tombstones.PositionOf(new RowProbe(after + 1, []), out _), tombstones.Count))
+            foreach (var tombstone in tombstones.Range(tombstones.PositionOf(new RowProbe(removalsAfter + 1, []), out _), tombstones.Count))
                 changes.Add((TableItem)tombstone);
         }
 
         changes.Sort(static (one, other) => one.Revision != other.Revision ? one.Revision.CompareTo(other.Revision) : StoredItem.CompareKeys(one, other));
 
         // A checkpoint within a transaction lies before that transaction, so a reader that resumes there misses none of its rows.
-        for (var i = 0; i < changes.Count; i++)
-            yield return (changes[i], CheckpointAt(i + 1 < changes.Count ? changes[i + 1].Revision - 1 : Revision));
+        // In the transaction at which it has resumed, the checkpoint also counts the remaining rows, so that a small page makes progress.
+        // Later writes only take rows out of that transaction, so counting from its end skips none.
+        var resumed = isReset || before is not null ? 0 : changes.TakeWhile(row => row.Revision == changes[0].Revision).Count();
+        var first = resumed > 0 && checkpoint.Remaining > 0 && changes[0].Revision == after + 1 ? Math.Max(0, resumed - checkpoint.Remaining) : 0;
+        for (var i = first; i < changes.Count; i++)
+            yield return (changes[i], CheckpointAt(i + 1 < changes.Count ? changes[i + 1].Revision - 1 : Revision, scanStart, Math.Max(0, resumed - i - 1)));
     }
 
-    private TableCheckpoint CheckpointAt(ulong delivered) => new(epochs[^1].Id, Revision, delivered);
+    private TableCheckpoint CheckpointAt(ulong delivered, ulong scanStart = 0, int remaining = 0) => new(epochs[^1].Id, Revision, delivered, scanStart, remaining);
 
     /// <summary>Whether the state that issued a checkpoint is in this state's past. A restored or recreated table reuses revisions.</summary>
     private bool DescendsFrom(TableCheckpoint checkpoint)
