@@ -32,6 +32,10 @@ public abstract class PostcardConverter
     /// <summary>Describes the bytes. Those of an application's converter are unknown.</summary>
     internal virtual LayoutNode Describe(LayoutBuilder builder) => new(NodeKind.Opaque, LayoutBuilder.NameOf(Type), []);
 
+    internal abstract void WriteBoxed(ref PostcardWriter writer, object? value);
+
+    internal abstract bool TryReadBoxed(ref PostcardReader reader, out object? value);
+
     /// <summary>Moves a reader past one value.</summary>
     internal abstract bool TrySkip(ref PostcardReader reader);
 }

@@ -159,6 +159,15 @@ public abstract class PostcardConverter<T> : PostcardConverter
 
     internal sealed override bool TrySkip(ref PostcardReader reader) => TryRead(ref reader, out _);
 
+    internal sealed override void WriteBoxed(ref PostcardWriter writer, object? value) => Write(ref writer, (T)value!); // a converter refuses a null that it cannot write
+
+    internal sealed override bool TryReadBoxed(ref PostcardReader reader, out object? value)
+    {
+        var isRead = TryRead(ref reader, out var read);
+        value = read;
+        return isRead;
+    }
+
     // A converter builds the members that use it, so that those of plain values need no second virtual call.
     internal virtual MemberWriter<TOwner> CreateMemberWriter<TOwner>(Getter<TOwner, T> getter) =>
         new ConverterMemberWriter<TOwner, T>(getter, this);

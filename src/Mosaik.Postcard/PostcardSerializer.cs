@@ -114,10 +114,13 @@ public sealed class PostcardSerializer
         return WireMember.Of(shape).ConvertAll(static m => m.Property);
     }
 
+    /// <summary>Whether the default serializer encodes a type without a shape.</summary>
+    internal static bool NeedsNoShape<T>() => typeof(T).IsEnum || BuiltInConverters.Find(typeof(T)) is not null || BoxedTupleConverter<T>.IsNeeded;
+
     private PostcardConverter<T> FindConverter<T>()
     {
         var converter = (_custom.GetValueOrDefault(typeof(T)) ?? BuiltInConverters.Find(typeof(T))) as PostcardConverter<T>
-            ?? EnumOf<T>() ?? GetConverter(ShapeOf<T>());
+            ?? EnumOf<T>() ?? (BoxedTupleConverter<T>.IsNeeded && _custom.Count == 0 ? new BoxedTupleConverter<T>() : GetConverter(ShapeOf<T>()));
         LastUsed<T>.Entry = new CacheEntry<T>(this, converter);
         return converter;
     }

@@ -66,6 +66,9 @@ public sealed class CollectionDataTests : IAsyncLifetime
         Assert.Equal(Rows, await File.ReadAllTextAsync(PathOf("rows")));
         Assert.Equal(2100, (await target.GetAsync(new("x", 10)))?.ExpiresAt?.Year);
 
+        await File.WriteAllTextAsync(PathOf("edited"), Rows.Replace("2100", "2000", StringComparison.Ordinal).Replace("[3]", "[3.0]", StringComparison.Ordinal));
+        Assert.Contains("imported 1 item, and skipped 1", (await SucceedAsync("table", "import", "target", PathOf("edited"))).Errors, StringComparison.Ordinal);
+
         await SucceedAsync("table", "set", "target", """{"Site":"z","Shelf":0}""", "[]", "--ttl", "1h");
         Assert.NotNull((await target.GetAsync(new("z", 0)))?.ExpiresAt);
         Assert.Equal(Rows, (await SucceedAsync("table", "export", "target", "-", "--prefix", "x")).Output);

@@ -36,7 +36,17 @@ await using var lines = shop.Collections.Map<string, OrderLine>("lines", new() {
 await lines.SetAsync("first", new("x", 3));
 await lines.UpdateAsync("first", static line => line! with { Count = line.Count + 1 });
 var isLineRight = (await lines.GetAsync("first")).Value is { Count: 4 };
+var areRowsRight = await IsKeptAsync(Guid.NewGuid()) && await IsKeptAsync(DateOnly.MaxValue) && await IsKeptAsync(OrderKind.Sell)
+    && await IsKeptAsync(("a", OrderKind.Sell, Guid.NewGuid()));
 
 Console.WriteLine($"{(RuntimeFeature.IsDynamicCodeSupported ? "with the runtime" : "native")}: received {order}, the sum is {sum}");
 Console.WriteLine($"the first node ran {started.TotalMilliseconds:F0} ms after the start of the process");
-return isOrderRight && isLineRight && sum == 80 ? 0 : 1;
+return isOrderRight && isLineRight && areRowsRight && sum == 80 ? 0 : 1;
+
+async Task<bool> IsKeptAsync<TKey>(TKey key)
+    where TKey : notnull
+{
+    await using var table = shop.Collections.Table<TKey, Account>(typeof(TKey).Name, new() { Safety = Safety.Majority(1), Format = DatumFormat.Json(NativeJson.Default) });
+    await table.SetAsync(key, Account.With(100));
+    return await table.GetAsync(key) is { Value.Balance: 100 } row && row.Key.Equals(key);
+}

@@ -192,7 +192,8 @@ internal static class CollectionCommands
         if (import is not null)
         {
             await collection.ImportAsync(import, cancellation).ConfigureAwait(false);
-            await errors.WriteLineAsync($"imported {import.Count} {(import.Count == 1 ? "item" : "items")}").ConfigureAwait(false);
+            var skipped = import.Expired == 0 ? "" : $", and skipped {import.Expired} that had expired";
+            await errors.WriteLineAsync($"imported {import.Count} {(import.Count == 1 ? "item" : "items")}{skipped}").ConfigureAwait(false);
         }
         else if (verb.Writes)
             await collection.WriteAsync(verb.Name, words, cancellation).ConfigureAwait(false);

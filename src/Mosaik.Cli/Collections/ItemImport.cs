@@ -23,6 +23,9 @@ internal sealed class ItemImport(string source, ReadOnlyMemory<byte> content, Te
     /// <summary>How many items have been written.</summary>
     public int Count { get; private set; }
 
+    /// <summary>How many rows were skipped because they had expired.</summary>
+    public int Expired { get; set; }
+
     /// <summary>Reads a file, or stdin for "-", in UTF-8 or in UTF-16 with a byte order mark.</summary>
     public static async Task<ItemImport> ReadAsync(string path, TextWriter errors, CancellationToken cancellation)
     {
@@ -61,7 +64,7 @@ internal sealed class ItemImport(string source, ReadOnlyMemory<byte> content, Te
     /// <summary>Checks all lines, and writes their items in order.</summary>
     /// <param name="fields">The fields that an item may have.</param>
     /// <param name="read">Converts an item, and throws <see cref="FormatException"/> if it is invalid.</param>
-    /// <param name="write">Writes some items as one command.</param>
+    /// <param name="write">Writes some items as one command. It removes those that it skips from the list.</param>
     /// <param name="cancellation">Stops the import.</param>
     public async Task RunAsync<TItem>(
         string[] fields, Func<JsonElement, TItem> read, Func<List<TItem>, ValueTask<Revision>> write, CancellationToken cancellation)
@@ -79,7 +82,8 @@ internal sealed class ItemImport(string source, ReadOnlyMemory<byte> content, Te
                 throw new ToolException($"the import stopped at line {line} of {source}, and all earlier lines were imported: {error.Message}");
             }
 
-            progress.Show(Count += items.Count);
+            Count += items.Count;
+            progress.Show(Count + Expired);
         }
     }
 

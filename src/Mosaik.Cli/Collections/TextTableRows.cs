@@ -62,6 +62,9 @@ internal sealed class TextTableRows<TKey, TValue>(Table<TKey, TValue> table, Tex
         Read,
         async writes =>
         {
+            // Writing an expired row would delete the live row with its key.
+            var now = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+            import.Expired += writes.RemoveAll(write => write.Lifetime == LifetimeKind.Until && write.Milliseconds <= now);
             foreach (var chunk in writes.Chunk(TableLimits.TransactionRows))
                 await table.CommitAsync(new Proposal([], chunk), opener.Options.WriteTimeout, cancellation).ConfigureAwait(false);
             return table.Revision;

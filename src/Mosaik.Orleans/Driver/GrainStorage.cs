@@ -1,6 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Mosaik.Collections;
+using Mosaik.Primitives;
 using Mosaik.Waiting;
 using Orleans;
 using Orleans.Runtime;
@@ -42,9 +43,8 @@ internal sealed class GrainStorage : IGrainStorage, ILifecycleParticipant<ISiloL
     {
         var (eTag, bytes) = (grainState.ETag, _serializer.Serialize(grainState.State).ToArray());
 
-        // The default serializer writes types that it refuses to read. A grain's first write must fail, rather than its next activation.
-        if (eTag is null)
-            _ = _serializer.Deserialize<T>(new BinaryData(bytes));
+        // The default serializer writes types and members that it does not read. The write must fail, rather than the grain's next activation.
+        RoundTrip.Require(grainState.State, _serializer.Deserialize<T>(new BinaryData(bytes)), bytes, state => _serializer.Serialize(state).ToArray());
         var revision = await _table.CompareAndSetAsync(KeyOf(stateName, grainId), SiloTables.RevisionOf(eTag), bytes).ForOrleansAsync().ConfigureAwait(true)
             ?? throw Conflict(stateName, grainId, eTag);
         (grainState.ETag, grainState.RecordExists) = (revision.ToString(), true);

@@ -42,11 +42,11 @@ internal sealed partial class ConverterBuilder
 
         var isOrdered = enumerableShape.SupportedComparer == CollectionComparerOptions.Comparer;
         if (!enumerableShape.IsSetType)
-            return new EnumerableConverter<TEnumerable, TElement>(enumerableShape, element, isOrderedSet: false);
+            return ExtendedCollectionConverter<TEnumerable>.Around(new EnumerableConverter<TEnumerable, TElement>(enumerableShape, element, isOrderedSet: false));
         if (!isOrdered)
-            return new UnorderedSetConverter<TEnumerable, TElement>(enumerableShape, element);
+            return ExtendedCollectionConverter<TEnumerable>.Around(new UnorderedSetConverter<TEnumerable, TElement>(enumerableShape, element));
         RequireComparable<TEnumerable, TElement>();
-        return new EnumerableConverter<TEnumerable, TElement>(enumerableShape, element, isOrderedSet: true);
+        return ExtendedCollectionConverter<TEnumerable>.Around(new EnumerableConverter<TEnumerable, TElement>(enumerableShape, element, isOrderedSet: true));
     }
 
     public override object? VisitDictionary<TDictionary, TKey, TValue>(
@@ -64,7 +64,7 @@ internal sealed partial class ConverterBuilder
             : MapOrder.Bytes;
         if (order == MapOrder.Keys)
             RequireComparable<TDictionary, TKey>();
-        return new MapConverter<TDictionary, TKey, TValue>(dictionaryShape, key, value, order);
+        return ExtendedCollectionConverter<TDictionary>.Around(new MapConverter<TDictionary, TKey, TValue>(dictionaryShape, key, value, order));
     }
 
     // The state of a visit to a collection whose annotations say that no element is null.

@@ -49,6 +49,7 @@ internal sealed partial class ConverterBuilder
         [
             .. objectShape.Properties.Where(p => p.HasGetter && !members.Exists(m => m.Property == p) && HiddenState.MayBeShownBy(p))
                 .Select(p => (GetterProbe<T>)p.Accept(this, Probe)!), // VisitProperty returns one
+            .. members.Where(m => custom.Count == 0 && HiddenState.MayBeConvertedTwice(m)).Select(m => (GetterProbe<T>)m.Property.Accept(this, ExactProbe)!), // likewise
         ];
         return probes.Length == 0 ? converter : new ProbingConverter<T>(converter, probes);
     }
@@ -94,8 +95,8 @@ internal sealed partial class ConverterBuilder
     public override object? VisitProperty<TDeclaringType, TPropertyType>(
         IPropertyShape<TDeclaringType, TPropertyType> propertyShape, object? state = null)
     {
-        if (ReferenceEquals(state, Probe))
-            return new GetterProbe<TDeclaringType, TPropertyType>(propertyShape.Name, propertyShape.GetGetter());
+        if (ReferenceEquals(state, Probe) || ReferenceEquals(state, ExactProbe))
+            return new GetterProbe<TDeclaringType, TPropertyType>(propertyShape.Name, propertyShape.GetGetter(), isSerialized: ReferenceEquals(state, ExactProbe));
         var annotations = ElementAnnotations.Of(propertyShape);
         var converter = annotations.HasNoNulls ? ConverterWithoutNulls(propertyShape.PropertyType) : ConverterOf(propertyShape.PropertyType);
         if (ReferenceEquals(state, OptionalValue))
@@ -128,7 +129,7 @@ internal sealed partial class ConverterBuilder
     }
 
     private static readonly object OptionalValue = new();
-    private static readonly object Probe = new();
+    private static readonly object Probe = new(), ExactProbe = new();
 
     // A variant without members is told by its tag. What else it holds is the same tag, as in a union of F#.
     private static readonly object Variant = new();

@@ -27,7 +27,8 @@ internal static class HiddenState
     };
 
     /// <summary>
-    /// Whether a member that counts as computed may show a private field instead: there is one of its name, or both are collections.
+    /// Whether a member that counts as computed may show a private field instead: there is one of its name, or both are collections
+    /// or numbers.
     /// </summary>
     [UnconditionalSuppressMessage("Trimming", "IL2075", Justification =
         "Where fields may have been trimmed, which is where dynamic code is missing, every collection is suspected.")]
@@ -42,7 +43,8 @@ internal static class HiddenState
             {
                 var isOfAnotherProperty = field.Name.EndsWith("k__BackingField", StringComparison.Ordinal);
                 if (string.Equals(PlainName(field.Name), property.Name, StringComparison.OrdinalIgnoreCase)
-                    || (isCollection && !isOfAnotherProperty && IsCollection(field.FieldType)))
+                    || (isCollection && !isOfAnotherProperty && IsCollection(field.FieldType))
+                    || (!isOfAnotherProperty && IsNumber(field.FieldType) && IsNumber(property.PropertyType.Type)))
                     return true;
             }
         }
@@ -68,6 +70,12 @@ internal static class HiddenState
 
         return false;
     }
+
+    /// <summary>Whether a member is a number or a text that only a constructor assigns, which may convert it again when it is read.</summary>
+    public static bool MayBeConvertedTwice(WireMember member) => member is { Parameter: not null, Property.MemberInfo: PropertyInfo { CanWrite: false } property }
+        && (IsNumber(property.PropertyType) || property.PropertyType == typeof(string)) && property.DeclaringType?.Assembly != typeof(object).Assembly;
+
+    private static bool IsNumber(Type type) => Type.GetTypeCode(type) is >= TypeCode.SByte and <= TypeCode.Decimal;
 
     private static bool IsCollection(Type type) => type != typeof(string) && type.IsAssignableTo(typeof(IEnumerable));
 

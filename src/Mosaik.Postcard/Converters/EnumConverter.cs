@@ -13,7 +13,8 @@ namespace Mosaik.Postcard.Converters;
 internal sealed class EnumConverter<TEnum> : PostcardConverter<TEnum>
 {
     private readonly bool _isSigned = Type.GetTypeCode(typeof(TEnum)) is TypeCode.SByte or TypeCode.Int16 or TypeCode.Int32 or TypeCode.Int64;
-    private readonly bool _isFlags = typeof(TEnum).IsDefined(typeof(FlagsAttribute), inherit: false);
+    private readonly bool _isFlags;
+    private readonly Type _type;
     private readonly (string Name, ulong Value)[] _members;
     private readonly ulong[] _values;
     private readonly ulong _allBits;
@@ -21,11 +22,14 @@ internal sealed class EnumConverter<TEnum> : PostcardConverter<TEnum>
     // All values below this are valid, which spares most enums the search.
     private readonly ulong _denseCount = 1;
 
-    public EnumConverter()
+    /// <param name="type">The enum, if <typeparamref name="TEnum"/> is only its underlying type.</param>
+    public EnumConverter(Type? type = null)
     {
-        var values = Enum.GetValuesAsUnderlyingType(typeof(TEnum)).Cast<IConvertible>()
+        _type = type ?? typeof(TEnum);
+        _isFlags = _type.IsDefined(typeof(FlagsAttribute), inherit: false);
+        var values = Enum.GetValuesAsUnderlyingType(_type).Cast<IConvertible>()
             .Select(value => _isSigned ? (ulong)value.ToInt64(null) : value.ToUInt64(null));
-        _members = [.. Enum.GetNames(typeof(TEnum)).Zip(values).OrderBy(static m => m.Second).ThenBy(static m => m.First, StringComparer.Ordinal)];
+        _members = [.. Enum.GetNames(_type).Zip(values).OrderBy(static m => m.Second).ThenBy(static m => m.First, StringComparer.Ordinal)];
         _values = [.. _members.Select(static m => m.Value).Distinct()];
         _allBits = _values.Aggregate(0UL, static (all, value) => all | value);
         while (Array.BinarySearch(_values, _denseCount) >= 0)
@@ -38,7 +42,7 @@ internal sealed class EnumConverter<TEnum> : PostcardConverter<TEnum>
     {
         var number = ToNumber(value);
         if (number >= _denseCount && !IsValid(number))
-            PostcardWriter.Refuse($"{typeof(TEnum)} has no member with the value {value}.");
+            PostcardWriter.Refuse($"{_type} has no member with the value {value}.");
         writer.WriteUInt64(number);
     }
 
@@ -91,7 +95,7 @@ internal sealed class EnumConverter<TEnum> : PostcardConverter<TEnum>
             : _members;
         return new LayoutNode(
             _isFlags ? NodeKind.Flags : NodeKind.Enum,
-            LayoutBuilder.NameOf(Type),
+            LayoutBuilder.NameOf(_type),
             [.. members.Select(static m => new LayoutMember(LayoutCodec.Shorten(m.Name), LayoutMember.NoType, m.Value))]);
     }
 }

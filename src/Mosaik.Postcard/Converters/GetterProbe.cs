@@ -19,14 +19,23 @@ internal abstract class GetterProbe<TOwner>(string name)
 
     /// <summary>How much the member shows: the count of a collection, else 1 for anything but nothing. Null if its getter fails.</summary>
     public abstract int? SizeIn(TOwner owner);
+
+    /// <summary>Whether the member is serialized and still has another value in a copy.</summary>
+    public abstract bool IsChanged(TOwner owner, TOwner copy);
 }
 
 /// <inheritdoc/>
-internal sealed class GetterProbe<TOwner, T>(string name, Getter<TOwner, T> getter) : GetterProbe<TOwner>(name)
+internal sealed class GetterProbe<TOwner, T>(string name, Getter<TOwner, T> getter, bool isSerialized) : GetterProbe<TOwner>(name)
 {
+    /// <inheritdoc/>
+    public override bool IsChanged(TOwner owner, TOwner copy) => isSerialized && !EqualityComparer<T>.Default.Equals(getter(ref owner), getter(ref copy));
+
     /// <inheritdoc/>
     public override int? SizeIn(TOwner owner)
     {
+        // A number has no larger size to prove, so its getter need not run again.
+        if (Proven > 0 && (isSerialized || typeof(T).IsPrimitive || typeof(T) == typeof(decimal)))
+            return Proven;
         try
         {
             var value = getter(ref owner);

@@ -23,7 +23,7 @@ internal sealed class ProbingConverter<T>(PostcardConverter<T> inner, GetterProb
         foreach (var probe in probes)
         {
             if (probe.SizeIn(value) is { } size && size > probe.Proven)
-                Try(probe, size, writer.Written[start..]);
+                Try(probe, value, size, writer.Written[start..]);
         }
     }
 
@@ -34,10 +34,13 @@ internal sealed class ProbingConverter<T>(PostcardConverter<T> inner, GetterProb
     internal override bool TryReadOutermost(ref PostcardReader reader, [MaybeNullWhen(false)] out T value) =>
         inner.TryReadOutermost(ref reader, out value);
 
-    private void Try(GetterProbe<T> probe, int size, ReadOnlySpan<byte> image)
+    private void Try(GetterProbe<T> probe, T value, int size, ReadOnlySpan<byte> image)
     {
         // An image that the type itself refuses is told where it is read.
-        if (inner.TryDecode(image, out var copy).IsSuccess && probe.SizeIn(copy!) < size) // there is one on success
+        var isRead = inner.TryDecode(image, out var copy).IsSuccess;
+        if (isRead && probe.IsChanged(value, copy!)) // there is one on success
+            PostcardWriter.Refuse($"The constructor of {typeof(T)} changes the member '{probe.Name}' each time it is read. Convert the value in a factory method instead.");
+        if (isRead && probe.SizeIn(copy!) < size) // there is one on success
         {
             PostcardWriter.Refuse(
                 $"The member '{probe.Name}' of {typeof(T)} exposes a private field and has no public setter, so its value would "

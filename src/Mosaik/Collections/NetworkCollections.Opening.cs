@@ -218,9 +218,7 @@ public sealed partial class NetworkCollections
     private static (string, LayoutUse, PostcardConverter) KeyRole<T>(string role) => (role, LayoutUse.Key, ValueForm<T>.Instance.Converter);
 
     private static GroupLayouts? LayoutsOf((string, LayoutUse, PostcardConverter)[] keys, ValueCodec? values) =>
-        Layout.OfTypesWithMembers(values?.Converter is { } converter ? [.. keys, ("value", LayoutUse.Value, converter)] : keys) is { } layout
-            ? new(layout)
-            : null;
+        (values is null ? Layout.OfTypesWithMembers(keys) : values.LayoutWith(keys)) is { } layout ? new(layout) : null;
 
     private ValueCodec<T> ValuesOf<T>(StoreId store, DatumFormat? format) => ValueCodec.Create<T>(format ?? _context.DefaultFormat, store);
 

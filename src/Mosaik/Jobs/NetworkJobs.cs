@@ -5,7 +5,6 @@ using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Jobs.Driver;
 using Mosaik.Networking;
-using Mosaik.Postcard;
 using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
 
@@ -49,11 +48,11 @@ public sealed class NetworkJobs
         options ??= new WorkQueueOptions();
         var format = options.Format ?? (_groups.Context.DefaultFormat is { IsPostcard: false } chosen ? chosen : DatumFormat.Json());
         var values = ValueCodec.Create<T>(format, StoreId.From(name));
-        return new WorkQueue<T>(Open(new QueueIdentity(name, options.Secret, format.WireName ?? _names.Resolve(typeof(T))), options, values.Converter), values);
+        return new WorkQueue<T>(Open(new QueueIdentity(name, options.Secret, format.WireName ?? _names.Resolve(typeof(T))), options, values.LayoutWith([])), values);
     }
 
     /// <summary>Opens a queue without its payload type.</summary>
-    internal JobDriver Open(QueueIdentity identity, WorkQueueOptions options, PostcardConverter? converter)
+    internal JobDriver Open(QueueIdentity identity, WorkQueueOptions options, Layout? layout)
     {
         options.Validate();
         var safety = options.Safety ?? _groups.DefaultSafety;
@@ -61,7 +60,6 @@ public sealed class NetworkJobs
             safety != Safety.Available, nameof(options.Safety),
             $"of the work queue \"{identity.Name}\" must be Majority or Strict, or both sides of a network partition could run the same job. "
             + "Set Mosaik:Replicas (NetworkOptions.Replicas) to the number of voting replicas: usually 3, or 1 for a single process");
-        var layout = converter is null ? null : Layout.OfTypesWithMembers([("value", LayoutUse.Value, converter)]);
         var group = new GroupOptions
         {
             Safety = safety,

@@ -38,6 +38,13 @@ public sealed class SiloStorageTests : IAsyncDisposable
 
         var error = await Assert.ThrowsAsync<OrleansException>(() => storage.WriteStateAsync("large", grain, new GrainState<string>(new('x', 3 << 20))));
         Assert.Contains("2,097,152 bytes", error.Message);
+
+        // The serializer reverses a stack, which shows only in a later write.
+        var stack = new Stack<int>([1]);
+        var history = new GrainState<Stack<int>>(stack);
+        await storage.WriteStateAsync("history", grain, history);
+        stack.Push(2);
+        await Assert.ThrowsAsync<InvalidDataException>(() => storage.WriteStateAsync("history", grain, history));
     }
 
     [Fact]

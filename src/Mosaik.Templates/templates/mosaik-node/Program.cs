@@ -46,6 +46,6 @@ void Leave(PosixSignalContext signal)
 
 internal sealed record Visit(string Machine, DateTimeOffset At);
 
-[JsonSourceGenerationOptions(UseStringEnumConverter = true)] // stored values keep their meaning when an enum is renumbered
+[JsonSourceGenerationOptions(IncludeFields = true, UseStringEnumConverter = true)] // stored values keep their meaning when an enum is renumbered
 [JsonSerializable(typeof(Visit))]
 internal sealed partial class NodeJson : JsonSerializerContext;

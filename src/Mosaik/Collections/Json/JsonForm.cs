@@ -22,7 +22,7 @@ internal abstract class JsonForm
     /// <param name="role">Its role in the layout.</param>
     /// <param name="recorded">The layout of the collection; null if it has none.</param>
     public static JsonForm Of(string typeName, string role, Layout? recorded) =>
-        typeName == DatumFormat.Json().WireName ? new Stored()
+        typeName == DatumFormat.Json().WireName ? new Stored(JsonLayout.SchemaOf(recorded))
         : IsFormat(typeName) ? Opaque
         : recorded?.FindRole(role) is { } described ? new Described(recorded, described.Type)
         : NamedLayout.Of(typeName) is { } layout ? new Described(layout, layout.Roles[0].Type)
@@ -55,11 +55,25 @@ internal abstract class JsonForm
         protected override string? Decode(ReadOnlyMemory<byte> bytes) => null;
     }
 
-    private sealed class Stored : JsonForm
+    private sealed class Stored(Layout? schema) : JsonForm
     {
-        public override byte[] FromJson(JsonElement json) => json.ValueKind == JsonValueKind.Null
-            ? throw new FormatException("a collection does not store null")
-            : Encoding.UTF8.GetBytes(json.GetRawText());
+        public override byte[] FromJson(JsonElement json)
+        {
+            if (json.ValueKind == JsonValueKind.Null)
+                throw new FormatException("a collection does not store null");
+            if (schema is null)
+                return Encoding.UTF8.GetBytes(json.GetRawText());
+            try
+            {
+                var bytes = Encoding.UTF8.GetBytes(JsonText.Write(writer => new SchemaNormalizer(schema, writer).Write(json, schema.Roles[0].Type, "value")));
+                JsonDocument.Parse(bytes, new JsonDocumentOptions { MaxDepth = schema.Nodes[0].Size }).Dispose();
+                return bytes;
+            }
+            catch (Exception error) when (error is JsonException or InvalidOperationException)
+            {
+                throw new FormatException("the value is nested too deeply, or has text that is not valid Unicode", error);
+            }
+        }
 
         protected override string? Decode(ReadOnlyMemory<byte> bytes)
         {

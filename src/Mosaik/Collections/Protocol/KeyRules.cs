@@ -21,15 +21,15 @@ internal static class KeyRules
             return reason;
 
         // Plain types need no shape, which programs without dynamic code have for their own types only.
-        return typeof(T).IsPrimitive || typeof(T) == typeof(string) || typeof(T).Namespace == typeof(Primitives.PeerId).Namespace
-            ? null
+        return PostcardSerializer.NeedsNoShape<T>() || typeof(T).Namespace == typeof(Primitives.PeerId).Namespace
+            ? typeof(T).GenericTypeArguments.Select(WhyNot).FirstOrDefault(static r => r is not null)
             : WhyNot(PostcardSerializer.ShapeOf<T>(), []);
     }
 
     /// <summary>A part of a key that whoever reads the key can change; null = none.</summary>
     /// <typeparam name="T">The type, which can be a key.</typeparam>
     public static string? MutablePart<T>() =>
-        typeof(T).IsValueType || typeof(T) == typeof(string) || PostcardSerializer.ShapeOf<T>() is not IObjectTypeShape shape
+        typeof(T).IsValueType || PostcardSerializer.NeedsNoShape<T>() || PostcardSerializer.ShapeOf<T>() is not IObjectTypeShape shape
             ? null
             : shape.Properties.FirstOrDefault(static p => IsMutable(p.MemberInfo))?.Name;
 

@@ -62,7 +62,8 @@ internal static class RustKeys
 
     /// <summary>What is hashed of a type's values; null when that is not known.</summary>
     /// <typeparam name="T">The type.</typeparam>
-    public static HashedBytes? Of<T>() => Simple.GetValueOrDefault(typeof(T)) ?? Of(PostcardSerializer.ShapeOf<T>(), []);
+    public static HashedBytes? Of<T>() => Simple.GetValueOrDefault(typeof(T))
+        ?? (!RuntimeFeature.IsDynamicCodeSupported && PostcardSerializer.NeedsNoShape<T>() ? null : Of(PostcardSerializer.ShapeOf<T>(), []));
 
     private static HashedBytes? Of(ITypeShape shape, HashSet<ITypeShape> open)
     {

@@ -35,7 +35,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         Format = MachineFormat.Of(machine, format);
         Commands = machine.CommandCodec ?? (machine is IFeatureLevels<TCommand> && Format.IsPostcard
             ? new PostcardDatumCodec<TCommand> { Form = PostcardForm.Canonical }
-            : MachineFormat.CodecOf<TCommand>(Format));
+            : MachineFormat.CommandCodecOf<TCommand>(Format));
         Queries = machine.QueryCodec ?? MachineFormat.CodecOf<TQuery>(Format);
         Results = machine.ResultCodec ?? MachineFormat.CodecOf<TResult>(Format);
     }

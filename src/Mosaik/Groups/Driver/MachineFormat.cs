@@ -16,6 +16,13 @@ internal static class MachineFormat
     public static IDatumCodec<T> CodecOf<T>(DatumFormat format) =>
         format.IsPostcard || typeof(T) == typeof(Unit) ? new PostcardDatumCodec<T>() : new ReadBackCodec<T>(format.GetCodec<T>());
 
+    /// <summary>
+    /// The same for commands. Replicas would diverge if only some versions of this library restored a member, so a command that needs
+    /// <see cref="JsonSetters"/> is refused.
+    /// </summary>
+    public static IDatumCodec<T> CommandCodecOf<T>(DatumFormat format) =>
+        CodecOf<T>(format) is var codec && codec is ReadBackCodec<T> { Inner: JsonDatumCodec<T> json } ? new ReadBackCodec<T>(json.WithoutSetters()) : codec;
+
     /// <summary>The state sync with another name in place of the state machine's class name; null keeps that name.</summary>
     public static IStateSync Renamed(IStateSync sync, string? machineName) => (machineName, sync) switch
     {

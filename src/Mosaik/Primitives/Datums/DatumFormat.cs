@@ -49,7 +49,7 @@ public abstract class DatumFormat
 
     /// <summary>
     /// JSON through System.Text.Json, with its default options plus <see cref="JsonSerializerOptions.IncludeFields"/>, so that tuples keep
-    /// their items. Enums are written as numbers, and read from numbers or names. It uses reflection; a trimmed or Native AOT application
+    /// their items. Members without a public setter are restored too. Enums are written as numbers, and read from numbers or names. It uses reflection; a trimmed or Native AOT application
     /// must pass a <see cref="JsonSerializerContext"/> instead.
     /// </summary>
     /// <returns>The format, whose name is <c>json</c>.</returns>

@@ -8,6 +8,9 @@ namespace Mosaik.Primitives;
 /// <summary>JSON through System.Text.Json.</summary>
 internal sealed class JsonFormat(JsonSerializerOptions options) : DatumFormat("json")
 {
+    // Formats with the same options share their contracts, which are expensive to build.
+    private static readonly ConditionalWeakTable<JsonSerializerOptions, JsonSerializerOptions> Readers = [];
+
     /// <summary>The format for callers that pass no options.</summary>
     public static JsonFormat Default { get; } = new(CreateDefaultOptions());
 
@@ -26,7 +29,7 @@ internal sealed class JsonFormat(JsonSerializerOptions options) : DatumFormat("j
             else if (options.TypeInfoResolver is not null)
                 options.MakeReadOnly();
             if (options.TypeInfoResolver is not null && options.TryGetTypeInfo(typeof(T), out var type))
-                return new JsonDatumCodec<T>((JsonTypeInfo<T>)type);
+                return new JsonDatumCodec<T>((JsonTypeInfo<T>)type, Readers.GetValue(options, JsonSetters.AddTo));
         }
         catch (Exception error) when (error is InvalidOperationException or ArgumentException)
         {

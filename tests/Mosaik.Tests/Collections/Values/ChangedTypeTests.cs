@@ -243,6 +243,21 @@ public sealed class ChangedTypeTests : IDisposable
     });
 
     [Fact]
+    public void A_renumbered_enum_in_json_is_refused_by_peers_and_by_the_directory() => _stored.Run(async () =>
+    {
+        var hosts = await _stored.StartAsync(3);
+        var options = new CollectionOptions { Safety = Safety.Majority(3), Format = DatumFormat.Json() };
+        var first = await RestartAsync<Tuple<Size>>(hosts, options);
+        await first[0].SetAsync("ann", new(Size.Large));
+        await HasAsync(first, "ann", new(Size.Large));
+        var joining = (await _stored.StartAsync(1))[0];
+        await IsRefusedAsync(Open<Tuple<InsertedSize>>(joining, options), "InsertedSize.Large has the number 2", new(default));
+        await _stored.StopAsync(joining);
+        await IsRefusedAsync((await RestartAsync<Tuple<InsertedSize?>>(hosts, options))[0], "InsertedSize.Large has the number 2", new(default));
+        await HasAsync(await RestartAsync<Tuple<AppendedSize, int>>(hosts, options), "ann", new(AppendedSize.Large, 0));
+    });
+
+    [Fact]
     public void A_changed_key_is_refused_in_every_format() => _stored.Run(async () =>
     {
         var hosts = await _stored.StartAsync(2);
@@ -321,6 +336,12 @@ public sealed class ChangedTypeTests : IDisposable
         Assert.Equal(OfflineOutcome.NotSubmitted, error.Outcome);
         Assert.Contains(reason, error.Message, StringComparison.Ordinal);
     }
+
+    private enum Size { Small, Large }
+
+    private enum InsertedSize { Small, Medium, Large }
+
+    private enum AppendedSize { Small, Large, Medium }
 
     /// <param name="Ann">The stored customer as the second release has to see her.</param>
     /// <param name="Refusal">A part of the message if postcard refuses the change.</param>

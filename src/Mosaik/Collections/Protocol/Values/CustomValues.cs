@@ -22,7 +22,7 @@ internal sealed class CustomValues<T>(DatumFormat format, IDatumCodec<T> codec, 
     }
 
     /// <inheritdoc/>
-    protected override bool IsEquivalent(T value, ReadOnlySpan<byte> encoded)
+    protected override bool IsEquivalent(T value, ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded)
     {
         var expected = Decode(encoded);
         if (codec is IEqualityComparer<T> comparer)

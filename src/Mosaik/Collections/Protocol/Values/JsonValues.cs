@@ -1,10 +1,13 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Text.Json;
+using Mosaik.Groups.Protocol.Layouts;
+using Mosaik.Postcard;
+using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol.Values;
 
-/// <summary>JSON values. Whitespace, the order of properties, and properties that the type does not have do not affect equality.</summary>
+/// <summary>JSON values. Whitespace, the order of properties, and unknown or computed properties do not affect equality.</summary>
 /// <param name="format">The format.</param>
 /// <param name="codec">Its codec for the type.</param>
 /// <param name="store">The collection, for error messages.</param>
@@ -27,26 +30,39 @@ internal sealed class JsonValues<T>(DatumFormat format, JsonDatumCodec<T> codec,
         if (!TryDecode(stored, out var old))
             return replacement;
         var known = Write(old);
-        if (stored.SequenceEqual(known) || !TryDecode(replacement, out var value) || !AreSameCase(value, old))
+        if (stored.SequenceEqual(known) || View(stored, known) is not { HasUnknown: true } original)
             return replacement;
-        var merged = UnknownJsonProperties.Keep(Parse(stored), Parse(known), Parse(replacement), codec.Options);
+        var merged = new UnknownJsonProperties(entersConverters: true).Keep(original, View(replacement, replacement), codec.Options);
 
         // A converter may accept a property under a former name. If that property were kept, it would override the update.
-        return TryDecode(merged, out var check) && IsSameJson(Write(check), Write(value)) ? merged : replacement;
+        if (!IsEquivalent(merged, Write(Decode(replacement))))
+            merged = new UnknownJsonProperties(entersConverters: false).Keep(original, View(replacement, replacement), codec.Options);
+        return CanDecode(merged) ? merged : throw new InvalidDataException("The update cannot keep the properties of another release. Replace the value with SetAsync to discard them.", WhyUndecodable(merged));
     }
+
+    /// <inheritdoc/>
+    public override Layout? LayoutWith((string, LayoutUse, PostcardConverter)[] keys) => JsonLayout.Extend(base.LayoutWith(keys), codec.Reader, GroupLayouts.MaxBytes);
+
+    /// <inheritdoc/>
+    protected override void RequireSame(T value, T copy, byte[] bytes) => RoundTrip.Require(value, copy, codec.Contract);
 
     /// <inheritdoc/>
     protected override byte[] Write(T value) => codec.Encode(value);
 
     /// <inheritdoc/>
-    protected override bool IsEquivalent(T value, ReadOnlySpan<byte> encoded) => IsSameJson(Write(value), encoded);
+    protected override bool IsEquivalent(T value, ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded)
+    {
+        var known = Write(value);
+        return encoded.SequenceEqual(known) || (View(stored, known) is var view && view.Matches(View(encoded, encoded), stored.SequenceEqual(known) ? view : View(stored, Write(Decode(stored)))));
+    }
 
     /// <inheritdoc/>
     protected override Exception WhyUndecodable(ReadOnlySpan<byte> bytes) =>
         codec.Decode(bytes, out _) ?? new InvalidDataException("The JSON value is null.");
 
-    private bool IsSameJson(ReadOnlySpan<byte> one, ReadOnlySpan<byte> other) =>
-        one.SequenceEqual(other) || JsonElement.DeepEquals(Parse(one), Parse(other));
-
-    private JsonElement Parse(ReadOnlySpan<byte> json) => JsonElement.Parse(json, _parsing);
+    private JsonView View(ReadOnlySpan<byte> json, ReadOnlySpan<byte> known)
+    {
+        var parsed = JsonElement.Parse(json, _parsing);
+        return new(parsed, json.SequenceEqual(known) ? parsed : JsonElement.Parse(known, _parsing), codec.Contract);
+    }
 }

@@ -43,7 +43,7 @@ internal sealed class PostcardValues<T>(StoreId store) : ValueCodec<T>(DatumForm
     protected override byte[] Write(T value) => _converter.Encode(in value);
 
     /// <inheritdoc/>
-    protected override bool IsEquivalent(T value, ReadOnlySpan<byte> encoded) => encoded.SequenceEqual(Write(value));
+    protected override bool IsEquivalent(T value, ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded) => encoded.SequenceEqual(Write(value));
 
     /// <inheritdoc/>
     protected override Exception WhyUndecodable(ReadOnlySpan<byte> bytes)

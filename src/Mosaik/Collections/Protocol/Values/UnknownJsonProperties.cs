@@ -1,111 +1,112 @@
 using System.Buffers;
-using System.Runtime.InteropServices;
 using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
+using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol.Values;
 
-/// <summary>
-/// Copies the properties that this release does not know from a stored JSON value into its replacement. A property is unknown if decoding
-/// and encoding the stored value drops it.
-/// </summary>
-/// <remarks>
-/// Objects are matched by property name, at any depth. Array elements have no identity, so only an element that the update has left
-/// unchanged keeps its unknown properties, wherever it has moved.
-/// </remarks>
-internal static class UnknownJsonProperties
+/// <summary>Copies the properties that this release does not know from a stored JSON value into its replacement.</summary>
+/// <param name="entersConverters">Whether to do so also within the JSON of custom converters.</param>
+internal sealed class UnknownJsonProperties(bool entersConverters)
 {
-    private const string Discriminator = "$type";
+    private readonly Dictionary<JsonView, JsonView> _origins = [];
 
     /// <summary>Returns the replacement with the unknown properties.</summary>
-    /// <param name="stored">The stored value.</param>
-    /// <param name="known">The stored value after this release has decoded and encoded it.</param>
-    /// <param name="replacement">The new value.</param>
-    /// <param name="options">The user's options.</param>
-    public static byte[] Keep(JsonElement stored, JsonElement known, JsonElement replacement, JsonSerializerOptions options)
+    /// <exception cref="InvalidDataException">They cannot be kept.</exception>
+    public byte[] Keep(JsonView stored, JsonView replacement, JsonSerializerOptions options)
     {
+        if (All(stored).Any(static part => part.Type?.HasProperties() == true && part.Type.Find("$id") is null
+            && part.Json.ValueKind == JsonValueKind.Object && part.Json.TryGetProperty("$id", out _)))
+            throw Refusal(stored, "the ids of ReferenceHandler.Preserve change with every write");
+        Match(stored, replacement);
+
+        // An object that has disappeared in one place and appeared in another has moved.
+        var used = _origins.Values.ToHashSet();
+        var removed = Removed(stored, used).Where(static part => part.HasUnknown)
+            .ToLookup(static part => (part.Type, part.Id ?? part.Head));
+        foreach (var part in All(replacement).Where(part => removed.Count > 0 && !_origins.ContainsKey(part)))
+        {
+            var similar = removed[(part.Type, part.Id ?? part.Head)];
+            var same = similar.Where(other => part.Id is not null || other.Fingerprint == part.Fingerprint).DistinctBy(static other => other.Json.GetRawText(), StringComparer.Ordinal);
+            if (similar.FirstOrDefault() is { } first)
+                Match(same.ToArray() is [var origin] ? origin : throw Refusal(first, "it may have moved an object that has no unique Id property"), part);
+        }
+
         var output = new ArrayBufferWriter<byte>();
-        var names = options.PropertyNameCaseInsensitive ? StringComparer.OrdinalIgnoreCase : StringComparer.Ordinal;
         using (var writer = new Utf8JsonWriter(output, new JsonWriterOptions { Encoder = options.Encoder }))
-            Write(writer, stored, known, replacement, names);
+            Write(writer, replacement);
         return output.WrittenSpan.ToArray();
     }
 
-    private static void Write(Utf8JsonWriter writer, JsonElement stored, JsonElement known, JsonElement replacement, StringComparer names)
+    private static IEnumerable<JsonView> All(JsonView value) => value.Children.SelectMany(All).Prepend(value);
+
+    /// <summary>The outermost objects that are the origin of nothing. Their parts, such as an amount, can equal new ones by chance.</summary>
+    private static IEnumerable<JsonView> Removed(JsonView value, HashSet<JsonView> used) =>
+        value.Type?.Kind == JsonTypeInfoKind.Object && !used.Contains(value) ? [value] : value.Children.SelectMany(child => Removed(child, used));
+
+    private static InvalidDataException Refusal(JsonView stored, string reason)
     {
-        var kind = stored.ValueKind == known.ValueKind && known.ValueKind == replacement.ValueKind ? known.ValueKind : JsonValueKind.Undefined;
-        if (kind == JsonValueKind.Object && CaseOf(known) == CaseOf(replacement))
-            WriteObject(writer, stored, known, replacement, names);
-        else if (kind == JsonValueKind.Array && stored.GetArrayLength() == known.GetArrayLength())
-            WriteArray(writer, stored, known, replacement);
+        var owner = All(stored).First(static part => part.Unknown.Length > 0);
+        return new InvalidDataException(
+            $"Another release has stored the property \"{JsonEncodedText.Encode(owner.Unknown[0].Name)}\" in {owner.Type?.Type.Name ?? "the value"}. The update cannot keep it, "
+            + $"because {reason}. Retry on a release that declares the property, or replace the value with SetAsync to discard it.");
+    }
+
+    private void Match(JsonView? stored, JsonView replacement)
+    {
+        if (stored is null || !stored.IsSameCase(replacement) || (stored.Type is null && !entersConverters))
+            return;
+        _origins[replacement] = stored;
+        foreach (var (name, member) in replacement.Members)
+            Match(stored.Members.GetValueOrDefault(name), member);
+        if (stored.Elements.Length == 0)
+            return;
+        var origins = new ElementOrigins(stored.Elements, replacement.Elements).Find()
+            ?? throw Refusal(stored, "the changed array elements have no unique Id property that identifies them");
+        foreach (var (origin, element) in origins.Zip(replacement.Elements))
+            Match(origin, element);
+    }
+
+    private void Write(Utf8JsonWriter writer, JsonView value)
+    {
+        if (value.Json.ValueKind == JsonValueKind.Object)
+        {
+            WriteObject(writer, value, _origins.GetValueOrDefault(value));
+        }
+        else if (value.Json.ValueKind == JsonValueKind.Array)
+        {
+            writer.WriteStartArray();
+            foreach (var element in value.Elements)
+                Write(writer, element);
+            writer.WriteEndArray();
+        }
         else
-            WriteUnchanged(writer, replacement);
+        {
+            value.Json.WriteTo(writer);
+        }
     }
 
-    private static void WriteObject(Utf8JsonWriter writer, JsonElement stored, JsonElement known, JsonElement replacement, StringComparer names)
+    private void WriteObject(Utf8JsonWriter writer, JsonView value, JsonView? origin)
     {
-        var (storedByName, knownByName, written) = (ByName(stored, names), ByName(known, names), new HashSet<string>(names));
+        var unknown = Array.FindAll(origin?.Unknown ?? [], property => !value.Members.ContainsKey(property.Name));
+
+        // An unknown first property may be a type discriminator, which must stay first, unless this release writes one.
+        var leading = unknown is [var first, ..] && origin?.Json.EnumerateObject().First().Name == first.Name
+            && (value.Members.Count == 0 || value.Type is null || value.Type.Find(value.Members.GetAt(0).Key) is not null) ? 1 : 0;
         writer.WriteStartObject();
-        foreach (var property in replacement.EnumerateObject())
+        foreach (var property in unknown.AsSpan(0, leading))
+            property.WriteTo(writer);
+        foreach (var property in value.Json.EnumerateObject())
         {
-            var name = property.Name;
-            written.Add(name);
-            writer.WritePropertyName(name);
-            Write(writer, storedByName.GetValueOrDefault(name), knownByName.GetValueOrDefault(name), property.Value, names);
-        }
-
-        foreach (var property in stored.EnumerateObject())
-        {
-            if (knownByName.ContainsKey(property.Name) || !written.Add(property.Name))
-                continue;
             writer.WritePropertyName(property.Name);
-            WriteUnchanged(writer, property.Value);
+            if (value.Members.TryGetValue(property.Name, out var member))
+                Write(writer, member);
+            else
+                property.Value.WriteTo(writer);
         }
 
+        foreach (var property in unknown.AsSpan(leading))
+            property.WriteTo(writer);
         writer.WriteEndObject();
-    }
-
-    private static void WriteArray(Utf8JsonWriter writer, JsonElement stored, JsonElement known, JsonElement replacement)
-    {
-        // This release has encoded both the known and the new elements, so an unchanged element has the same text in both.
-        var originals = new Dictionary<string, Queue<JsonElement>>(StringComparer.Ordinal);
-        foreach (var (original, element) in stored.EnumerateArray().Zip(known.EnumerateArray()))
-        {
-            if (Contains(original, element))
-                (CollectionsMarshal.GetValueRefOrAddDefault(originals, element.GetRawText(), out _) ??= []).Enqueue(original);
-        }
-
-        writer.WriteStartArray();
-        foreach (var element in replacement.EnumerateArray())
-        {
-            var isUnchanged = originals.TryGetValue(element.GetRawText(), out var queue) && queue.Count > 0;
-            WriteUnchanged(writer, isUnchanged ? queue!.Dequeue() : element); // it was found
-        }
-
-        writer.WriteEndArray();
-    }
-
-    /// <summary>
-    /// Whether a stored element can be the origin of the known element at the same index. It need not be: a stack or a sorted set
-    /// reorders its elements when it is decoded.
-    /// </summary>
-    private static bool Contains(JsonElement stored, JsonElement known) => stored.ValueKind == known.ValueKind && known.ValueKind switch
-    {
-        JsonValueKind.Object => known.EnumerateObject().All(p => !stored.TryGetProperty(p.Name, out var value) || Contains(value, p.Value)),
-        JsonValueKind.Array => stored.GetArrayLength() == known.GetArrayLength()
-            && stored.EnumerateArray().Zip(known.EnumerateArray()).All(static pair => Contains(pair.First, pair.Second)),
-        _ => JsonElement.DeepEquals(stored, known),
-    };
-
-    // Stored JSON may have comments or trailing commas that the user's options allow, so it is not copied as raw text.
-    private static void WriteUnchanged(Utf8JsonWriter writer, JsonElement value) => value.WriteTo(writer);
-
-    private static string? CaseOf(JsonElement value) => value.TryGetProperty(Discriminator, out var name) ? name.GetRawText() : null;
-
-    private static Dictionary<string, JsonElement> ByName(JsonElement value, StringComparer names)
-    {
-        var properties = new Dictionary<string, JsonElement>(names);
-        foreach (var property in value.EnumerateObject())
-            properties[property.Name] = property.Value;
-        return properties;
     }
 }

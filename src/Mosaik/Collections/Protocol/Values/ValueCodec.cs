@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using Mosaik.Postcard;
+using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol.Values;
@@ -22,6 +23,10 @@ internal abstract class ValueCodec(DatumFormat format)
 
     /// <summary>The postcard converter of the values; null for any other format.</summary>
     public virtual PostcardConverter? Converter => null;
+
+    /// <summary>The layout of the keys and the values; null if there is nothing to describe.</summary>
+    public virtual Layout? LayoutWith((string, LayoutUse, PostcardConverter)[] keys) =>
+        Layout.OfTypesWithMembers(Converter is { } converter ? [.. keys, ("value", LayoutUse.Value, converter)] : keys);
 
     /// <summary>Creates the codec of a collection or cache.</summary>
     /// <exception cref="NotSupportedException">The format cannot serialize the type.</exception>
@@ -49,14 +54,18 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
     /// <summary>Whether every value has exactly one encoding in every release, so that equal bytes and equal values are the same thing.</summary>
     public virtual bool HasOneEncoding => false;
 
-    /// <summary>Encodes a value, and throws if the bytes cannot be decoded again: no replica could read them.</summary>
+    /// <summary>Encodes a value, and throws if the bytes cannot be decoded to the same value.</summary>
     public virtual byte[] Encode(T value)
     {
         if (value is null && !typeof(T).IsValueType)
             throw new InvalidDataException("A value must not be null.");
         var bytes = Write(value);
-        if (TryDecode(bytes, out _))
+        if (TryDecode(bytes, out var copy))
+        {
+            RequireSame(value, copy, bytes);
             return bytes;
+        }
+
         var cause = WhyUndecodable(bytes);
         throw new InvalidDataException($"The value cannot be read back from its {Format.Name} encoding: {cause.Message}", cause);
     }
@@ -85,7 +94,7 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
     /// <param name="stored">Bytes that any release may have written.</param>
     /// <param name="encoded">A result of <see cref="Encode"/>.</param>
     public bool IsEquivalent(ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded) => stored.SequenceEqual(encoded)
-        || (!HasOneEncoding && TryDecode(stored, out var value) && IsEquivalent(value, encoded));
+        || (!HasOneEncoding && TryDecode(stored, out var value) && IsEquivalent(value, stored, encoded));
 
     /// <summary>Adds to a replacement the members of the stored value that this release does not know.</summary>
     /// <param name="stored">The value that is being replaced.</param>
@@ -95,11 +104,14 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
     /// <summary>Whether two values have the same runtime type. Members that were added to one union case do not belong to another.</summary>
     protected static bool AreSameCase(T one, T other) => one is not null && one.GetType() == other?.GetType();
 
+    /// <summary>Throws if the copy that was decoded from the bytes of a value differs from it.</summary>
+    protected virtual void RequireSame(T value, T copy, byte[] bytes) => RoundTrip.Require(value, copy, bytes, Write);
+
     /// <summary>Encodes a value without checking the result.</summary>
     protected abstract byte[] Write(T value);
 
-    /// <summary>Whether a decoded value is the one with the given encoding.</summary>
-    protected abstract bool IsEquivalent(T value, ReadOnlySpan<byte> encoded);
+    /// <summary>Whether a value, which was decoded from the stored bytes, is the one with the given encoding.</summary>
+    protected abstract bool IsEquivalent(T value, ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded);
 
     /// <summary>Why <see cref="TryDecode"/> rejects some bytes.</summary>
     protected abstract Exception WhyUndecodable(ReadOnlySpan<byte> bytes);

@@ -24,6 +24,8 @@ internal sealed record GroupLayouts(Layout Data)
     /// <summary>The layouts of a state machine; null if its commands are <see cref="Unit"/>, or have a codec or converter of their own.</summary>
     public static GroupLayouts? Of<TCommand, TQuery, TResult>(IDatumCodec<TCommand> commands, IDatumCodec<TQuery> queries, IDatumCodec<TResult> results)
     {
+        if (commands is ReadBackCodec<TCommand> { Inner: JsonDatumCodec<TCommand> json })
+            return JsonLayout.Extend(null, json.Reader, MaxBytes) is { } layout ? new GroupLayouts(layout) : null;
         if (typeof(TCommand) == typeof(Unit) || commands is not PostcardDatumCodec<TCommand> postcard)
             return null;
         var builder = new LayoutBuilder();

@@ -1,0 +1,39 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Reflection;
+using System.Runtime.CompilerServices;
+using PolyType;
+
+namespace Mosaik.Postcard.Converters;
+
+/// <summary>Refuses a collection whose own properties, such as the total of a page, would not arrive with its elements.</summary>
+internal sealed class ExtendedCollectionConverter<T>(PostcardConverter<T> inner, PropertyInfo[] properties) : PostcardConverter<T>
+{
+    public override int MinimumSize => inner.MinimumSize;
+
+    internal override PostcardConverter Inner => inner;
+
+    /// <summary>Adds the check if the application has declared automatic properties on the collection.</summary>
+    [UnconditionalSuppressMessage("Trimming", "IL2090", Justification = "Properties that the trimmer has removed are missed.")]
+    public static PostcardConverter<T> Around(PostcardConverter<T> inner) => Array.FindAll(typeof(T).GetProperties(BindingFlags.Instance | BindingFlags.Public), static p =>
+        p.DeclaringType?.Namespace?.Split('.')[0] is not ("System" or "Microsoft") && p.GetMethod?.IsDefined(typeof(CompilerGeneratedAttribute), inherit: false) == true
+        && p.GetIndexParameters().Length == 0 && p.GetCustomAttribute<PropertyShapeAttribute>()?.Ignore != true) is [_, ..] own ? new ExtendedCollectionConverter<T>(inner, own) : inner;
+
+    public override void Write(ref PostcardWriter writer, in T value)
+    {
+        var start = writer.Written.Length;
+        inner.Write(ref writer, in value);
+        var copy = inner.Decode(writer.Written[start..]);
+        foreach (var property in properties)
+        {
+            var (written, read) = (property.GetValue(value), property.GetValue(copy));
+            if (written is string or IFormattable or bool ? !written.Equals(read) : written?.GetType() != read?.GetType())
+            {
+                PostcardWriter.Refuse(
+                    $"The member '{property.Name}' of {typeof(T)} would be lost, because only the elements of a collection are serialized. "
+                    + "Move it to a type that contains the collection, or exclude it with [PropertyShape(Ignore = true)].");
+            }
+        }
+    }
+
+    public override bool TryRead(ref PostcardReader reader, [MaybeNullWhen(false)] out T value) => inner.TryRead(ref reader, out value);
+}

@@ -1,0 +1,90 @@
+using System.Reflection;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+
+namespace Mosaik.Primitives;
+
+/// <summary>Answers what System.Text.Json does with a type or a property.</summary>
+internal static class JsonContracts
+{
+    /// <summary>The contract of a type, or of the underlying type of a nullable; null if there is none.</summary>
+    public static JsonTypeInfo? ContractOf(this JsonSerializerOptions options, Type? type) =>
+        type is null || !options.TryGetTypeInfo(type, out var contract) ? null
+        : Nullable.GetUnderlyingType(type) is { } inner && !contract.HasCustomConverter() ? options.ContractOf(inner)
+        : contract;
+
+    /// <summary>The contract of a property's value; null if the property has its own converter.</summary>
+    public static JsonTypeInfo? Contract(this JsonPropertyInfo property) => property.CustomConverter is null ? property.Options.ContractOf(property.PropertyType) : null;
+
+    public static JsonTypeInfo? Element(this JsonTypeInfo type) => type.Options.ContractOf(type.ElementType);
+
+    public static bool HasCustomConverter(this JsonTypeInfo type) => type.Converter.GetType().Assembly != typeof(JsonSerializer).Assembly;
+
+    /// <summary>Whether the contract lists the JSON properties. That of an F# option claims to be an object, but only wraps one.</summary>
+    public static bool HasProperties(this JsonTypeInfo type) => type is { Kind: JsonTypeInfoKind.Object, ElementType: null };
+
+    /// <summary>Whether deserialization uses the JSON value of a property.</summary>
+    public static bool Reads(this JsonTypeInfo type, JsonPropertyInfo property) => property.Set is not null || property.AssociatedParameter is not null
+        || ((property.ObjectCreationHandling ?? type.PreferredPropertyObjectCreationHandling ?? type.Options.PreferredObjectCreationHandling) == JsonObjectCreationHandling.Populate
+            && property.Get is not null && !property.PropertyType.IsValueType && property.PropertyType != typeof(string));
+
+    /// <summary>Whether the application has excluded a property from writing or from reading, with an attribute, an option or a modifier.</summary>
+    public static bool Ignores(this JsonTypeInfo type, JsonPropertyInfo property) => property.Get is null
+        || property.IgnoreCondition() is JsonIgnoreCondition.Always or JsonIgnoreCondition.WhenReading or JsonIgnoreCondition.WhenWriting
+        || (!type.Reads(property) && property.AttributeProvider switch
+        {
+            PropertyInfo { SetMethod.IsPublic: true } => true,
+            _ when property.PropertyType != typeof(string) && property.PropertyType.IsAssignableTo(typeof(System.Collections.IEnumerable)) => false,
+            FieldInfo => type.Options.IgnoreReadOnlyFields,
+            _ => type.Options.IgnoreReadOnlyProperties,
+        });
+
+    public static JsonIgnoreCondition? IgnoreCondition(this JsonPropertyInfo property) =>
+        (property.AttributeProvider as MemberInfo)?.GetCustomAttribute<JsonIgnoreAttribute>(inherit: false)?.Condition;
+
+    /// <summary>The property that a JSON name refers to; null if the type neither writes nor reads it.</summary>
+    public static JsonPropertyInfo? Find(this JsonTypeInfo type, string name) =>
+        type.Properties.FirstOrDefault(property => type.Names().Equals(property.Name, name) && !property.IsExtensionData && (property.Get is not null || property.Set is not null));
+
+    /// <summary>How the names in a JSON object are compared. The keys of a dictionary are always case-sensitive.</summary>
+    public static StringComparer Names(this JsonTypeInfo? type) =>
+        type is { Kind: JsonTypeInfoKind.Object, Options.PropertyNameCaseInsensitive: true } ? StringComparer.OrdinalIgnoreCase : StringComparer.Ordinal;
+
+    /// <summary>The contract of the derived type that a JSON value names, or else the given contract.</summary>
+    public static JsonTypeInfo CaseOf(this JsonTypeInfo type, JsonElement value) =>
+        type.PolymorphismOptions is { } cases && value.ValueKind == JsonValueKind.Object && value.TryGetProperty(cases.TypeDiscriminatorPropertyName, out var name)
+            ? type.Options.ContractOf(cases.DerivedTypes.FirstOrDefault(derived => FormattableString.Invariant($"{derived.TypeDiscriminator}") == name.ToString()).DerivedType) ?? type
+            : type;
+
+    /// <summary>Whether the serializer can create a type and everything that it reads into it.</summary>
+    public static bool IsReadable(this JsonTypeInfo type) => IsReadable(type, []);
+
+    /// <summary>Whether two objects have the same JSON.</summary>
+    public static bool WritesSame(this JsonTypeInfo type, object? one, object? other) =>
+        JsonElement.DeepEquals(JsonSerializer.SerializeToElement(one, type), JsonSerializer.SerializeToElement(other, type));
+
+    private static bool IsReadable(JsonTypeInfo? type, HashSet<Type> seen)
+    {
+        if (type is null || type.Kind == JsonTypeInfoKind.None || !seen.Add(type.Type))
+            return true;
+        if (type.PolymorphismOptions is { } cases && type.Type.IsAbstract)
+            return cases.DerivedTypes.All(derived => derived.TypeDiscriminator is not null && IsReadable(type.Options.ContractOf(derived.DerivedType), seen));
+        if (type.HasProperties())
+        {
+            var bound = type.Properties.Count(static property => property.AssociatedParameter is { IsMemberInitializer: false });
+            return (type.CreateObject is not null || (!type.Type.IsAbstract && (type.ConstructorAttributeProvider as ConstructorInfo)?.GetParameters().Length == bound))
+                && type.Properties.All(property => property.Get is null || !type.Reads(property) || IsReadable(property.Contract(), seen));
+        }
+
+        try
+        {
+            _ = JsonSerializer.Deserialize(type.Kind switch { JsonTypeInfoKind.Enumerable => "[]", JsonTypeInfoKind.Dictionary => "{}", _ => "null" }, type);
+            return IsReadable(type.Element(), seen);
+        }
+        catch (NotSupportedException)
+        {
+            return false; // a contract does not reveal in any other way whether its collection can be created
+        }
+    }
+}

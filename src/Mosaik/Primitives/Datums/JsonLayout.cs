@@ -1,0 +1,145 @@
+using System.Collections.Immutable;
+using System.IO.Hashing;
+using System.Numerics;
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+using Mosaik.Postcard.Layouts;
+
+namespace Mosaik.Primitives;
+
+/// <summary>
+/// Describes a JSON type in a layout (docs/protocol/layouts.md#json-values). Members compare the numbers of its enums, and the CLI checks
+/// its writes against the schema.
+/// </summary>
+internal sealed class JsonLayout
+{
+    public const string Role = "json";
+
+    /// <summary>The tags of a record's members.</summary>
+    public const ulong Optional = 0, Required = 1, Computed = 2;
+
+    /// <summary>The sizes of a record, which say what it does with unknown properties.</summary>
+    public const int SkipsUnknown = 0, KeepsUnknown = 1, RejectsUnknown = 2;
+
+    /// <summary>The size of an enum that is written as names, and of a number that may be a name such as NaN.</summary>
+    public const int UsesNames = 1;
+
+    private const int MaxPaths = 4096, MaxDepth = 64, Opaque = 1;
+
+    private readonly List<LayoutNode> _nodes = [new(NodeKind.Roles, "", []), new(NodeKind.Opaque, "", [])];
+    private readonly Dictionary<(Type, bool), int> _indexes = [];
+    private readonly Dictionary<int, int> _options = [];
+
+    /// <summary>Adds the role of a JSON type to the layout of the keys. The schema is left out if the result would be too large.</summary>
+    public static Layout? Extend(Layout? keys, JsonTypeInfo type, int maxBytes)
+    {
+        var builder = new JsonLayout();
+        var root = builder.Add(type.Options.ContractOf(type.Type));
+        var schema = new Layout([new(NodeKind.Roles, "", [new("value", root)], type.Options.MaxDepth), .. builder._nodes.Skip(1)]);
+
+        // The enums are the cases of a union, because every version of this library matches cases by their tags, and allows new ones.
+        List<LayoutNode> nodes = [.. keys?.Nodes ?? [new(NodeKind.Roles, "", [])]];
+        var paths = builder.Walk(root, "", []).Take(MaxPaths).Where(at => builder._nodes[at.Type] is { IsEnum: true, Size: not UsesNames }).ToArray();
+        var enums = paths.Select(static at => at.Type).Distinct().ToList();
+        var cases = paths.Select(at => (Tag: XxHash64.HashToUInt64(Encoding.UTF8.GetBytes(at.Path)), at.Type)).DistinctBy(static at => at.Tag)
+            .Select(at => new LayoutMember(FormattableString.Invariant($"{at.Tag:x}"), nodes.Count + enums.IndexOf(at.Type), at.Tag)).ToImmutableArray();
+        nodes.AddRange([.. enums.Select(index => builder._nodes[index]), new(NodeKind.Union, "enums", cases)]);
+
+        // The schema does not describe the metadata of preserved references.
+        var hasReferences = type.Options.ReferenceHandler is { } handler && handler != ReferenceHandler.IgnoreCycles;
+        return With(hasReferences ? null : schema.Encoded.ToArray()) ?? With(null) ?? keys;
+
+        Layout? With(byte[]? encoded) =>
+            new Layout([nodes[0] with { Members = nodes[0].Members.Add(new(Role, nodes.Count - 1) { Default = encoded }) }, .. nodes.Skip(1)]) is var layout
+            && layout.Encoded.Length <= maxBytes && Layout.Decode(layout.Encoded.Span) is not null ? layout : null;
+    }
+
+    /// <summary>The schema in a layout; null if it has none.</summary>
+    public static Layout? SchemaOf(Layout? layout) =>
+        layout?.FindRole(Role)?.Default is { } encoded && Layout.Decode(encoded) is { Roles.Length: 1 } schema ? schema : null;
+
+    private static LayoutNode? DescribeEnum(JsonTypeInfo type)
+    {
+        if (type.HasCustomConverter() && type.Converter.GetType().Assembly != typeof(JsonLayout).Assembly)
+            return null;
+        var isFlags = type.Type.IsDefined(typeof(FlagsAttribute), inherit: false);
+        var members = Enum.GetNames(type.Type).Zip(Enum.GetValuesAsUnderlyingType(type.Type).Cast<IConvertible>(), (name, number) =>
+            (Name: name, Tag: number is ulong large ? large : (ulong)number.ToInt64(null), Json: JsonSerializer.SerializeToElement(Enum.ToObject(type.Type, number), type))).ToArray();
+        var usesNames = Array.Exists(members, static member => member.Json.ValueKind == JsonValueKind.String);
+
+        // A combination such as All changes its number whenever a flag is added.
+        return new(isFlags ? NodeKind.Flags : NodeKind.Enum, LayoutBuilder.NameOf(type.Type),
+            [.. members.Where(member => usesNames || !isFlags || BitOperations.PopCount(member.Tag) <= 1)
+                .Select(member => new LayoutMember(usesNames ? member.Json.ToString() : member.Name, LayoutMember.NoType, member.Tag))],
+            usesNames ? UsesNames : 0);
+    }
+
+    private IEnumerable<(string Path, int Type)> Walk(int type, string path, ImmutableHashSet<int> outer)
+    {
+        var node = _nodes[type];
+        var members = node.IsEnum || outer.Contains(type) || outer.Count > MaxDepth ? []
+            : node.Kind == NodeKind.Map ? node.Members.Skip(1) // enum keys are written as names
+            : node.Members.Where(member => node.Kind != NodeKind.Record || member.Tag != Computed);
+        return members.SelectMany(member => Walk(member.Type, member.Name is "" ? path : $"{path}.{member.Name.ToUpperInvariant()}", outer.Add(type))).Prepend((path, type));
+    }
+
+    private int Add(JsonTypeInfo? type, bool isCase = false)
+    {
+        if (type is null)
+            return Opaque;
+        if (_indexes.TryGetValue((type.Type, isCase), out var index))
+            return index;
+
+        // The index is taken first, because a recursive type refers to it while it is described.
+        _indexes[(type.Type, isCase)] = index = _nodes.Count;
+        _nodes.Add(_nodes[Opaque]);
+        if (Describe(type, isCase) is { } node)
+            _nodes[index] = node;
+        return index;
+    }
+
+    private LayoutMember Member(string name, JsonTypeInfo? type, bool isNullable, ulong tag = 0)
+    {
+        var index = Add(type);
+        if (isNullable && _options.TryAdd(index, _nodes.Count))
+            _nodes.Add(new(NodeKind.Option, "", [new("", index)]));
+        return new(name, isNullable ? _options[index] : index, tag);
+    }
+
+    private LayoutNode? Describe(JsonTypeInfo type, bool isCase)
+    {
+        var (name, options) = (LayoutBuilder.NameOf(type.Type), type.Options);
+        if (type.Type.IsEnum)
+            return DescribeEnum(type);
+        if (type.HasCustomConverter())
+            return null;
+        if (type.PolymorphismOptions is { } cases && !isCase)
+        {
+            // A case is named by the JSON of its discriminator. The base type has none.
+            var named = cases.DerivedTypes.Where(static derived => derived.TypeDiscriminator is not null).Select(static derived =>
+                (Name: derived.TypeDiscriminator is string text ? $"\"{text}\"" : FormattableString.Invariant($"{derived.TypeDiscriminator}"), Type: derived.DerivedType));
+            return !type.HasProperties() ? null : new(NodeKind.Union, cases.TypeDiscriminatorPropertyName,
+                [.. (type.Type.IsAbstract ? named : named.Append((Name: "", type.Type))).Select((derived, i) => new LayoutMember(derived.Name, Add(options.ContractOf(derived.Type), isCase: true), (ulong)i))]);
+        }
+
+        return type.Kind switch
+        {
+            JsonTypeInfoKind.None => new(NodeKind.Scalar, name, [], options.NumberHandling.HasFlag(JsonNumberHandling.AllowNamedFloatingPointLiterals) ? UsesNames : 0),
+            JsonTypeInfoKind.Object when type.HasProperties() => new(NodeKind.Record, name, [.. type.Properties.Where(static property => !property.IsExtensionData).Select(Property)],
+                type.Properties.Any(static property => property.IsExtensionData) ? KeepsUnknown
+                : (type.UnmappedMemberHandling ?? options.UnmappedMemberHandling) == JsonUnmappedMemberHandling.Disallow ? RejectsUnknown : SkipsUnknown),
+            _ when !type.Type.IsAssignableTo(typeof(System.Collections.IEnumerable)) => null,
+            JsonTypeInfoKind.Dictionary => new(NodeKind.Map, "", [Member("", options.ContractOf(type.KeyType), isNullable: false), Element()]),
+            _ => new(NodeKind.Sequence, "", [Element()]),
+        };
+
+        static bool AllowsNull(Type? declared) => declared is not { IsValueType: true } || Nullable.GetUnderlyingType(declared) is not null;
+
+        LayoutMember Element() => Member("", type.Element(), AllowsNull(type.ElementType));
+
+        LayoutMember Property(JsonPropertyInfo property) => !type.Reads(property) || (property.Get is null && property.Set is null) ? new(property.Name, Opaque, Computed) : Member(
+            property.Name, property.Contract(), AllowsNull(property.PropertyType) && (property.IsSetNullable || !options.RespectNullableAnnotations), property.IsRequired ? Required : Optional);
+    }
+}

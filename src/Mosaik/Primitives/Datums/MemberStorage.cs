@@ -1,0 +1,85 @@
+using System.Buffers.Binary;
+using System.Collections;
+using System.Diagnostics.CodeAnalysis;
+using System.Reflection;
+using System.Runtime.CompilerServices;
+
+namespace Mosaik.Primitives;
+
+/// <summary>Distinguishes the members that store a value from those that compute one.</summary>
+[UnconditionalSuppressMessage("Trimming", "IL2026", Justification = Trimmed)]
+[UnconditionalSuppressMessage("Trimming", "IL2070", Justification = Trimmed)]
+[UnconditionalSuppressMessage("Trimming", "IL2075", Justification = Trimmed)]
+internal static class MemberStorage
+{
+    public const string Trimmed = "A member without metadata is not restored, and a write that would lose its value is refused.";
+
+    private const BindingFlags Declared = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
+
+    /// <summary>Whether a type belongs to .NET, whose private state is never touched.</summary>
+    public static bool IsFramework(Type? type) => $"{type?.Namespace}.".StartsWith("System.", StringComparison.Ordinal);
+
+    /// <summary>The instance fields and readable properties of a type, including the private ones of its base types.</summary>
+    public static IEnumerable<MemberInfo> MembersOf(Type? type) => type is null ? [] :
+    [
+        .. type.GetProperties(Declared).Where(static p => p.CanRead && p.GetIndexParameters().Length == 0 && !p.PropertyType.IsByRefLike),
+        .. type.GetFields(Declared), .. MembersOf(type.BaseType),
+    ];
+
+    /// <summary>Whether a member has the attribute with which some serializer omits it.</summary>
+    public static bool IsIgnored(MemberInfo member) => member.CustomAttributes.Any(static attribute =>
+        attribute.AttributeType == typeof(NonSerializedAttribute) || attribute.AttributeType.Name.Contains("Ignore", StringComparison.Ordinal));
+
+    public static bool IsStored(MemberInfo? member) => (member is PropertyInfo property && (property.CanWrite || IsAutomatic(property))) || FieldOf(member) is not null;
+
+    /// <summary>The field whose value a member returns; null if the member is computed.</summary>
+    public static FieldInfo? FieldOf(MemberInfo? member) => member switch
+    {
+        PropertyInfo property when IsAutomatic(property) => property.DeclaringType?.GetField($"<{property.Name}>k__BackingField", Declared),
+        PropertyInfo { GetMethod: { } getter } when RuntimeFeature.IsDynamicCodeSupported => ReturnedBy(getter),
+        _ => member as FieldInfo,
+    };
+
+    public static bool IsAutomatic(PropertyInfo property) => property.GetMethod?.IsDefined(typeof(CompilerGeneratedAttribute), inherit: false) == true;
+
+    /// <summary>
+    /// Recognizes getters such as <c>_name</c> and <c>_lines?.AsReadOnly()</c>. A matching name would not prove enough: assigning the field
+    /// behind <c>_title ?? Name</c> would change the object.
+    /// </summary>
+    private static FieldInfo? ReturnedBy(MethodInfo getter)
+    {
+        const byte Nop = 0x00, LoadThis = 0x02, LoadLocal = 0x06, StoreLocal = 0x0a, LoadNull = 0x14, Duplicate = 0x25, Pop = 0x26, Call = 0x28;
+        const byte Return = 0x2a, Branch = 0x2b, BranchIfSet = 0x2d, CallVirtual = 0x6f, New = 0x73, LoadField = 0x7b;
+        FieldInfo? field = null;
+        for (var code = (getter.GetMethodBody()?.GetILAsByteArray()).AsSpan(); !code.IsEmpty;)
+        {
+            switch (code[0])
+            {
+                case Nop or LoadThis or LoadLocal or StoreLocal or LoadNull or Duplicate or Pop or Return:
+                    code = code[1..];
+                    break;
+                case Branch or BranchIfSet:
+                    code = code[2..];
+                    break;
+                case LoadField when field is null:
+                    field = Operand(code) as FieldInfo;
+                    code = code[5..];
+                    break;
+                case Call or CallVirtual or New when field is not null && IsView(Operand(code)):
+                    code = code[5..];
+                    break;
+                default:
+                    return null;
+            }
+        }
+
+        return field;
+
+        MemberInfo? Operand(ReadOnlySpan<byte> code) =>
+            getter.Module.ResolveMember(BinaryPrimitives.ReadInt32LittleEndian(code[1..]), getter.DeclaringType?.GenericTypeArguments, null);
+
+        static bool IsView(MemberInfo? method) => method is ConstructorInfo { DeclaringType: { IsGenericType: true } type }
+            ? type.IsAssignableTo(typeof(IList))
+            : IsFramework(method?.DeclaringType) && method?.Name is "AsReadOnly" or "AsEnumerable" or "ToList" or "ToArray" or "ToImmutableList" or "ToImmutableArray";
+    }
+}

@@ -1,0 +1,156 @@
+using System.Collections;
+using System.Runtime.CompilerServices;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+
+namespace Mosaik.Primitives;
+
+/// <summary>Compares a value with the copy that was read from its encoding, and refuses it if they differ (docs/codecs.md#what-is-preserved).</summary>
+internal sealed class RoundTrip
+{
+    // A serializer has walked everything that has a contract, so only the other members can be endless.
+    private const int MaxDepthWithoutContract = 64;
+
+    private static readonly ConditionalWeakTable<object, ComparedMembers> Members = [];
+    private static readonly Loss Changed = new("", "would be read back with another value", null);
+
+    private HashSet<object>? _visited;
+
+    /// <summary>Checks a JSON value against the contract with which it was read.</summary>
+    /// <exception cref="InvalidDataException">The copy differs.</exception>
+    public static void Require<T>(T value, T copy, JsonTypeInfo? contract)
+    {
+        if (new RoundTrip().Compare(value, copy, contract, 0) is { } loss)
+            throw new InvalidDataException($"{typeof(T).Name.Split('`')[0]}{loss.Path} {loss.Effect}. {loss.Fix ?? "Use another type, or add a converter for it"}.");
+    }
+
+    /// <summary>
+    /// Checks a value of any other serializer. Its output is the only evidence of its contract: what it never writes counts as ignored, and
+    /// what it writes differently for the copy was lost.
+    /// </summary>
+    /// <exception cref="InvalidDataException">The copy differs.</exception>
+    public static void Require<T>(T value, T copy, ReadOnlySpan<byte> bytes, Func<T, byte[]> write)
+    {
+        if ((copy is not (null or IEnumerable) && value?.GetType().IsSubclassOf(copy.GetType()) == true) || (!bytes.SequenceEqual(write(copy)) && bytes.SequenceEqual(write(value))))
+            Require(value, copy, contract: null);
+    }
+
+    /// <summary>Compares lists of the most common scalars without boxing them.</summary>
+    private static bool HasEqual<T>(object value, object copy) => value is IList<T> items && copy is IList<T> copies && items.SequenceEqual(copies);
+
+    private static Loss? CompareJson(object value, object copy, JsonTypeInfo contract)
+    {
+        if (value.Equals(copy) || (contract.Type == typeof(object) && copy is JsonElement or JsonNode) || HasEqual<byte>(value, copy))
+            return null;
+        if (value is string && !contract.HasCustomConverter())
+            return contract.WritesSame(value, copy) ? Changed with { Fix = "The text has a lone surrogate. Do not cut text inside a character" } : Changed;
+
+        // A converter may round a value, or write other bytes each time.
+        return contract.WritesSame(value, copy) || !contract.WritesSame(value, value) ? null : Changed;
+    }
+
+    private Loss? Compare(object? value, object? copy, JsonTypeInfo? contract, int depth)
+    {
+        if (ReferenceEquals(value, copy) || (value is IConvertible && value.Equals(copy)) || (contract is null && depth > MaxDepthWithoutContract))
+            return null;
+        if (value is null || copy is null)
+        {
+            var isIntended = contract is { Kind: JsonTypeInfoKind.None, Type.IsValueType: false } ? contract.WritesSame(value, copy)
+                : value is JsonElement { ValueKind: JsonValueKind.Null } || (value is not null && contract?.Options.ReferenceHandler == ReferenceHandler.IgnoreCycles && _visited?.Contains(value) == true);
+            return isIntended ? null : Changed;
+        }
+
+        if (contract is not null && !contract.HasProperties() && (contract.Kind == JsonTypeInfoKind.None || value is not IEnumerable))
+            return CompareJson(value, copy, contract);
+        if (contract is not { Options.ReferenceHandler: null } && value is not (string or ValueType) && !(_visited ??= new(ReferenceEqualityComparer.Instance)).Add(value))
+            return null;
+        var type = copy.GetType();
+        if (value is IEnumerable items and not string && copy is IEnumerable copies && contract?.HasProperties() != true)
+            return CompareItems(items, copies, contract, depth) ?? (value.GetType() == type ? Compare(value, copy, MembersOf(type, null).Stored, depth) : null);
+        if (value.GetType() != type && !(type.IsInstanceOfType(value) && (value.GetType().Assembly.IsDynamic || MemberStorage.IsFramework(value.GetType()) // they add no data
+            || contract?.PolymorphismOptions?.UnknownDerivedTypeHandling > JsonUnknownDerivedTypeHandling.FailSerialization)))
+        {
+            var name = value.GetType().Name;
+            return contract is null && !type.IsInstanceOfType(value) ? null : new Loss("", $"is of type {name}, but would be read back as {type.Name}",
+                contract is null ? "Declare the derived type to the serializer" : $"Add [JsonDerivedType(typeof({name}), \"{name}\")] to {contract.Type.Name}");
+        }
+
+        return CompareObjects(value, copy, contract is null || contract.Type == type ? contract : contract.Options.ContractOf(type), depth);
+    }
+
+    private static ComparedMembers MembersOf(Type type, JsonTypeInfo? contract) =>
+        Members.GetOrAdd(contract ?? (object)type, static (key, type) => new ComparedMembers(type, key as JsonTypeInfo), type);
+
+    private Loss? CompareObjects(object value, object copy, JsonTypeInfo? contract, int depth)
+    {
+        var members = MembersOf(copy.GetType(), contract);
+        if (members.IsOpaque && !value.Equals(copy) && (value is IFormattable || value.ToString() != copy.ToString()))
+            return contract is null ? Changed : Changed with { Fix = $"Add a JsonConverter for {contract.Type.Name}, or use another type" };
+        if (value is ValueType && contract is { Properties.Count: 0 } && members.Hidden.Length == 0 && !value.Equals(copy))
+            return Changed with { Fix = "Set IncludeFields in the JSON options, or use a type with public properties" };
+        if (Compare(value, copy, members.Stored, depth) is { } loss)
+            return loss;
+        if (Compare(value, copy, members.Computed, depth) is { } shown && (members.Hidden.Length == 0 || Compare(value, copy, members.Hidden, depth) is not null))
+            return shown;
+        return members.Stored.Length == 0 ? Compare(value, copy, members.Hidden, depth) : null;
+    }
+
+    private Loss? Compare(object value, object copy, ComparedMembers.Member[] members, int depth)
+    {
+        foreach (var member in members)
+        {
+            // A getter that depends on the time also differs from itself.
+            var written = member.Get(value);
+            if (member.Filter?.Invoke(value, written) != false && Compare(written, member.Get(copy), member.Contract, depth + 1) is { } loss
+                && new RoundTrip().Compare(written, member.Get(value), member.Contract, depth + 1) is null)
+                return new Loss($".{member.Name}{loss.Path}", loss.Effect, loss.Fix ?? member.Fix);
+        }
+
+        return null;
+    }
+
+    private Loss? CompareItems(IEnumerable value, IEnumerable copy, JsonTypeInfo? contract, int depth)
+    {
+        // Enumerating a query again would repeat its side effects, and may yield other elements.
+        if (value is IEnumerator or IQueryable)
+            return null;
+        if (HasEqual<int>(value, copy) || HasEqual<long>(value, copy) || HasEqual<float>(value, copy) || HasEqual<double>(value, copy) || HasEqual<string>(value, copy))
+            return null;
+        var element = contract?.Element();
+        if (value is IDictionary entries && copy is IDictionary found && entries.Count == found.Count && entries.Keys.Cast<object>().All(found.Contains))
+            return CompareInOrder(entries.Keys.Cast<object>().Select(key => entries[key]), entries.Keys.Cast<object>().Select(key => found[key]));
+        if (contract?.Kind == JsonTypeInfoKind.Dictionary)
+            return CompareJson(value, copy, contract);
+        var (items, copies) = (value.Cast<object?>(), copy.Cast<object?>());
+        if (CompareInOrder(items, copies) is not { } loss)
+            return null;
+        if (copy.GetType().Name.Contains("Stack", StringComparison.Ordinal))
+            return loss with { Fix = "A stack is read in reverse order. Use a list" };
+        if ((copy is IList && !copy.GetType().Name.Contains("Set", StringComparison.Ordinal)) || items.Count() != copies.Count())
+            return loss;
+
+        // A set may enumerate its elements in another order, and only their encodings can align them.
+        return element is null ? null : CompareInOrder(items.OrderBy(TextOf, StringComparer.Ordinal), copies.OrderBy(TextOf, StringComparer.Ordinal));
+
+        string TextOf(object? item) => item is null ? "" : JsonSerializer.Serialize(item, element);
+
+        Loss? CompareInOrder(IEnumerable<object?> written, IEnumerable<object?> read)
+        {
+            using var next = read.GetEnumerator();
+            foreach (var item in written)
+            {
+                if (!next.MoveNext())
+                    return Changed;
+                if (Compare(item, next.Current, element, depth + 1) is { } inner)
+                    return inner with { Path = $"[]{inner.Path}" };
+            }
+
+            return next.MoveNext() ? Changed : null;
+        }
+    }
+
+    /// <summary>A difference. It contains no data of the value, because it reaches logs.</summary>
+    private sealed record Loss(string Path, string Effect, string? Fix);
+}
