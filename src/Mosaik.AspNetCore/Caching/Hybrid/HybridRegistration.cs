@@ -24,7 +24,10 @@ internal static class HybridRegistration
         {
             candidates.FindAll(s => Equals(s.ServiceKey, last.ServiceKey)).ForEach(s => services.Remove(s));
             services.AddKeyedSingleton<HybridCache>(last.ServiceKey, (provider, key) => new MosaikHybridCache(
-                provider, OptionsProbe.Run(provider, probe => original(probe, key)), provider.RequireNode(Method), FormattableString.Invariant($"{name}/{key}")));
+                provider, OptionsProbe.Run(provider, probe => original(probe, key)), provider.RequireNode(Method), FormattableString.Invariant($"{name}/{key}"))
+            {
+                IsKeyed = true,
+            });
             if (last.ServiceKey != KeyedService.AnyKey)
                 services.AddSingleton<IHostedService>(provider => new Opening<HybridCache>(provider, last.ServiceKey));
 

@@ -81,8 +81,8 @@ internal sealed partial class MosaikHybridCache
         for (var attempt = 1; ; attempt++)
         {
             // The check also follows a failure, since the write may have been applied.
-            await LogFailureAsync(level.WriteAsync(key, entry, Now)).ConfigureAwait(false);
-            if (entry is not null && _memory.TryGetValue(key, out var found) && found is LocalEntry local)
+            await LogFailureAsync(level.WriteAsync(key, entry?.Value?.Length > _options.MaximumPayloadBytes ? null : entry, Now)).ConfigureAwait(false);
+            if (entry is not null && _memory.TryGetValue(LocalKey(key), out var found) && found is LocalEntry local)
                 local.WrittenAt = _time.GetTimestamp();
             var current = _generations.Find(generation.Id);
             if (attempt == MaxAttempts)
@@ -129,10 +129,10 @@ internal sealed partial class MosaikHybridCache
     private void OnLegacyInvalidation(Removal kind, string name)
     {
         _generations.Invalidate(kind == Removal.Tag ? Generations.OfTag(name) : Generations.OfKey(name));
-        if (kind == Removal.Key && _secondLevel is { } level && _memory.TryGetValue(name, out var found)
+        if (kind == Removal.Key && _secondLevel is { } level && _memory.TryGetValue(LocalKey(name), out var found)
             && found is LocalEntry { WrittenAt: not 0 and var writtenAt } && _time.GetElapsedTime(writtenAt) < MaxLegacyDelay)
         {
-            _memory.Remove(name);
+            _memory.Remove(LocalKey(name));
             _ = RunBoundedAsync(() => RemoveSecondLevelAsync(level, name, Removal.Replaced));
         }
     }
@@ -141,7 +141,7 @@ internal sealed partial class MosaikHybridCache
     {
         if (bytes is null || bytes.Length <= _options.MaximumPayloadBytes)
             return true;
-        WarnNotCached("its value is larger than HybridCacheOptions.MaximumPayloadBytes. The entry is only in this server's memory");
+        WarnNotCached("its value is larger than HybridCacheOptions.MaximumPayloadBytes. The entry is only in memory");
         return false;
     }
 

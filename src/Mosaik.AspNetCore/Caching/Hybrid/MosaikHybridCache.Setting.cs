@@ -31,7 +31,9 @@ internal sealed partial class MosaikHybridCache
 
         if (request.IsShareable && !_values.IsEnabled && !Interlocked.Exchange(ref _hasWarnedOfOpenNetwork, true))
             HybridLog.OpenNetwork(_logger);
-        var isShared = payload is not null && request.IsShareable && (request.L2 is null ? _values.IsEnabled && SurvivesSerialization(value, bytes) : FitsSecondLevel(bytes));
+        var isShareable = payload is not null && request.IsShareable;
+        var isInL2 = isShareable && request.L2 is not null && FitsSecondLevel(bytes);
+        var isShared = isInL2 || (isShareable && _values.IsEnabled && SurvivesSerialization(value, bytes));
         var (pending, generation) = (new Completion(), _generations.Create(request.Id, isShared));
         Task publishing, restoring = Task.CompletedTask;
         ValueTask earlier;
@@ -48,10 +50,10 @@ internal sealed partial class MosaikHybridCache
             var ofTags = await _generations.AcquireAsync(request.TagIds, request.Settings.LocalExpiration).ConfigureAwait(false);
             if (request.WritableL2 is not null)
                 restoring = await StartRestoringMarksAsync(request.WritableL2, request, ofTags).ConfigureAwait(false);
-            var lifetime = request.L2 is null ? request.Settings.LocalExpiration : request.Settings.Expiration;
+            var lifetime = isInL2 ? request.Settings.Expiration : request.Settings.LocalExpiration;
             entry = new StoredEntry(NextTime(), Now + lifetime.Ticks, request.Tags, bytes);
             var sharing = isShared
-                ? _values.AddAsync(generation, key, new(SharedValue.TypeOf<T>(), ofTags, entry), request.L2 is null ? lifetime : Generations.RaceWindow)
+                ? _values.AddAsync(generation, key, new(SharedValue.TypeOf<T>(), ofTags, entry), isInL2 ? Generations.RaceWindow : lifetime)
                 : Task.CompletedTask;
             publishing = ChangeKeyAsync(key, Removal.Replaced, () => Task.WhenAll(sharing, _generations.ReplaceAsync(generation, request.Settings.LocalExpiration)));
             if (payload is not null)

@@ -71,6 +71,9 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         _legacyPeers = new LegacyPeers(channel, _generations, OnLegacyInvalidation, OnLegacyGap);
     }
 
+    /// <summary>Whether this is a keyed cache, which shares the <see cref="IMemoryCache"/> with other caches.</summary>
+    public bool IsKeyed { get; init; }
+
     private long Now => _time.GetUtcNow().UtcTicks;
 
     public override ValueTask<T> GetOrCreateAsync<TState, T>(
@@ -98,7 +101,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
             return;
         var level = SecondLevel.AcceptsKey(key) ? _secondLevel : null;
         await WaitForPendingSetAsync(key).ConfigureAwait(false);
-        _memory.Remove(key);
+        _memory.Remove(LocalKey(key));
 
         // In this order: a server that writes to the L2 cache after the removal there has already received the invalidation, and undoes its write.
         await ChangeKeyAsync(key, level is null ? Removal.Key : Removal.Replaced, () => _generations.InvalidateAsync(Generations.OfKey(key))).ConfigureAwait(false);
@@ -159,8 +162,11 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         return new Request(key, Generations.OfKey(key), all, settings, isEncodable, isEncodable ? _secondLevel : null);
     }
 
+    // Caches have separate generations, so their entries for one key would keep evicting each other.
+    private object LocalKey(string key) => IsKeyed ? (this, key) : key;
+
     private Payload<T>? FindLocal<T>(string key, EntrySettings settings) =>
-        settings.Allows(DisableLocalCacheRead) && _memory.TryGetValue(key, out var found) && found is LocalEntry<T> entry && _generations.AreCurrent(entry.Dependencies)
+        settings.Allows(DisableLocalCacheRead) && _memory.TryGetValue(LocalKey(key), out var found) && found is LocalEntry<T> entry && _generations.AreCurrent(entry.Dependencies)
             ? entry.Payload
             : null;
 
@@ -170,7 +176,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         lock (_lock)
         {
             if (request.Settings.Allows(DisableLocalCacheWrite) && lifetime > TimeSpan.Zero && _generations.AreCurrent(entry.Dependencies))
-                _memory.Set(request.Key, entry, new MemoryCacheEntryOptions { AbsoluteExpirationRelativeToNow = lifetime, Size = bytes?.Length ?? 0 });
+                _memory.Set(LocalKey(request.Key), entry, new MemoryCacheEntryOptions { AbsoluteExpirationRelativeToNow = lifetime, Size = bytes?.Length ?? 0 });
         }
     }
 

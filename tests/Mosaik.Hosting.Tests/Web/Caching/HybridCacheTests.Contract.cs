@@ -174,6 +174,21 @@ public sealed partial class HybridCacheTests
         await BusyMachine.UntilAsync(async () => await ReadAsync(keyed[1], "k", "new") == "new" && level.Get("k") is not null);
         Assert.Equal(("old", null), (await ReadAsync(farm.Service<HybridCache>(1), "unkeyed", "new"), level.Get("unkeyed")));
         Assert.IsNotType<MosaikHybridCache>(farm.Service<IServiceProvider>(0).GetRequiredKeyedService<HybridCache>("local"));
+
+        // The same key in the keyed cache does not evict the entry of the unkeyed one.
+        Assert.Equal(("keyed", "old"), (await ReadAsync(keyed[1], "unkeyed", "keyed"), await ReadAsync(farm.Service<HybridCache>(1), "unkeyed", "new")));
+    }
+
+    [Fact]
+    public async Task A_set_value_that_is_too_large_for_the_L2_cache_reaches_the_other_servers()
+    {
+        var (level, large) = (new HeldCache { Holds = static (_, _) => false }, new string('x', 200));
+        await using var farm = await StartAsync(
+            services => services.AddSingleton<IDistributedCache>(level).Configure<HybridCacheOptions>(static options => options.MaximumPayloadBytes = 100),
+            isPatient: true);
+        await farm.Service<HybridCache>(0).SetAsync("k", "small");
+        await farm.Service<HybridCache>(0).SetAsync("k", large);
+        Assert.Equal((large, null), (await ReadAsync(farm.Service<HybridCache>(1), "k", "loaded"), level.Get("k")));
     }
 
     [Fact]
