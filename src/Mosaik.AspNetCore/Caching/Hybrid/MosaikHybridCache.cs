@@ -163,7 +163,12 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
     }
 
     // Caches have separate generations, so their entries for one key would keep evicting each other.
-    private object LocalKey(string key) => IsKeyed ? (this, key) : key;
+    private object LocalKey(string key)
+    {
+        if (IsKeyed)
+            return (this, key);
+        return key;
+    }
 
     private Payload<T>? FindLocal<T>(string key, EntrySettings settings) =>
         settings.Allows(DisableLocalCacheRead) && _memory.TryGetValue(LocalKey(key), out var found) && found is LocalEntry<T> entry && _generations.AreCurrent(entry.Dependencies)

@@ -43,8 +43,7 @@ internal sealed partial class GroupDriver
     {
         if (Gate is not { } gate)
             return;
-        gate.NoteQuorum(WallTime);
-        gate.Refresh(_context.Now, _batches.Filling);
+        gate.EndStep(WallTime, _context.Now, _batches.Filling);
         if (gate.MustName)
             gate.Name(_context.Random, WallTime, _context.Now, _batches.Filling);
         if (!_core.IsVoter && _membership.FindSecondLeader(_core, _bonds) is { } leader)

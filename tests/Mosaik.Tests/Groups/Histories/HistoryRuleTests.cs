@@ -79,6 +79,14 @@ public sealed class HistoryRuleTests
     }
 
     [Fact]
+    public void The_first_write_decides_only_between_simultaneous_bootstraps()
+    {
+        var (blue, later) = (Blue.WithWrite(At(9)), GroupHistory.Bootstrapped(Green.Id, At(3)));
+        Assert.Equal(HistoryRelation.Younger, Compare(Of(blue, 0), Of(Green.WithWrite(At(8)), 1)));
+        Assert.Equal(HistoryRelation.Older, Compare(Of(blue, 0), Of(later.WithWrite(At(8)), 1)));
+    }
+
+    [Fact]
     public void Without_writes_the_history_with_a_quorum_remains() => Assert.Equal(
         HistoryRelation.Unused, Compare(Of(Blue, 0) with { HasWrites = false }, Of(Green, 1) with { HasWrites = false, HasQuorum = true }));
 

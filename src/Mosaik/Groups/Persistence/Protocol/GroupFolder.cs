@@ -84,7 +84,7 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
         // The same history can yield twice, and its earlier files must stay apart from these. An attempt that has failed keeps its suffix.
         var (names, found) = (disk.List(), GroupFile.Read(disk));
         var isResumed = found?.Condition == FolderCondition.Damaged;
-        suffix = $".replaced-{yield.History.ToString()[..8]}";
+        suffix = $".replaced-{yield.History.ToString(null, null)[..8]}";
         while (names.Contains(GroupFile.FileName + suffix + (isResumed ? "+" : ""), StringComparer.Ordinal))
             suffix += "+";
         _about = _about with { ConvertedFrom = found?.ConvertedFrom };

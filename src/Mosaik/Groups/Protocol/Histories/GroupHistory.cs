@@ -21,8 +21,14 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
     // The end of the year 9999, so that every time can be displayed.
     private const long MaxTime = 253_402_300_799_999;
 
+    // Bootstraps that are at most this many milliseconds apart count as simultaneous.
+    private const long SameStart = 1500;
+
     /// <summary>Stands for a history that has no id, because only earlier releases have run it.</summary>
     public static UniqueId Unnamed => UniqueId.Zero;
+
+    /// <summary>When the origin got its first write, in Unix milliseconds; the greatest time if it has none.</summary>
+    public long WrittenAt { get; init; } = MaxTime;
 
     /// <summary>The term in which a restore or recovery started this history; 0 if it has no predecessor.</summary>
     public Term RecoveryTerm { get; init; }
@@ -47,6 +53,7 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
     public static GroupHistory Succeeding(GroupHistory? predecessor, UniqueId id, Term term, DateTimeOffset time) =>
         new(id, predecessor?.Origin ?? id, predecessor?.CreatedAt ?? 0, StampOf(time))
         {
+            WrittenAt = predecessor?.WrittenAt ?? MaxTime,
             RecoveryTerm = term,
             Superseded = [.. (predecessor?.Superseded ?? []).TakeLast(MaxSuperseded / 2), predecessor?.Id ?? Unnamed],
         };
@@ -57,6 +64,7 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
         var reader = new PostcardReader(bytes);
         var history = new GroupHistory(reader.ReadId(), reader.ReadId(), (long)reader.ReadUInt64(MaxTime), (long)reader.ReadUInt64(MaxTime))
         {
+            WrittenAt = (long)reader.ReadUInt64(MaxTime),
             RecoveryTerm = new Term(reader.ReadUInt64(RaftWire.NumberLimit - 1)),
             Superseded = [.. reader.ReadList(MaxSuperseded, static (ref r) => r.ReadId(), UniqueId.Length)],
             FencedBy = reader.ReadBool() ? reader.ReadId() : default(UniqueId?),
@@ -72,6 +80,7 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
         writer.WriteRaw(Origin.ToByteArray());
         writer.WriteUInt64((ulong)CreatedAt);
         writer.WriteUInt64((ulong)StartedAt);
+        writer.WriteUInt64((ulong)WrittenAt);
         RecoveryTerm.Write(ref writer);
         writer.WriteCount(Superseded.Length);
         foreach (var id in Superseded)
@@ -82,8 +91,13 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
         return writer.Finish();
     }
 
-    /// <summary>A total order by age. A wrong clock can change which history counts as older, but both sides reach the same result.</summary>
-    public bool IsOlderThan(GroupHistory other) => (CreatedAt, StartedAt, Id).CompareTo((other.CreatedAt, other.StartedAt, other.Id)) < 0;
+    /// <summary>Compares the ages. A wrong clock can change which history counts as older, but both sides reach the same result.</summary>
+    /// <remarks>Which of two simultaneous bootstraps finishes first is chance, so the history that was used first is then the older one.</remarks>
+    public bool IsOlderThan(GroupHistory other) => Origin != other.Origin && Math.Abs(CreatedAt - other.CreatedAt) <= SameStart && WrittenAt != other.WrittenAt
+        ? WrittenAt < other.WrittenAt
+        : (CreatedAt, StartedAt, Id, WrittenAt).CompareTo((other.CreatedAt, other.StartedAt, other.Id, other.WrittenAt)) < 0;
+
+    public GroupHistory WithWrite(DateTimeOffset time) => CreatedAt == 0 || WrittenAt < MaxTime ? this : this with { WrittenAt = StampOf(time) };
 
     /// <summary>Whether the members of another history have to yield to this one.</summary>
     public bool Supersedes(UniqueId other) => Superseded.Contains(other) && FencedBy != other;

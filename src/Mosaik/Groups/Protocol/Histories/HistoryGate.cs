@@ -11,7 +11,7 @@ namespace Mosaik.Groups.Protocol.Histories;
 /// (docs/protocol/histories.md). Their bonds stay open for claims, so that a fence or an operator's decision reaches everyone.
 /// </summary>
 /// <remarks>
-/// The driver passes all bonds and Raft messages through the gate, calls <see cref="Refresh"/> after the core's flush, and sends
+/// The driver passes all bonds and Raft messages through the gate, calls <see cref="EndStep"/> after the core's flush, and sends
 /// <see cref="TakeClaims"/> before the frames of that step. A peer therefore always knows which history a message comes from.
 /// </remarks>
 internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log, IRaftMachine machine, GroupHistory? stored)
@@ -104,15 +104,19 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             Review(now, effects);
     }
 
-    /// <summary>Before <see cref="Refresh"/>: tracks since when the history has had a quorum. A restarted member learns that from its leader.</summary>
-    public void NoteQuorum(DateTimeOffset time)
+    /// <summary>Ends a step: dates the first write and the present quorum, and updates the claim. A restarted member learns both from its leader.</summary>
+    public void EndStep(DateTimeOffset time, TimeSpan now, RaftEffects effects)
     {
+        Refresh(now, effects);
+        if (_hasWrites)
+            _history = _history?.WithWrite(time);
         if (core.Voters.Count == 0 || !core.ReachesQuorum)
             _servingSince = 0;
         else if (core.Leader is { } id && _peers.TryGetValue(id, out var leader) && leader.Claim is { ServingSince: > 0 and var since })
             _servingSince = since;
         else if (_servingSince == 0)
             _servingSince = GroupHistory.StampOf(time);
+        Refresh(now, effects);
     }
 
     /// <summary>Gives the history its id.</summary>

@@ -16,7 +16,7 @@ internal sealed record ConflictPlan(IReadOnlyList<ConflictSide> Sides)
 
         // Two histories of an earlier release have no ids, and only the fence tells them apart.
         var sides = holders.GroupBy(static member => (member.HistoryId, IsFenced: member.History is null && member.Has(MemberFacts.IsFenced)))
-            .OrderBy(static side => (side.Key.IsFenced, side.First().History?.CreatedAt, side.First().History?.StartedAt, side.Key.HistoryId))
+            .OrderBy(side => (side.Key.IsFenced, CountOlder(side.First().History), side.Key.HistoryId))
             .Select(static side => new ConflictSide(side.Key.HistoryId, [.. side])).ToList();
         foreach (var member in holders)
         {
@@ -26,6 +26,9 @@ internal sealed record ConflictPlan(IReadOnlyList<ConflictSide> Sides)
         }
 
         return sides.Count > 1 ? new ConflictPlan(sides) : null;
+
+        int CountOlder(GroupHistory? history) =>
+            history is null ? 0 : holders.DistinctBy(static member => member.HistoryId).Count(member => member.History?.IsOlderThan(history) ?? true);
     }
 
     /// <summary>The histories that a side has to supersede in order to be the only one.</summary>

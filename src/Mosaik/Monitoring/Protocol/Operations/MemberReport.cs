@@ -48,7 +48,7 @@ internal sealed record MemberReport(PeerId Node, GroupId Group, MemberFacts Fact
             .ThenBy(static member => member.Node),
     ];
 
-    public bool Has(MemberFacts fact) => (Facts & fact) != 0;
+    public bool Has(MemberFacts fact) => (Facts & fact) != MemberFacts.None;
 
     public bool Supersedes(UniqueId history) => History?.Supersedes(history) == true;
 
