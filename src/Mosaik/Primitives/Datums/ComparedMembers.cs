@@ -38,8 +38,9 @@ internal sealed class ComparedMembers
         {
             // A computed property of any other type could produce new objects without end.
             var scalars = shown.Where(static member => member is PropertyInfo property && Type.GetTypeCode(property.PropertyType) != TypeCode.Object && !MemberStorage.IsIgnored(member));
-            Stored = [.. stored.Select(static member => Of(member, Include))];
-            Computed = Hidden.Length == 0 ? [] : [.. scalars.Except(stored).Select(static member => Of(member, Include))];
+            Stored = [.. stored.Where(static member => member is PropertyInfo { CanWrite: true } || !MemberStorage.IsIgnored(MemberStorage.FieldOf(member) ?? member))
+                .Select(static member => Of(member, Include))];
+            Computed = Hidden.Length == 0 ? [] : [.. scalars.Except(stored).Where(member => !ShowsIgnored(member)).Select(static member => Of(member, Include))];
             return;
         }
 
@@ -54,7 +55,11 @@ internal sealed class ComparedMembers
 
         // Native AOT does not reveal private fields, so any getter may show one, unless it may show an ignored member instead.
         if (Hidden.Length > 0 || (!RuntimeFeature.IsDynamicCodeSupported && !properties.Any(contract.Ignores)))
-            Computed = [.. written[false].Select(static property => Of(property, isRead: false))];
+            Computed = [.. written[false].Where(property => !ShowsIgnored(property.AttributeProvider)).Select(static property => Of(property, isRead: false))];
+
+        // Such a property is expected to differ in the copy.
+        bool ShowsIgnored(ICustomAttributeProvider? member) => Array.Exists(all, other =>
+            MemberStorage.IsIgnored(other) && MemberStorage.IsStored(other) && MemberStorage.Uses((member as PropertyInfo)?.GetMethod, other));
     }
 
     /// <summary>Whether values are compared as a whole.</summary>
@@ -87,7 +92,7 @@ internal sealed class ComparedMembers
         var get = property.Get!; // a property without a getter is ignored
         if (!isRead)
         {
-            return new(NameOf(property), owner => get(owner) is var value && value is IEnumerator and IEnumerable query ? query.Cast<object>().ToList() : value, property.Contract(),
+            return new(NameOf(property), owner => Evaluate(get, owner), property.Contract(),
                 $"Give the member a public set or init accessor and a type that can be deserialized, {Omit}");
         }
 
@@ -97,6 +102,18 @@ internal sealed class ComparedMembers
         {
             Filter = property.IgnoreCondition() is null ? property.ShouldSerialize : null,
         };
+    }
+
+    private static object? Evaluate(Func<object, object?> get, object owner)
+    {
+        try
+        {
+            return get(owner) is var value && value is IEnumerator and IEnumerable query ? query.Cast<object>().ToList() : value;
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            return null; // the getter may need a member that the copy lacks, which the comparison reports unless that member is ignored
+        }
     }
 
     /// <summary>A member, with the advice for the case that it is lost.</summary>

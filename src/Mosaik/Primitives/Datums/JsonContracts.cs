@@ -35,6 +35,7 @@ internal static class JsonContracts
         || (!type.Reads(property) && property.AttributeProvider switch
         {
             PropertyInfo { SetMethod.IsPublic: true } => true,
+            MemberInfo member when MemberStorage.IsTransient(member) => true,
             _ when property.PropertyType != typeof(string) && property.PropertyType.IsAssignableTo(typeof(System.Collections.IEnumerable)) => false,
             FieldInfo => type.Options.IgnoreReadOnlyFields,
             _ => type.Options.IgnoreReadOnlyProperties,

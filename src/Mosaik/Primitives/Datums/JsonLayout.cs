@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Diagnostics.CodeAnalysis;
 using System.IO.Hashing;
 using System.Numerics;
 using System.Text;
@@ -60,6 +61,7 @@ internal sealed class JsonLayout
     public static Layout? SchemaOf(Layout? layout) =>
         layout?.FindRole(Role)?.Default is { } encoded && Layout.Decode(encoded) is { Roles.Length: 1 } schema ? schema : null;
 
+    [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "The trimmer keeps the fields of an enum.")]
     private static LayoutNode? DescribeEnum(JsonTypeInfo type)
     {
         if (type.HasCustomConverter() && type.Converter.GetType().Assembly != typeof(JsonLayout).Assembly)
@@ -68,6 +70,10 @@ internal sealed class JsonLayout
         var members = Enum.GetNames(type.Type).Zip(Enum.GetValuesAsUnderlyingType(type.Type).Cast<IConvertible>(), (name, number) =>
             (Name: name, Tag: number is ulong large ? large : (ulong)number.ToInt64(null), Json: JsonSerializer.SerializeToElement(Enum.ToObject(type.Type, number), type))).ToArray();
         var usesNames = Array.Exists(members, static member => member.Json.ValueKind == JsonValueKind.String);
+
+        // An alias such as Latest may move to another member, so a number is known by the name that is declared first.
+        var declared = Array.ConvertAll(type.Type.GetFields(), static constant => constant.Name);
+        members = [.. members.OrderBy(static member => member.Tag).ThenBy(member => Array.IndexOf(declared, member.Name)).DistinctBy(static member => member.Tag)];
 
         // A combination such as All changes its number whenever a flag is added.
         return new(isFlags ? NodeKind.Flags : NodeKind.Enum, LayoutBuilder.NameOf(type.Type),

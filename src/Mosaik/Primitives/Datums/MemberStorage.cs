@@ -26,9 +26,22 @@ internal static class MemberStorage
         .. type.GetFields(Declared), .. MembersOf(type.BaseType),
     ];
 
-    /// <summary>Whether a member has the attribute with which some serializer omits it.</summary>
-    public static bool IsIgnored(MemberInfo member) => member.CustomAttributes.Any(static attribute =>
+    /// <summary>Whether a member has the attribute with which some serializer omits it, or is transient.</summary>
+    public static bool IsIgnored(MemberInfo member) => IsTransient(member) || member.CustomAttributes.Any(static attribute =>
         attribute.AttributeType == typeof(NonSerializedAttribute) || attribute.AttributeType.Name.Contains("Ignore", StringComparison.Ordinal));
+
+    /// <summary>Whether a member has a conventional name for an entity's pending events. Restored events would be dispatched again.</summary>
+    public static bool IsTransient(MemberInfo member) => member.Name is "DomainEvents" or "UncommittedEvents";
+
+    /// <summary>Whether the body of an accessor names a field or reads a property. Members of generic types and of other assemblies are missed.</summary>
+    public static bool Uses(MethodInfo? accessor, MemberInfo member)
+    {
+        if (!RuntimeFeature.IsDynamicCodeSupported || accessor is null || accessor.Module != member.Module)
+            return false;
+        Span<byte> token = stackalloc byte[sizeof(int)];
+        BinaryPrimitives.WriteInt32LittleEndian(token, ((member as PropertyInfo)?.GetMethod ?? member).MetadataToken);
+        return (accessor.GetMethodBody()?.GetILAsByteArray()).AsSpan().IndexOf(token) >= 0;
+    }
 
     public static bool IsStored(MemberInfo? member) => (member is PropertyInfo property && (property.CanWrite || IsAutomatic(property))) || FieldOf(member) is not null;
 

@@ -33,8 +33,20 @@ internal sealed class RoundTrip
     /// <exception cref="InvalidDataException">The copy differs.</exception>
     public static void Require<T>(T value, T copy, ReadOnlySpan<byte> bytes, Func<T, byte[]> write)
     {
-        if ((copy is not (null or IEnumerable) && value?.GetType().IsSubclassOf(copy.GetType()) == true) || (!bytes.SequenceEqual(write(copy)) && bytes.SequenceEqual(write(value))))
+        if ((copy is not (null or IEnumerable) && value?.GetType().IsSubclassOf(copy.GetType()) == true) || (!HasEncoding(copy, bytes, write) && HasEncoding(value, bytes, write)))
             Require(value, copy, contract: null);
+    }
+
+    private static bool HasEncoding<T>(T value, ReadOnlySpan<byte> bytes, Func<T, byte[]> write)
+    {
+        try
+        {
+            return bytes.SequenceEqual(write(value));
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            return false; // a getter of the copy may need an ignored member, so the members are compared instead
+        }
     }
 
     /// <summary>Compares lists of the most common scalars without boxing them.</summary>
@@ -44,7 +56,7 @@ internal sealed class RoundTrip
     {
         if (value.Equals(copy) || (contract.Type == typeof(object) && copy is JsonElement or JsonNode) || HasEqual<byte>(value, copy))
             return null;
-        if (value is string && !contract.HasCustomConverter())
+        if (value is string)
             return contract.WritesSame(value, copy) ? Changed with { Fix = "The text has a lone surrogate. Do not cut text inside a character" } : Changed;
 
         // A converter may round a value, or write other bytes each time.
@@ -54,6 +66,10 @@ internal sealed class RoundTrip
     private Loss? Compare(object? value, object? copy, JsonTypeInfo? contract, int depth)
     {
         if (ReferenceEquals(value, copy) || (value is IConvertible && value.Equals(copy)) || (contract is null && depth > MaxDepthWithoutContract))
+            return null;
+
+        // A converter is the application's decision about what to keep. It may trim or normalize a value when it reads it.
+        if (contract is { Kind: JsonTypeInfoKind.None } && contract.HasCustomConverter())
             return null;
         if (value is null || copy is null)
         {

@@ -337,11 +337,11 @@ public sealed class ChangedTypeTests : IDisposable
         Assert.Contains(reason, error.Message, StringComparison.Ordinal);
     }
 
-    private enum Size { Small, Large }
+    private enum Size { Small, Large, Default = Large }
 
     private enum InsertedSize { Small, Medium, Large }
 
-    private enum AppendedSize { Small, Large, Medium }
+    private enum AppendedSize { Little, Large, Medium, Default = Medium }
 
     /// <param name="Ann">The stored customer as the second release has to see her.</param>
     /// <param name="Refusal">A part of the message if postcard refuses the change.</param>

@@ -123,6 +123,33 @@ public sealed partial class CorpusTests(ITestOutputHelper output)
         generated.GetCodec<Point>().Encode(new(1, 2), buffer);
     }
 
+    [Theory, InlineData(false), InlineData(true)]
+    public void Pending_events_and_properties_that_show_ignored_members_are_not_part_of_a_value(bool isCustom)
+    {
+        var format = isCustom ? new PlainFormat() : DatumFormat.Json();
+        Assert.Empty(Copy(new Root<IEvent>().Raise(new Notice(1)), format).DomainEvents);
+        Assert.Empty(Copy(new Root<Notice>().Raise(new(1)), format).DomainEvents);
+        Assert.Equal(1, Copy(new Shipment { Id = 1, Line = Mug }, format).Id);
+        Assert.False(Copy(new Login { Password = "p" }.Touch(), format).HasPassword);
+    }
+
+    [Fact]
+    public void Restoring_does_not_disturb_what_a_type_builds_itself()
+    {
+        var json = DatumFormat.Json();
+        Assert.True(json.GetCodec<Summed>().TryDecode("""{"Items":[1,2],"Sum":3}"""u8, out var summed));
+        Assert.Equal(3, Copy(summed, json).Sum);
+        Assert.Equal("a,b", Copy(new Tagged { Text = "a,b" }, json).Text);
+        Assert.Equal(new BigInteger(100), Copy(new Limited(), json).Max);
+        Assert.Equal("ann", Copy(new Team { Lead = { Name = "ann" } }, json).Lead.Name);
+        var journal = Copy(new Journal().Add(1), json).Add(2);
+        Assert.Equal((2, 2), (journal.Wrapped.Count, journal.Exposed.Count));
+    }
+
+    [Theory, InlineData(" a ", "a"), InlineData(null, "")]
+    public void A_converter_may_normalize_what_it_reads(string? written, string read) =>
+        Assert.Equal(read, Copy(new Envelope<string?>(written), DatumFormat.Json(new JsonSerializerOptions { Converters = { new Trimming() } })).Body);
+
     private static Sample Of<T>(T value, string? refusal = null, bool isNeverWritten = false) => new(value, format => Copy(value, format), refusal, isNeverWritten);
 
     private static T Copy<T>(T value, DatumFormat format)
@@ -153,6 +180,15 @@ public sealed partial class CorpusTests(ITestOutputHelper output)
     [JsonSerializable(typeof(Point), GenerationMode = JsonSourceGenerationMode.Serialization)]
     [JsonSerializable(typeof(Notice[][]), GenerationMode = JsonSourceGenerationMode.Serialization)]
     private sealed partial class Generated : JsonSerializerContext;
+
+    private sealed class Trimming : JsonConverter<string>
+    {
+        public override bool HandleNull => true;
+
+        public override string Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) => reader.GetString()?.Trim() ?? "";
+
+        public override void Write(Utf8JsonWriter writer, string value, JsonSerializerOptions options) => writer.WriteStringValue(value);
+    }
 
     private sealed class PlainFormat() : DatumFormat("plain")
     {

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Collections.ObjectModel;
+using System.Numerics;
 using System.Text.Json.Serialization;
 
 namespace Mosaik.Tests.Collections.Values;
@@ -134,6 +135,71 @@ internal static class CorpusTypes
         public bool HasPassword => Password is not null;
         [JsonIgnore(Condition = JsonIgnoreCondition.WhenReading)] public int Hits { get; set; }
         public long Now { get => DateTime.UtcNow.Ticks; set { } }
+    }
+
+    internal sealed class Root<TEvent>
+    {
+        private readonly List<TEvent> _events = [];
+
+        public IReadOnlyCollection<TEvent> DomainEvents => _events.AsReadOnly();
+
+        public Root<TEvent> Raise(TEvent raised) { _events.Add(raised); return this; }
+    }
+
+    internal sealed class Shipment
+    {
+        private readonly Lock _lock = new();
+
+        public int Id { get; set; }
+        [JsonIgnore] public Line? Line { get; set; }
+        public int Count { get { lock (_lock) return Loaded().Count; } }
+
+        private Line Loaded() => Line ?? throw new InvalidOperationException("The line is not loaded.");
+    }
+
+    internal sealed class Login
+    {
+        private int? _hash;
+
+        public int Id { get; set; }
+        [JsonIgnore] public string? Password { get; set; }
+        public bool HasPassword => Password is not null;
+
+        public Login Touch() { _hash = HashCode.Combine(_hash, Id); return this; }
+    }
+
+    internal sealed class Summed : IJsonOnDeserialized
+    {
+        public List<int> Items { get; init; } = [];
+        public int Sum { get; private set; }
+
+        public void OnDeserialized() => Sum += Items.Sum();
+    }
+
+    internal sealed class Tagged
+    {
+        private readonly List<string> _tags = [];
+
+        public IReadOnlyList<string> Tags => _tags;
+        public string Text { get => string.Join(',', _tags); set => _tags.AddRange(value.Split(',')); }
+    }
+
+    internal sealed class Limited { public BigInteger Max { get; } = 100; }
+
+    internal sealed class Named { public string Name { get; set; } = ""; public char Initial => Name[0]; }
+
+    internal sealed class Team { public Named Lead { get; } = new(); }
+
+    internal sealed class Journal
+    {
+        private readonly List<int> _wrapped = [], _exposed = [];
+
+        public Journal() => (Wrapped, Exposed) = (_wrapped.AsReadOnly(), _exposed);
+
+        public IReadOnlyList<int> Wrapped { get; }
+        public IReadOnlyList<int> Exposed { get; }
+
+        public Journal Add(int entry) { _wrapped.Add(entry); _exposed.Add(entry); return this; }
     }
 
     internal sealed class Link { public Link? Next { get; set; } }
