@@ -1,4 +1,6 @@
+using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Leading;
 using Mosaik.Groups.Protocol.Raft.Leaving;
 using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Simulation.Raft.Cluster;
@@ -89,6 +91,49 @@ public sealed class VoterSelectionTests
         }
 
         stage.AssertWritable();
+    }
+
+    [Theory]
+    [InlineData("ABCD", "AB", "BCD", "A"), InlineData("ABCD", "AB", "CBD", "AB"), InlineData("ABCD", "B", "BCD", "A"), InlineData("AB", "B", "B", "B")]
+    [InlineData("ABCD", "BC", "BC", "C"), InlineData("ABCDE", "AB", "BCDE", "A"), InlineData("ABC", "AB", "BC", "ABC"), InlineData("ABCD", "AB", "B", "ABCD")]
+    public void Graceful_stops_leave_a_quorum_of_staying_voters_or_of_disks(string voters, string disks, string stopping, string remaining)
+    {
+        var stage = new RosterStage(voters, disks: disks);
+        GroupMember[] expected = [.. RosterStage.Names(remaining).Select(name => stage[name].Member)];
+        stage.Stop(stopping);
+        Assert.Equal(expected, stage["A"].Core.Voters);
+    }
+
+    [Theory]
+    [InlineData(true), InlineData(false)]
+    public void A_new_disk_is_kept_for_a_silent_disk(bool isAnotherVoterLost)
+    {
+        var stage = new RosterStage("ABCDE", disks: "EF");
+        if (isAnotherVoterLost)
+            stage.Cluster.Crash("B", departs: true);
+        stage.Cluster.Cut("A", "E");
+        stage.Join("F");
+        Assert.Equal("ABCDE", stage.VoterSet);
+        stage.Cluster.Crash("E", departs: true);
+        stage.Cluster.Settle();
+        stage.Join("G");
+        Assert.Equal(isAnotherVoterLost ? "ACDFG" : "ABCDF", stage.VoterSet);
+    }
+
+    [Fact]
+    public void Neither_a_pulse_nor_a_late_response_proves_that_a_voter_is_alive()
+    {
+        var stage = new RosterStage("AB");
+        var (voter, standby) = (stage["A"].Member, stage["B"].Member);
+        var progress = new VoterProgress(TimeSpan.Zero);
+        progress.Heard(standby, TimeSpan.FromSeconds(1), round: 5);
+        progress.Heard(voter, TimeSpan.FromSeconds(2), round: 4);
+        progress.Cover(voter, TimeSpan.FromSeconds(3));
+        Assert.Equal(TimeSpan.FromSeconds(2), progress.AnsweredAt(voter));
+        Assert.False(progress.HasAnsweredSince(voter, standby));
+        progress.Heard(standby, TimeSpan.FromSeconds(4), round: 7);
+        progress.Heard(voter, TimeSpan.FromSeconds(4), round: 6);
+        Assert.True(progress.HasAnsweredSince(voter, standby));
     }
 
     [Fact]

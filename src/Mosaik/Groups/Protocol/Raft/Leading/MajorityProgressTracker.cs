@@ -72,7 +72,7 @@ internal sealed class MajorityProgressTracker : ProgressTracker
 
     public override void OnSignOfLife(BondView bond) => _progress.Heard(bond.Member, _step.Now, round: 0);
 
-    public override void OnPulse(BondView bond, TimeSpan at) => _progress.Heard(bond.Member, at, round: 0);
+    public override void OnPulse(BondView bond, TimeSpan at) => _progress.Cover(bond.Member, at);
 
     public override void OnBondDown(BondView bond)
     {

@@ -25,7 +25,7 @@ internal sealed class VoteHandover(
 
     /// <summary>Whether a standby has answered since the request, and has what was committed then.</summary>
     public bool CanTakeOver(BondView bond, VoterSet roster) => _request is { } request && IsStandby(bond, roster)
-        && progress.HeardAt(bond.Member) >= request.At && progress.IndexOf(bond.Member) >= request.Committed;
+        && progress.AnsweredAt(bond.Member) >= request.At && progress.IndexOf(bond.Member) >= request.Committed;
 
     /// <summary>Whether a leaving member may stop now.</summary>
     /// <param name="member">The leaving member.</param>
@@ -42,7 +42,7 @@ internal sealed class VoteHandover(
             return true;
 
         // A silent voter either responds or loses its bond, and only then is it clear whether the voter set must be reduced.
-        var isUndecided = !departure.Selection.HasDisk(member)
+        var isUndecided = departure.Selection.NeedsRelease(member)
             && roster.Members.Any(other => departure.PhaseOf(other) == DeparturePhase.None && !CanBeCountedOn(other));
         return !departure.HoldsQuorum && !isUndecided && !departure.Selection.ExpectsStandbyFor(member);
     }
@@ -52,7 +52,7 @@ internal sealed class VoteHandover(
 
     // An open bond does not prove liveness, because the bond of a crashed voter stays open for seconds.
     private bool CanBeCountedOn(GroupMember member) => departure.PhaseOf(member) < DeparturePhase.Final
-        && (member == settings.Member || progress.HeardAt(member) >= _request?.At);
+        && (member == settings.Member || progress.AnsweredAt(member) >= _request?.At);
 
     // A silent standby counts too: it may only be paused, and a release cannot be taken back.
     private bool HasStandby(VoterSet roster)

@@ -21,8 +21,17 @@ internal sealed class VoterProgress(TimeSpan beganAt)
     {
         if (Track(member) is not { } entry)
             return;
-        entry.HeardAt = entry.HeardAt > now ? entry.HeardAt : now;
+        entry.HeardAt = entry.AnsweredAt = now;
         entry.Round = Math.Max(entry.Round, round);
+        if (round > 0)
+            entry.FirstRound ??= round;
+    }
+
+    /// <summary>Records the time up to which a pulse stands in for responses. The member may have crashed before that time.</summary>
+    public void Cover(GroupMember member, TimeSpan until)
+    {
+        if (Track(member) is { } entry)
+            entry.HeardAt = entry.HeardAt > until ? entry.HeardAt : until;
     }
 
     public void Acknowledge(GroupMember member, ulong index)
@@ -36,6 +45,12 @@ internal sealed class VoterProgress(TimeSpan beganAt)
     public ulong RoundOf(GroupMember member) => _entries.TryGetValue(member, out var entry) ? entry.Round : 0;
 
     public TimeSpan? HeardAt(GroupMember member) => _entries.TryGetValue(member, out var entry) ? entry.HeardAt : null;
+
+    /// <summary>When the member's last message arrived. Unlike <see cref="HeardAt"/>, it ignores pulses.</summary>
+    public TimeSpan? AnsweredAt(GroupMember member) => _entries.GetValueOrDefault(member)?.AnsweredAt;
+
+    /// <summary>Whether a member has answered a round that began after a standby had connected, which proves that both ran at the same time.</summary>
+    public bool HasAnsweredSince(GroupMember member, GroupMember standby) => RoundOf(member) >= _entries.GetValueOrDefault(standby)?.FirstRound;
 
     /// <summary>Drops a member that is neither in the voter set nor bonded.</summary>
     public void Forget(GroupMember member) => _entries.Remove(member);
@@ -54,6 +69,8 @@ internal sealed class VoterProgress(TimeSpan beganAt)
     {
         public ulong Index;
         public ulong Round;
+        public ulong? FirstRound;
         public TimeSpan? HeardAt;
+        public TimeSpan? AnsweredAt;
     }
 }

@@ -77,7 +77,7 @@ internal sealed class VoterReplacement(
     {
         if (_selection.NextToDrop(roster) is not { } dropped)
             return null;
-        _removal = (dropped, ReasonOf(dropped) ?? (IsPresent(dropped) ? VoterRemoval.Leaving : VoterRemoval.Absent));
+        _removal = (dropped, ReasonToDrop(dropped));
         return roster.TargetSize is null ? Resize(roster, size) : new ConfigEntry(ConfigChangeKind.Remove, dropped, roster.Without(dropped));
     }
 
@@ -100,7 +100,7 @@ internal sealed class VoterReplacement(
     private ConfigEntry? ProposeAdd(VoterSet roster, ulong committed)
     {
         var chosen = ReplaceLost(roster, committed) ?? ReplaceLeaving(roster) ?? Rebalance(roster, committed);
-        return chosen is null ? null : new ConfigEntry(ConfigChangeKind.Add, chosen.Member, roster.With(chosen.Member));
+        return chosen is null || IsReserved(chosen, roster) ? null : new ConfigEntry(ConfigChangeKind.Add, chosen.Member, roster.With(chosen.Member));
     }
 
     private BondView? ReplaceLost(VoterSet roster, ulong committed)
@@ -153,7 +153,7 @@ internal sealed class VoterReplacement(
         BondView? chosen = null;
         foreach (var bond in bonds)
         {
-            if (IsCandidate(bond, roster, committed) && IsAnswering(bond.Member) && _selection.Improves(bond, roster) && HaveAllAnswered(roster, bond.MadeAt))
+            if (IsCandidate(bond, roster, committed) && IsAnswering(bond.Member) && _selection.Improves(bond, roster) && HaveAllAnswered(roster.Members, bond))
                 chosen = Better(chosen, bond, roster);
         }
 
@@ -161,8 +161,11 @@ internal sealed class VoterReplacement(
     }
 
     // A standby may have been started for a voter that has crashed and still looks bonded. It may be the only one that can replace that voter.
-    private bool HaveAllAnswered(VoterSet roster, TimeSpan since) =>
-        roster.Members.All(member => member == settings.Member || progress.HeardAt(member) >= since);
+    private bool HaveAllAnswered(IEnumerable<GroupMember> voters, BondView standby) =>
+        voters.All(member => member == settings.Member || progress.HasAnsweredSince(member, standby.Member));
+
+    private bool IsReserved(BondView standby, VoterSet roster) => standby.IsDurable && !departure.IsUrgent && !roster.Members.All(_selection.HasDisk)
+        && !HaveAllAnswered(roster.Members.Where(member => _selection.HasDisk(member) && IsPresent(member)), standby);
 
     private BondView Better(BondView? best, BondView next, VoterSet roster) =>
         best is null || _selection.Rank(next.Member, roster).CompareTo(_selection.Rank(best.Member, roster)) < 0 ? next : best;
@@ -197,6 +200,8 @@ internal sealed class VoterReplacement(
         if (chosen is null && isAnyAbsent && !isReplacing)
             chosen = (removable.First(member => !IsPresent(member)), VoterRemoval.Absent);
         chosen ??= NextLeaving(removable);
+        if (chosen is { } first && !_selection.HasDisk(first.Member))
+            chosen = NextMissingDisk(removable) ?? chosen;
         if (chosen is null && isAnyAbsent)
             return null;
         var worst = removable.MaxBy(member => _selection.Rank(member, roster));
@@ -204,6 +209,21 @@ internal sealed class VoterReplacement(
         var removed = _removal.Value.Member;
         return roster.Contains(removed) ? new ConfigEntry(ConfigChangeKind.Remove, removed, roster.Without(removed)) : null;
     }
+
+    // A new disk takes the place of a missing disk first, because any standby can take the place of a voter without one.
+    private (GroupMember, VoterRemoval)? NextMissingDisk(GroupMember[] removable)
+    {
+        foreach (var member in removable)
+        {
+            if (_selection.HasDisk(member) && departure.PhaseOf(member) != DeparturePhase.None)
+                return (member, ReasonToDrop(member));
+        }
+
+        return null;
+    }
+
+    private VoterRemoval ReasonToDrop(GroupMember member) => ReasonOf(member)
+        ?? departure.PhaseOf(member) switch { null => VoterRemoval.Absent, DeparturePhase.None => VoterRemoval.Rebalanced, _ => VoterRemoval.Leaving };
 
     // Members that may be gone at any moment come first. The leader comes last, so that the leadership changes only once.
     private (GroupMember, VoterRemoval)? NextLeaving(GroupMember[] removable)

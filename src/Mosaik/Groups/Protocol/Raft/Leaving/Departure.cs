@@ -162,8 +162,7 @@ internal sealed class Departure(RaftSettings settings, StepContext step, BondTab
         && (IsChanging(roster) || HoldsQuorum || HasBond(static (self, bond) => self.IsStandby(bond) || self.DependsOnRelease(bond))
             || Selection.ExpectsStandbyFor(settings.Member) || Selection.NextToDrop(roster) is not null);
 
-    // A voter without a disk takes its vote away permanently, and only a leader knows whether the other voters can spare it.
-    private bool DependsOnRelease(BondView bond) => !settings.IsDurable && bond is { IsStayingVoter: true, SupportsReduction: true };
+    private bool DependsOnRelease(BondView bond) => Selection.NeedsRelease(settings.Member) && bond is { IsStayingVoter: true, SupportsReduction: true };
 
     private bool IsStandby(BondView bond) => bond.IsStayingVoter && !HasVote(bond.Member) && Selection.MayReplace(bond, settings.Member);
 

@@ -25,6 +25,8 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
         }
     }
 
+    private bool DependsOnMemory => configs.Current?.Members.Count(HasDisk) < configs.Quorum;
+
     /// <summary>Whether a member has a disk. A voter that this node has never met is assumed to have one if another voter has.</summary>
     public bool HasDisk(GroupMember member) => known.HasDisk(member) ?? UsesDisks;
 
@@ -37,6 +39,9 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
     /// <summary>Whether a standby may take a vacant place. As at the bootstrap, a member without a disk gets it only if no disk is available.</summary>
     public bool MayFillVacancy(BondView standby, VoterSet roster)
     {
+        // The addition would undo a reduction to the disks.
+        if (configs.IsReduced && !standby.IsDurable && roster.Members.Any(member => HasDisk(member) && departure.PhaseOf(member) > DeparturePhase.None))
+            return false;
         var (reachable, isDiskAvailable) = (roster.Count, false);
         foreach (var bond in bonds)
         {
@@ -96,15 +101,14 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
         return hasGainedDisk || diskless.Length == 0 ? [.. roster.Members] : diskless;
     }
 
-    /// <summary>
-    /// The next voter to remove without a replacement, or null. A voter without a disk never returns, so the voter set is reduced if the voters
-    /// that remain would not be its quorum. An ordinary rolling update does not get that far.
-    /// </summary>
+    /// <summary>Whether a voter's departure could end the quorum permanently. Only a leader knows whether the other voters can spare it.</summary>
+    public bool NeedsRelease(GroupMember voter) => !HasDisk(voter) || DependsOnMemory;
+
+    /// <summary>The next voter to remove without a replacement, or null. An ordinary rolling update of three or more voters removes none.</summary>
     public GroupMember? NextToDrop(VoterSet roster)
     {
-        GroupMember[] gone = [.. roster.Members.Where(member => !HasDisk(member) && departure.PhaseOf(member) != DeparturePhase.None)];
-        var remaining = roster.Count - gone.Length;
-        if (gone.Length == 0 || remaining == 0 || (remaining >= roster.Quorum && !configs.IsReduced))
+        var gone = Droppable(roster);
+        if (gone.Length == 0 || gone.Length == roster.Count)
             return null;
         foreach (var bond in bonds)
         {
@@ -113,13 +117,26 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
         }
 
         return roster.Members.Except(gone).All(CanLeadReducedSet)
-            ? gone.MinBy(member => (departure.PhaseOf(member) == DeparturePhase.Announced, member == settings.Member))
+            ? gone.MinBy(member => (IsAvailable(member), IsStaying(member), HasDisk(member), member == settings.Member))
             : null;
     }
 
+    // A voter without a disk never returns, and cannot hand over its vote while there is no quorum. The last quorum therefore leaves behind a set
+    // in which the staying voters or the disks are a quorum. Absent disks go too, because one step of the reduction needs every voter.
+    private GroupMember[] Droppable(VoterSet roster)
+    {
+        if (!DependsOnMemory || roster.Members.Count(IsStaying) >= configs.Quorum)
+            return configs.IsReduced ? [.. roster.Members.Where(member => !HasDisk(member) && !IsStaying(member))] : [];
+        var keepsOnlyDisks = roster.Members.Any(member => HasDisk(member) && departure.PhaseOf(member) == DeparturePhase.Announced);
+        return [.. roster.Members.Where(member => HasDisk(member) ? !IsAvailable(member) : keepsOnlyDisks || !IsStaying(member))];
+    }
+
+    private bool IsStaying(GroupMember member) => departure.PhaseOf(member) == DeparturePhase.None;
+
+    private bool IsAvailable(GroupMember member) => departure.PhaseOf(member) < DeparturePhase.Final;
+
     // A leader of an earlier version would acknowledge writes with too few voters.
-    private bool CanLeadReducedSet(GroupMember member) =>
-        departure.PhaseOf(member) < DeparturePhase.Final && bonds.Find(member) is not { SupportsReduction: false };
+    private bool CanLeadReducedSet(GroupMember member) => IsAvailable(member) && bonds.Find(member) is not { SupportsReduction: false };
 
     private int Crowding(GroupMember member, VoterSet roster) => _zones.VotersBeside(member, roster, countsSelf: departure.Phase == DeparturePhase.None);
 }
