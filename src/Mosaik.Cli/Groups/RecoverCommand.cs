@@ -8,8 +8,8 @@ namespace Mosaik.Cli.Groups;
 internal static class RecoverCommand
 {
     public const string NextSteps =
-        "Next, move this group's directory out of the data directory on all other members. Then start this member, followed by the others, "
-        + "which fetch the data from it.";
+        "Next, start this member, followed by the others, which set their files aside and fetch the data from it. "
+        + "If they run a version without history ids, first move this group's directory out of their data directories.";
 
     private static readonly Option<bool> Yes = new("--yes", "-y") { Description = "Skips the confirmation prompt." };
 
@@ -77,7 +77,7 @@ internal static class RecoverCommand
             .. unconfirmed,
             "- Use the member with the highest TERM in 'mosaik group list'. If several have it, "
             + "use the one with the highest LAST.",
-            "- If a majority of the old voters restarts with its old data, it forms a second group (split brain).",
+            "- If a majority of the old voters restarts with its old data, it serves that data until it reaches this member.",
         ]);
     }
 }

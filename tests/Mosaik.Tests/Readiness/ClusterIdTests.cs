@@ -133,6 +133,8 @@ public sealed class ClusterIdTests : IDisposable
         await _shop.DeployAsync([7], "stock");
         await _shop.StayUnreadyAsync(40, 7);
         await _shop.DeployAsync([8, 9], "stock");
+        for (var pod = 7; pod <= 9; pod++)
+            await _shop[pod].Collections.MapReader<string, int>("mails").When.Online();
         await _shop.StayUnreadyAsync(90, 7, 8, 9);
         Assert.Equal(id, _shop.IdOf(7));
         Assert.Contains("has no data of that cluster", _shop.Readiness(7), StringComparison.Ordinal);
@@ -192,6 +194,15 @@ public sealed class ClusterIdTests : IDisposable
         var core = new ClusterCore(ids[^1]);
         core.OnPeers([ids]);
         Assert.Equal([.. ids[..(ClusterCore.MaxIds - 1)], ids[^1]], core.Ids);
+    }
+
+    [Fact]
+    public void A_node_that_announces_both_ids_does_not_unite_two_configured_clusters()
+    {
+        var (own, other) = (ClusterCore.NewId(DateTimeOffset.UnixEpoch, 4), ClusterCore.NewId(DateTimeOffset.UnixEpoch, 8));
+        var core = new ClusterCore(own);
+        core.OnPeers([[own], [other], [own, other]]);
+        Assert.Equal([own], core.Ids);
     }
 
     /// <summary>Runs the first deployment, and configures later pods with its id.</summary>

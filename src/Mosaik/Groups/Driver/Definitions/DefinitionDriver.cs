@@ -79,7 +79,8 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
     /// <param name="isStored">Whether the member keeps its log on disk.</param>
     public void Announce(RaftCore core, bool isStored)
     {
-        if (context.CountsVoters && !context.IsSuspended && core is { Online: true, Voters.Count: > 0, Leader: { } leader })
+        // Reading the group of another service does not show that this service still has its own data.
+        if (context.CountsVoters && !context.IsSuspended && core is { IsVoter: true, Online: true, Voters.Count: > 0, Leader: { } leader })
             context.Node.Cluster.OnGroupOnline(leader);
         var hasEntries = !core.LogPosition.Index.IsZero;
         var isBootstrapped = context.CountsVoters ? core.Voters.Count > 0 : hasEntries || !core.Term.IsZero;

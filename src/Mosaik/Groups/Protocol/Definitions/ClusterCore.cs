@@ -57,8 +57,10 @@ internal sealed class ClusterCore(Guid? configured)
         // A directory of another cluster must not become part of the configured one by meeting it.
         if (configured is { } wanted && peers.Any(ids => ids.Contains(wanted) && !IsForeign(ids)))
             Add([wanted]);
+
+        // A node without the setting announces the ids of every cluster that it sees, which must not unite two configured ones.
         if (IsConfirmed && (HasData || Ids.Count > 0))
-            Add(peers.Where(ids => !IsForeign(ids)).SelectMany(static ids => ids));
+            Add(peers.SelectMany(static ids => ids).Except(peers.Where(IsForeign).SelectMany(static ids => ids)));
     }
 
     /// <summary>A group with a quorum is online on this node, and <see cref="OnPeers"/> has seen what its leader announces.</summary>
