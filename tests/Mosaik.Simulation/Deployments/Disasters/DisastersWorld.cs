@@ -154,7 +154,10 @@ internal sealed partial class DisastersWorld : NodeWorld
 
     private bool IsWhole() => _servers.TrueForAll(static server => server.IsReady) && Ledgers.All(ledger => ledger.IsWhole() && ledger.Members is var members
         && members.TrueForAll(member => member.Status.Voters.Count == Plan.Replicas && member.Status.Voters.All(voter => members.Exists(other => other.Identity == voter))
-            && members.Exists(other => other.Status.IsLeader && other.Identity.PeerId == member.Status.Leader)));
+            && members.Exists(other => other.Status.IsLeader && other.Identity.PeerId == member.Status.Leader && Reaches(member, other) && Reaches(other, member))));
+
+    // A process that has just resumed still shows its status from before the pause, although its peers may have closed their bonds.
+    private static bool Reaches(Member from, Member to) => from == to || from.Driver.Bonds.Any(bond => bond.PeerId == to.Identity.PeerId);
 
     /// <summary>Every copy of a group is gone, so only a backup could help. The pods must not hide that.</summary>
     private void AcceptLoss()

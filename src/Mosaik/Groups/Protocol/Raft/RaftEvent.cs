@@ -73,6 +73,6 @@ internal enum VoterRemoval
     /// <summary>The voter is stopping, and a standby has taken its place or the voter has no disk.</summary>
     Leaving,
 
-    /// <summary>A standby with a disk, or in a zone with fewer voters, has taken its place.</summary>
+    /// <summary>A standby with a disk, or in a zone with fewer voters, has taken its place, or the set was reduced to its disks.</summary>
     Rebalanced,
 }
