@@ -166,7 +166,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
     private object LocalKey(string key)
     {
         if (IsKeyed)
-            return (this, key);
+            return Tuple.Create(this, key);
         return key;
     }
 
