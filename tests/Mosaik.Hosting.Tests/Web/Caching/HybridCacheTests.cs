@@ -288,7 +288,7 @@ public sealed partial class HybridCacheTests
 
         await caches[0].SetAsync("large", "old");
         await caches[0].SetAsync("large", new string('x', 2 << 20));
-        Assert.Equal((2 << 20, "new"), ((await ReadAsync(caches[0], "large", "new")).Length, await ReadAsync(caches[1], "large", "new")));
+        Assert.Equal((2 << 20, 2 << 20), ((await ReadAsync(caches[0], "large", "new")).Length, (await ReadAsync(caches[1], "large", "new")).Length));
         await using var generations = Generations(farm, 1);
         Assert.InRange(generations.Bytes, 1, 10_000);
     }

@@ -46,6 +46,7 @@ public sealed class StoredGroupTests : IDisposable
     public void A_write_is_acknowledged_after_the_flush() => _stored.Run(async () =>
     {
         var (_, groups) = await ClusterAsync();
+        await WriteAsync(groups[0], 1); // the first write also updates the file 'group'
         await World.DelayAsync(3);
         _stored.Latency = 0.7;
         var start = World.Now;
@@ -268,6 +269,7 @@ public sealed class StoredGroupTests : IDisposable
         var (hosts, groups) = await ClusterAsync();
         var (victim, leader) = (Array.FindIndex(groups, static g => !g.IsLeader), groups.Single(static g => g.IsLeader));
         var other = hosts[victim].Node.Groups.Join(GroupKey.FromSecret("other"), new GroupOptions { IsStored = false });
+        await WriteAsync(leader, 1); // the first write also updates the file 'group', whose failed flush is only retried
         await World.DelayAsync(3);
         hosts[victim].Disk!.FailsNextFlush = true;
         await WriteAsync(leader, 40);
