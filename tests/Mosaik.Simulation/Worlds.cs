@@ -27,7 +27,7 @@ internal static class Worlds
         new DiscoveryWorldKind(null), new JournalWorldKind(), new DisksWorldKind(), new SplitsWorldKind(), new CalmWorldKind(), new CacheWorldKind(), new BroadcastsWorldKind(),
             new JobsWorldKind(hasNodes: false), new JobsWorldKind(hasNodes: true),
         new QuicWorldKind(hasRelay: true), new DeploymentsWorldKind(), new ReleasesWorldKind(), new MergeRacesWorldKind(), new RivalBootstrapsWorldKind(),
-        new DisastersWorldKind()];
+        new DisastersWorldKind(), new DeploymentsWorldKind(stopsOnlyHolder: true)];
 
     private static readonly IWorld[] Variants =
     [

@@ -176,6 +176,22 @@ internal sealed partial class DeploymentsWorld
         await Cluster.WhenAllReadyAsync();
     }
 
+    /// <summary>A release opens a map again on a new pod, and the only pod that has the map on its disk is scaled away for a while.</summary>
+    private async Task StopOnlyHolderAsync()
+    {
+        var both = _release = new Release(1, 1, [NewStore(StoreKind.Map), NewStore(StoreKind.Map)]);
+        var holder = await Cluster.AddAsync(both, 1);
+        await SettleAsync();
+        both.Stores[1].IsInTransition = true;
+        await RecreateAsync(both.Next() with { Stores = [both.Stores[0]] });
+        await Cluster.AddAsync(_release = both, 1);
+        await Cluster.WhenAllReadyAsync();
+        await Cluster.DeleteAsync(holder, retainsVolumes: true);
+        await DelayAsync(TimeSpan.FromSeconds(70));
+        await Cluster.AddAsync(both, 1, reusesVolumes: true);
+        await SettleAsync();
+    }
+
     /// <summary>A volume fills up until its pod is unready, and is freed later. Nobody restarts the pod.</summary>
     private async Task FillDiskAsync()
     {

@@ -24,6 +24,9 @@ internal sealed partial class DeploymentsWorld : NodeWorld
 
     public DeploymentsPlan Plan { get; }
 
+    /// <summary>Whether the run is <see cref="StopOnlyHolderAsync"/> instead of random operations.</summary>
+    public bool StopsOnlyHolder { get; init; }
+
     public Orchestrator Cluster { get; }
 
     public Clients Clients { get; }
@@ -62,6 +65,13 @@ internal sealed partial class DeploymentsWorld : NodeWorld
         Log(Plan.ToString());
         _ = Spawn("the probes", ProbeAsync);
         _ = Spawn("the clients", Clients.RunAsync);
+        if (StopsOnlyHolder)
+        {
+            await StopOnlyHolderAsync();
+            IsStopping = true;
+            return;
+        }
+
         await Cluster.AddAsync(_release, Plan.Pods);
         await SettleAsync();
         if (RandomOf("cluster id").OneIn(3) && Cluster.Pods[0].Network?.Groups.Context.Cluster.Id is { } id)

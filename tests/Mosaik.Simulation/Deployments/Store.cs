@@ -15,6 +15,7 @@ internal sealed class Store(DeploymentsWorld world, string name, StoreKind kind)
     private readonly List<int> _acknowledged = [];
     private readonly Dictionary<ulong, int> _writeAt = [];
     private GroupId? _group;
+    private UniqueId? _history;
 
     public string Name => name;
 
@@ -45,6 +46,10 @@ internal sealed class Store(DeploymentsWorld world, string name, StoreKind kind)
     {
         if (replica.IsOnline && (_group ??= replica.GroupId) != replica.GroupId)
             world.FailWithState("one group for a name", $"{replica} is online in group {replica.GroupId:S}, but {_group:S} was bootstrapped before");
+
+        // A second bootstrap without writes yields by itself, so it would leave no other trace.
+        if (replica is { IsOnline: true, History: { } history } && (_history ??= history) != history)
+            world.FailWithState("one group for a name", $"{replica} is online in history {history:S}, but {_history:S} was bootstrapped before");
     }
 
     /// <summary>The replica must have the first <paramref name="count"/> acknowledged writes.</summary>

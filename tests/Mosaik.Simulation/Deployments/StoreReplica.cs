@@ -17,6 +17,8 @@ internal abstract class StoreReplica(Pod pod, Store store) : IAsyncDisposable
 
     public abstract GroupId GroupId { get; }
 
+    public UniqueId? History => pod.Network?.Groups.Find(GroupId)?.Status.Current.Core.History?.Id;
+
     public abstract bool IsOnline { get; }
 
     public abstract IReadOnlyList<GroupMember> Voters { get; }
