@@ -6,7 +6,7 @@ internal static class RegressionSeeds
     private static readonly (string World, ulong[] Seeds)[] ByWorld =
     [
         ("discovery", [0x496ee68, 0xe3d7a23, 0xadd994f, 0x4c4b9e, 0x4c4cf1, 0x4c4d2d]),
-        ("quic", [0xf5e37, 0xf6589, 0xa6b3c71]),
+        ("quic", [0x8d, 0xf5e37, 0xf6589, 0xa6b3c71]),
         ("streams", [0xedf67db]),
         ("disks", [0x35307]),
         ("deployments/disasters", [0x2b2, 0x30a, 0x3fb, 0x61b, 0x736]),

@@ -60,7 +60,7 @@ internal sealed class DatagramBuilder(
     }
 
     /// <summary>Acknowledges what the level of the packet has received, if there is room.</summary>
-    public void WriteAck(TimeSpan now, ref FrameWriter writer)
+    public void WriteAck(TimeSpan now, ref FrameWriter writer, int reserved = 0)
     {
         ref var packet = ref _packets[_count];
         var space = packet.State.Space;
@@ -72,7 +72,7 @@ internal sealed class DatagramBuilder(
         }
         var isApplication = packet.State.Level == EncryptionLevel.OneRtt;
         var delay = isApplication ? (ulong)(space.Acks.AckDelay(now).Ticks / TimeSpan.TicksPerMicrosecond) >> AckDelayExponent : 0;
-        if (!writer.TryWriteAck(space.Received.NewestFirst, delay, space.ReceivedMarks, path))
+        if (!writer.TryWriteAck(space.Received.NewestFirst, delay, space.ReceivedMarks, path, reserved))
             return;
         var largest = space.Received.NewestFirst[0].Largest;
         packet.Frames.Add(new SentFrame(SentFrameKind.Ack, path, largest));

@@ -23,6 +23,9 @@ internal sealed class PathSet(
     /// </summary>
     public const int SmallestUsefulDatagram = 80;
 
+    /// <summary>The most that <see cref="WriteFrames"/> writes: a PATH_RESPONSE, a PING and a PATH_CHALLENGE.</summary>
+    public const int MaxFrameBytes = 19;
+
     /// <summary>Trial openings per second for packets from an address that is not ours to expect.</summary>
     private const int MaxStrayTrialsPerSecond = 100;
 

@@ -141,7 +141,7 @@ internal sealed partial class QuicConnectionCore
         }
         var writer = new FrameWriter(payload);
         if (space.Acks.IsOwed)
-            builder.WriteAck(now, ref writer);
+            builder.WriteAck(now, ref writer, reserved: on.Addresses.HasPendingFrames ? PathSet.MaxFrameBytes : 0);
         var ackBytes = writer.Written;
         on.Addresses.WriteFrames(ref writer, ref builder.Frames, datagram.Length);
         if ((wantsAnswer || space.ShouldElicitAck) && writer.Written == ackBytes && writer.TryWritePing())

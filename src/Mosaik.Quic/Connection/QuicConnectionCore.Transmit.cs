@@ -172,8 +172,9 @@ internal sealed partial class QuicConnectionCore
             payload = payload[..Math.Min(payload.Length, most)];
         var writer = new FrameWriter(payload);
         ref var frames = ref _builder.Frames;
+        // Under the amplification limit, many ACK ranges would displace the challenge that lifts that limit.
         if (space.Acks.IsOwed)
-            _builder.WriteAck(now, ref writer);
+            _builder.WriteAck(now, ref writer, reserved: wantsPathFrames ? PathSet.MaxFrameBytes : 0);
         var ackBytes = writer.Written;
         if (wantsData)
         {

@@ -75,7 +75,9 @@ internal ref struct FrameWriter
     /// <param name="ackDelay">The delay, already scaled by our ack_delay_exponent.</param>
     /// <param name="ecn">How many packets came with each mark.</param>
     /// <param name="path">Whose packets they are; PATH_ACK for all but the first path.</param>
-    public bool TryWriteAck(scoped ReadOnlySpan<PacketNumberRange> newestFirst, ulong ackDelay, in EcnCounts ecn = default, uint path = 0)
+    /// <param name="reserved">The bytes that older ranges leave free for later frames.</param>
+    public bool TryWriteAck(
+        scoped ReadOnlySpan<PacketNumberRange> newestFirst, ulong ackDelay, in EcnCounts ecn = default, uint path = 0, int reserved = 0)
     {
         var hasCounts = ecn != default;
         var first = newestFirst[0];
@@ -90,7 +92,7 @@ internal ref struct FrameWriter
         {
             var gap = newestFirst[count - 1].Smallest - newestFirst[count].Largest - 2;
             var more = VarInt.Length(gap) + VarInt.Length(newestFirst[count].Largest - newestFirst[count].Smallest);
-            if (length + more > Remaining)
+            if (length + more > Remaining - reserved)
                 break;
             length += more;
         }
