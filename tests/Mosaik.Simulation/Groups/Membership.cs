@@ -221,9 +221,9 @@ internal sealed class Membership
     private double LongestHandoverSeconds =>
         _world.Nodes.All(static node => node.IsCalm) ? 1 : (new NetworkOptions().ShutdownTimeout.TotalSeconds / 2) + 0.1;
 
-    /// <summary>A goodbye there and the end back; who stands still or is cut off is waited for half a second.</summary>
+    /// <summary>Under faults, a leadership transfer may take 1 s in Majority (docs/protocol/groups.md#leadership-transfer), and the departure 0.5 s.</summary>
     private double LongestLeaveSeconds =>
-        _world.Nodes.All(static node => node.IsCalm) ? 0.45 : 1.1;
+        _world.Nodes.All(static node => node.IsCalm) ? 0.45 : Group.Plan.IsMajority ? 1.6 : 1.1;
 
     private async Task WhenHandedOverAsync() =>
         await Handle.When.Status.WaitAsync(static status => status.Core.Departure == DeparturePhase.Final, CancellationToken.None);
