@@ -61,7 +61,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
             node.Collections.Cache<ulong, ulong>($"hybrid-cache/{name}", new CacheOptions { Format = DatumFormat.Postcard }),
             CacheText.Digest(FormattableString.Invariant($"{node.Local.Id} {TimeProvider.System.GetUtcNow().UtcTicks}")));
 
-        // A stranger could read and forge values that the application expects only in its own memory and in its L2 cache.
+        // An unauthorized node could read and forge values that the application expects only in its own memory and in its L2 cache.
         var isPrivate = services.GetKeyedService<NodeStarter>(MosaikBuilder.RootSection)?.Options is { } own
             ? !NodeStarter.IsOpenToStrangers(own)
             : node.Local.Guarded is KeyedTransport;

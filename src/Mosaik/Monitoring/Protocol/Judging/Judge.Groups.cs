@@ -58,21 +58,21 @@ internal sealed partial class Judge
             return $"Start {Words.Count(stopped.Max(static group => group.Needed - group.Present), "more replica")}; writes then resume automatically. Keep the remaining replicas running.";
         var (isStored, names) = (stopped.TrueForAll(MayRestart), silent.Count > 0 ? NamesOf(silent) : "the missing voters");
         var readers = ReadersOf(stopped).ToList();
-        var anew = readers.Count > 0
+        var recoverySteps = readers.Count > 0
             ? $"keep {NamesOf(readers)} running, and run 'mosaik cluster recover'. Writes that only the missing voters had are then lost."
             : "no running member has the data, so restore a backup, or restart all members to start empty.";
-        var recover = $"If their disks are lost, {anew}";
+        var recover = $"If their disks are lost, {recoverySteps}";
         if (stopped.Exists(HasForgotten))
-            return isStored ? $"Restart these voters with their original data directories. {recover}" : $"The group cannot recover automatically: {anew}";
+            return isStored ? $"Restart these voters with their original data directories. {recover}" : $"The group cannot recover automatically: {recoverySteps}";
         if (silent.Count == 0 || HasEnded(silent))
         {
             return isStored
                 ? $"Restart {names} with their data directories; writes then resume automatically. {recover}"
-                : $"The state of {names} was held in memory only, so a restart does not restore the quorum: {anew}";
+                : $"The state of {names} was held in memory only, so a restart does not restore the quorum: {recoverySteps}";
         }
 
         return $"{CureForSilence(silent)} Writes resume when a quorum is back. "
-            + (isStored ? "A restarted voter needs its data directory." : $"A restarted voter has lost its state; in that case, {anew}");
+            + (isStored ? "A restarted voter needs its data directory." : $"A restarted voter has lost its state; in that case, {recoverySteps}");
     }
 
     /// <summary>The member has stopped because of a transient fault, and retries by itself.</summary>

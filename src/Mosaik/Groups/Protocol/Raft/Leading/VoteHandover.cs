@@ -54,7 +54,7 @@ internal sealed class VoteHandover(
     private bool CanBeCountedOn(GroupMember member) => departure.PhaseOf(member) < DeparturePhase.Final
         && (member == settings.Member || progress.AnsweredAt(member) >= _request?.At);
 
-    // A silent standby counts too: it may only be paused, and a release cannot be taken back.
+    // A silent standby counts too: it may only be paused, and a release cannot be revoked.
     private bool HasStandby(VoterSet roster)
     {
         foreach (var bond in bonds)
