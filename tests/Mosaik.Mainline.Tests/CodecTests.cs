@@ -107,7 +107,7 @@ public sealed class CodecTests
         byte[][] seeds = [.. Vectors.All.GetProperty("krpc").EnumerateArray().Select(static v => v.Hex())];
         byte[] structure = [.. "deil0123456789:-"u8];
         var change = Gen.Select(Gen.Int[0, 2000], Gen.Int[0, 400]);
-        Gen.Select(Gen.Int[0, seeds.Length - 1], change.Array[1, 4], Gen.Int[0, 30]).Sample(
+        Gen.Select(Gen.Int[0, seeds.Length - 1], change.Array[1, 4], Gen.Int[0, 30]).ForAll(
             (seed, changes, cut) =>
             {
                 byte[] message = [.. seeds[seed].SkipLast(cut < 20 ? 0 : cut)];
@@ -120,6 +120,6 @@ public sealed class CodecTests
                 Assert.Equal(read.Write(), KrpcMessage.Read(read.Write())!.Write());
                 _ = DhtContact.ReadAll(read.Body?.BytesOf("nodes") ?? default).Count();
             },
-            iter: 100_000);
+            iterations: 100_000);
     }
 }

@@ -131,7 +131,7 @@ public sealed class MdnsMessageTests
             Convert.FromHexString(Vectors.Computed.GetProperty("response").Text("uncompressed")),
         ];
         var change = Gen.Select(Gen.Int[0, 2000], Gen.Byte);
-        Gen.Select(Gen.Int[0, seeds.Length - 1], change.Array[1, 6], Gen.Int[0, 30]).Sample(
+        Gen.Select(Gen.Int[0, seeds.Length - 1], change.Array[1, 6], Gen.Int[0, 30]).ForAll(
             (seed, changes, cut) =>
             {
                 byte[] message = [.. seeds[seed].SkipLast(cut < 20 ? 0 : cut)];
@@ -140,7 +140,7 @@ public sealed class MdnsMessageTests
                 foreach (var node in Read(message, out _))
                     MdnsMessage.WriteResponse(Vectors.Service, node);
             },
-            iter: 100_000);
+            iterations: 100_000);
     }
 
     private static MdnsAnnouncement NodeAt(params string[] endPoints) => new(Name, [.. endPoints.Select(IPEndPoint.Parse)], []);

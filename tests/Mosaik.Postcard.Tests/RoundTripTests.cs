@@ -16,7 +16,7 @@ public sealed class RoundTripTests
     private static readonly Gen<Order> Orders = Gen.Select(
         Gen.ULong, Gen.UInt, Gen.UInt, Gen.Byte, Text, Gen.Long, static (a, b, c, d, e, f) => new Order(a, b, c, d, e, f));
 
-    private static void Check<T>(Gen<T> gen, Func<T, T, bool> equal) => gen.Sample(value =>
+    private static void Check<T>(Gen<T> gen, Func<T, T, bool> equal) => gen.ForAll(value =>
     {
         var bytes = Serializer.Encode(value);
         var result = Serializer.TryDecode<T>([.. bytes, 0xFF], out var decoded);
@@ -122,7 +122,7 @@ public sealed class RoundTripTests
         uint[] borders = [0, 1, 63, 64, 127, 128, 129, 8191, 8192, 16383, 16384, 16385, 1 << 21, (1 << 28) - 1, 1 << 28, uint.MaxValue];
         Gen.Select(Gen.Int[0, borders.Length - 1].Select(i => borders[i]).Array[0, 40], Gen.Int[0, 40], Gen.UInt[0, 300].Array[0, 80], static (a, n, b) =>
                 (uint[])[.. Enumerable.Repeat(7u, n), .. a, .. b, .. Enumerable.Repeat(300u, n), .. a])
-            .Sample(static values =>
+            .ForAll(static values =>
             {
                 var bytes = Serializer.Encode(values);
                 var signed = Array.ConvertAll(values, static v => (int)v);

@@ -108,7 +108,7 @@ public sealed class VarintRunTests
 
     private static void Check<T>(Func<ulong, T> narrow, WriteOne<T> write, ReadOne<T> read)
     {
-        Runs.Sample(run =>
+        Runs.ForAll(run =>
         {
             var numbers = Array.ConvertAll(run, v => narrow(v));
             var image = Serializer.Encode(numbers);
@@ -116,7 +116,7 @@ public sealed class VarintRunTests
                 && Serializer.Decode<T[]>(image, PostcardForm.Canonical).AsSpan().SequenceEqual(numbers)
                 && Serializer.Decode<List<T>>([.. image, 0x80, 0x80]).SequenceEqual(numbers);
         });
-        Gen.Select(Images, Gen.Int[0, MaxLength]).Sample((content, count) =>
+        Gen.Select(Images, Gen.Int[0, MaxLength]).ForAll((content, count) =>
         {
             byte[] image = [(byte)count, .. content];
             return Agrees(image, count, PostcardForm.Lenient, read) && Agrees(image, count, PostcardForm.Canonical, read);

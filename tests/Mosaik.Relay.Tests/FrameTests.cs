@@ -152,7 +152,7 @@ public sealed class FrameTests
     public void Changed_frames_do_no_harm()
     {
         byte[][] frames = [.. Recording.Connections.SelectMany(static c => c).Select(static f => f.Frame), [3, 2, 65, 66], [12, 0, 0, 0, 1, 0, 0, 0, 2]];
-        Gen.Select(Gen.Int[0, frames.Length - 1], Gen.Select(Gen.Int[0, 40], Gen.Byte).Array[1, 4], Gen.Int[0, 200]).Sample(
+        Gen.Select(Gen.Int[0, frames.Length - 1], Gen.Select(Gen.Int[0, 40], Gen.Byte).Array[1, 4], Gen.Int[0, 200]).ForAll(
             (which, changes, length) =>
             {
                 byte[] frame = [.. frames[which].Take(length < 150 ? length : int.MaxValue)];
@@ -165,7 +165,7 @@ public sealed class FrameTests
                 if (read.Type == RelayFrameType.Restarting)
                     Assert.True(read.ReconnectIn + read.TryFor >= TimeSpan.Zero);
             },
-            iter: 100_000);
+            iterations: 100_000);
     }
 
     private static RelayFrame Read(string hex)

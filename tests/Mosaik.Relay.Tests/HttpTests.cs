@@ -70,7 +70,7 @@ public sealed class HttpTests
     public void Changed_requests_do_no_harm()
     {
         var request = Encoding.ASCII.GetBytes(Upgrade("iroh-relay-v2, iroh-relay-v1", "websocket") + "\r\n\r\n");
-        Gen.Select(Gen.Int[0, request.Length - 1], Gen.Byte).Array[1, 6].Sample(
+        Gen.Select(Gen.Int[0, request.Length - 1], Gen.Byte).Array[1, 6].ForAll(
             changes =>
             {
                 byte[] changed = [.. request];
@@ -80,7 +80,7 @@ public sealed class HttpTests
                 if (end > 0 && RelayHttpRequest.Read(changed.AsSpan(0, end)) is { } read)
                     Assert.StartsWith("HTTP/1.1 ", Encoding.ASCII.GetString(Service.Answer(read).Write(read.IsLast, hasBody: true)), StringComparison.Ordinal);
             },
-            iter: 100_000);
+            iterations: 100_000);
     }
 
     [Fact]

@@ -72,7 +72,7 @@ public sealed class StunBindingTests
     {
         var response = new byte[StunBinding.MaxResponseLength];
         StunBinding.WriteResponse(response, Transaction, IPEndPoint.Parse("[fd00::1]:443"));
-        Gen.Select(Gen.Select(Gen.Int[0, 43], Gen.Byte).Array[0, 4], Gen.Int[0, 44]).Sample(
+        Gen.Select(Gen.Select(Gen.Int[0, 43], Gen.Byte).Array[0, 4], Gen.Int[0, 44]).ForAll(
             (changes, length) =>
             {
                 byte[] message = [.. response];
@@ -85,6 +85,6 @@ public sealed class StunBindingTests
                     Assert.InRange(address.Port, 0, 65535);
                 StunBinding.TryReadRequest(cut, out _);
             },
-            iter: 100_000);
+            iterations: 100_000);
     }
 }

@@ -186,7 +186,7 @@ public sealed class StressTests
     /// <summary>Random operations against a queue with a line of writers and a pending reader.</summary>
     [Fact]
     public void Behaves_like_its_model() =>
-        Gen.Select(Gen.Int[1, 4], Gen.Int[0, 7].Array[0, 80]).Sample((capacity, operations) =>
+        Gen.Select(Gen.Int[1, 4], Gen.Int[0, 7].Array[0, 80]).ForAll((capacity, operations) =>
         {
             var scheduler = new OneThreadScheduler();
             var mailbox = new Mailbox<int>(capacity, scheduler);

@@ -21,11 +21,9 @@ public sealed class RandomInteractionTests
     [Fact]
     [Slow]
     public void Data_arrives_intact_whatever_the_network_does() =>
-        // 100 runs by default; CsCheck_Iter asks for more.
-        Runs.Sample(
+        Runs.ForAll(
             run => Run(
-                run.Seed, run.Loss, run.JitterMs, run.Duplication, run.LatencyMs, run.Steps, run.Moves, run.Update),
-            threads: 1);
+                run.Seed, run.Loss, run.JitterMs, run.Duplication, run.LatencyMs, run.Steps, run.Moves, run.Update));
 
     private static void Run(
         ulong seed, double loss, int jitterMs, double duplication, int latencyMs, int steps, bool moves, int update)

@@ -315,7 +315,7 @@ public sealed class ConnectionIdsTests
     [Fact]
     public void Random_frames_keep_the_store_bounded()
     {
-        Gen.Select(Gen.ULong[0, 30], Gen.ULong[0, 30], Gen.Int[0, 9]).Array[1, 100].Sample(script =>
+        Gen.Select(Gen.ULong[0, 30], Gen.ULong[0, 30], Gen.Int[0, 9]).Array[1, 100].ForAll(script =>
         {
             var ids = new RemoteConnectionIds(Id(0));
             foreach ((var sequence, var retirePriorTo, var action) in script)
@@ -346,6 +346,6 @@ public sealed class ConnectionIdsTests
                     return false;
             }
             return true;
-        }, iter: 500);
+        }, iterations: 500);
     }
 }

@@ -101,7 +101,7 @@ public sealed class TokenTests
     [Fact]
     public void Random_bytes_are_no_retry_token()
     {
-        Gen.Byte.Array[0, 60].Sample(
-            bytes => RetryToken.Check(Key, T0, Client, RetrySource, bytes, out _) != RetryTokenVerdict.Valid, iter: 2000);
+        Gen.Byte.Array[0, 60].ForAll(
+            bytes => RetryToken.Check(Key, T0, Client, RetrySource, bytes, out _) != RetryTokenVerdict.Valid, iterations: 2000);
     }
 }

@@ -99,7 +99,7 @@ public sealed class AckRangesTests
     [Fact]
     public void Agrees_with_a_set()
     {
-        Gen.Select(Gen.ULong[0, 120], Gen.Int[0, 9]).Array[0, 300].Sample(script =>
+        Gen.Select(Gen.ULong[0, 120], Gen.Int[0, 9]).Array[0, 300].ForAll(script =>
         {
             var ranges = new AckRanges();
             var model = new SortedSet<ulong>();
@@ -123,7 +123,7 @@ public sealed class AckRangesTests
                     return false;
             }
             return true;
-        }, iter: 500);
+        }, iterations: 500);
     }
 
     private static List<ulong> Expand(AckRanges ranges)
@@ -148,7 +148,7 @@ public sealed class AckRangesTests
     [Fact]
     public void Window_agrees_with_a_set_over_large_jumps()
     {
-        Gen.ULong[0, 1500].Array[1, 200].Sample(steps =>
+        Gen.ULong[0, 1500].Array[1, 200].ForAll(steps =>
         {
             var window = new DuplicateWindow();
             var received = new HashSet<ulong>();
@@ -168,6 +168,6 @@ public sealed class AckRangesTests
                 any = true;
             }
             return true;
-        }, iter: 500);
+        }, iterations: 500);
     }
 }

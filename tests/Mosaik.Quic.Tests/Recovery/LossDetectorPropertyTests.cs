@@ -14,8 +14,8 @@ public sealed class LossDetectorPropertyTests
     [InlineData(false)]
     public void Every_packet_is_settled_once_and_bytes_in_flight_are_those_outstanding(bool cubic)
     {
-        Gen.Select(Gen.Int[0, 99], Gen.Int[1, 2000]).Array[1, 300].Sample(
-            script => new Run(cubic).Play(script), iter: 150, threads: 1);
+        Gen.Select(Gen.Int[0, 99], Gen.Int[1, 2000]).Array[1, 300].ForAll(
+            script => new Run(cubic).Play(script), iterations: 150);
     }
 
     private sealed class Run(bool cubic) : ISentFrameHandler

@@ -8,7 +8,7 @@ public sealed class PacketSpaceTests
     [Fact]
     public void Leaves_out_exactly_one_number_in_each_interval()
     {
-        Gen.ULong.Sample(seed =>
+        Gen.ULong.ForAll(seed =>
         {
             var space = new PacketSpace(PacketSpaceId.Application, new TestRandom(seed));
             var used = new HashSet<ulong>();
@@ -31,7 +31,7 @@ public sealed class PacketSpaceTests
             }
             Assert.Equal(7, intervals);
             Assert.False(space.CoversUnsent(used.First(), used.First()));
-        }, iter: 200);
+        }, iterations: 200);
     }
 
     [Fact]

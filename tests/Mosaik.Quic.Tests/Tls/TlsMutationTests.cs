@@ -36,14 +36,14 @@ public sealed class TlsMutationTests
             TlsPair.PuppetClientHello(h => h.Extensions.Reverse()),
             .. Traces.TraceFile.All.SelectMany(t => t.Tls).Where(m => m.Name == "ClientHello").Select(m => m.Bytes),
         ];
-        Gen.Select(Gen.Int[0, corpus.Length - 1], Mutations).Sample(
+        Gen.Select(Gen.Int[0, corpus.Length - 1], Mutations).ForAll(
             (index, mutations) =>
             {
                 var bytes = Apply(corpus[index], mutations.Mutations, mutations.FixLength);
                 var core = TlsHandshakeCore.Server(TlsPair.ServerSettings with { Random = new SeededRandom(2) });
                 Feed(core, EncryptionLevel.Initial, bytes, mutations.Piece);
             },
-            iter: 40_000);
+            iterations: 40_000);
     }
 
     [Fact]
@@ -51,7 +51,7 @@ public sealed class TlsMutationTests
     {
         var hello = TlsPair.PuppetClientHello()[4..];
         var other = TlsPair.PuppetClientHello(h => h.Extensions.Reverse())[4..];
-        Mutations.Sample(
+        Mutations.ForAll(
             mutations =>
             {
                 var bytes = Apply(hello, mutations.Mutations, fixLength: false);
@@ -69,7 +69,7 @@ public sealed class TlsMutationTests
                 }
                 Assert.Equal(parsed.Extensions.Length, total);
             },
-            iter: 60_000);
+            iterations: 60_000);
     }
 
     [Fact]
@@ -79,7 +79,7 @@ public sealed class TlsMutationTests
         var hello = puppet.Hello(new byte[32]);
         puppet.HelloExtensions = [(43, [3, 4]), (51, [0, 0x17]), (44, [0, 3, 1, 2, 3])];
         byte[][] corpus = [hello, puppet.Hello(TlsConstants.HelloRetryRandom), .. ServerHellosOfTraces()];
-        Gen.Select(Gen.Int[0, corpus.Length - 1], Mutations).Sample(
+        Gen.Select(Gen.Int[0, corpus.Length - 1], Mutations).ForAll(
             (index, mutations) =>
             {
                 var core = TlsHandshakeCore.Client(TlsPair.ClientSettings with { Random = new SeededRandom(1) });
@@ -87,7 +87,7 @@ public sealed class TlsMutationTests
                 var bytes = Apply(corpus[index], mutations.Mutations, mutations.FixLength);
                 Feed(core, EncryptionLevel.Initial, bytes, mutations.Piece);
             },
-            iter: 20_000);
+            iterations: 20_000);
     }
 
     [Fact]
@@ -101,7 +101,7 @@ public sealed class TlsMutationTests
         puppet.Observe(hello);
         puppet.EnterHandshake(TlsPair.ShareOf(clientHello, NamedGroup.X25519));
         var flight = puppet.Flight();
-        Mutations.Sample(
+        Mutations.ForAll(
             mutations =>
             {
                 var core = TlsHandshakeCore.Client(ReplayedClient());
@@ -112,7 +112,7 @@ public sealed class TlsMutationTests
                 var accepted = Feed(core, EncryptionLevel.Handshake, bytes, mutations.Piece);
                 Assert.True(!accepted || bytes.AsSpan().SequenceEqual(flight));
             },
-            iter: 5_000);
+            iterations: 5_000);
     }
 
     [Fact]
@@ -129,7 +129,7 @@ public sealed class TlsMutationTests
         puppet.EnterHandshake(TlsPair.ShareOfServerHello(serverHello, NamedGroup.X25519));
         puppet.ObserveAll(template.Sent(EncryptionLevel.Handshake));
         var flight = puppet.Flight();
-        Mutations.Sample(
+        Mutations.ForAll(
             mutations =>
             {
                 var core = TlsHandshakeCore.Server(ReplayedServer());
@@ -138,7 +138,7 @@ public sealed class TlsMutationTests
                 var accepted = Feed(core, EncryptionLevel.Handshake, bytes, mutations.Piece);
                 Assert.True(!accepted || bytes.AsSpan().SequenceEqual(flight));
             },
-            iter: 5_000);
+            iterations: 5_000);
     }
 
     private static TlsClientSettings ReplayedClient() =>

@@ -36,7 +36,7 @@ public sealed class ConnectionIdTests
 
     [Fact]
     public void Equality_is_that_of_the_bytes() =>
-        Gen.Select(Gen.Byte.Array[0, 20], Gen.Byte.Array[0, 20]).Sample((left, right) =>
+        Gen.Select(Gen.Byte.Array[0, 20], Gen.Byte.Array[0, 20]).ForAll((left, right) =>
             new ConnectionId(left) == new ConnectionId(right) == left.AsSpan().SequenceEqual(right)
             && new ConnectionId(left).GetHashCode() == new ConnectionId((byte[])left.Clone()).GetHashCode());
 

@@ -39,7 +39,7 @@ public sealed class PacketNumberTests
 
     [Fact]
     public void A_receiver_up_to_date_with_the_acknowledgements_decodes_every_number() =>
-        Gen.Select(Gen.ULong[0, PacketNumber.MaxValue], Gen.ULong[0, 1UL << 30], Gen.Double.Unit, Gen.Bool).Sample(
+        Gen.Select(Gen.ULong[0, PacketNumber.MaxValue], Gen.ULong[0, 1UL << 30], Gen.Double.Unit, Gen.Bool).ForAll(
             (number, distance, part, none) =>
             {
                 ulong? acknowledged = none && number < (1UL << 30) ? null : number - Math.Min(number, Math.Max(1, distance));
@@ -56,7 +56,7 @@ public sealed class PacketNumberTests
 
     [Fact]
     public void Decodes_the_closest_candidate() =>
-        Gen.Select(Gen.ULong[0, PacketNumber.MaxValue - 1], Gen.UInt, Gen.Int[1, 4]).Sample((largest, bits, length) =>
+        Gen.Select(Gen.ULong[0, PacketNumber.MaxValue - 1], Gen.UInt, Gen.Int[1, 4]).ForAll((largest, bits, length) =>
         {
             var window = 1UL << (8 * length);
             var truncated = (uint)(bits & (window - 1));

@@ -68,7 +68,7 @@ public sealed class VarIntTests
 
     [Fact]
     public void Round_trips_in_every_length_that_fits() =>
-        Gen.Select(Gen.ULong[0, VarInt.MaxValue], Gen.Int[0, 3]).Sample((value, power) =>
+        Gen.Select(Gen.ULong[0, VarInt.MaxValue], Gen.Int[0, 3]).ForAll((value, power) =>
         {
             var length = 1 << power;
             var fitting = length == 8 ? value : value & ((1UL << (length * 8 - 2)) - 1);

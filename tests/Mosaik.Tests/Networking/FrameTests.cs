@@ -155,7 +155,7 @@ public sealed class FrameTests
 
     [Fact]
     public void Any_frames_cut_anywhere_come_out_as_they_went_in() =>
-        Gen.Select(Gen.Byte.Array[0, 300].List[0, 20], Gen.Int[1, 97]).Sample((payloads, cut) =>
+        Gen.Select(Gen.Byte.Array[0, 300].List[0, 20], Gen.Int[1, 97]).ForAll((payloads, cut) =>
         {
             using var writer = new FrameWriter();
             foreach (var payload in payloads)

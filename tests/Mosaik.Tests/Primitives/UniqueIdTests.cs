@@ -12,7 +12,7 @@ public sealed class UniqueIdTests
 
     [Fact]
     public void Order_is_unsigned_lexicographic() =>
-        Gen.Select(Ids, Ids, Gen.Int[0, 31]).Sample((a, b, shared) =>
+        Gen.Select(Ids, Ids, Gen.Int[0, 31]).ForAll((a, b, shared) =>
         {
             var bytes = b.ToByteArray();
             a.AsSpan()[..shared].CopyTo(bytes);
@@ -24,7 +24,7 @@ public sealed class UniqueIdTests
 
     [Fact]
     public void Text_and_binary_and_json_forms_round_trip() =>
-        Ids.Sample(id =>
+        Ids.ForAll(id =>
         {
             var network = (NetworkId)id;
             Span<char> chars = stackalloc char[64];
@@ -93,7 +93,7 @@ public sealed class UniqueIdTests
 
     [Fact]
     public void Postcard_form_is_the_raw_bytes() =>
-        Ids.Sample(id =>
+        Ids.ForAll(id =>
         {
             var converter = new IdentifierPostcardConverter<StoreId>();
             var bytes = converter.Encode((StoreId)id);

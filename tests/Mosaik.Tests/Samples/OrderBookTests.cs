@@ -95,7 +95,7 @@ public sealed class OrderBookTests
 
     [Fact]
     public void A_book_is_never_crossed_and_loses_nothing() =>
-        Gen.Select(Gen.Bool, Gen.ULong[95, 105], Gen.ULong[1, 9]).Array[1, 60].Sample(orders =>
+        Gen.Select(Gen.Bool, Gen.ULong[95, 105], Gen.ULong[1, 9]).Array[1, 60].ForAll(orders =>
         {
             var book = new Book(Pair);
             for (var i = 0; i < orders.Length; i++)

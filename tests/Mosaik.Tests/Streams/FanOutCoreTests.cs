@@ -343,7 +343,7 @@ public sealed class FanOutCoreTests
     {
         // A random schedule of publishes, takes and hand-overs; each subscription is compared with a plain list.
         var steps = Gen.Select(Gen.Int[0, 3], Gen.Int[0, 2]).Array[0, 200];
-        steps.Sample(script =>
+        steps.ForAll(script =>
         {
             var core = new FanOutCore(3, NoByteLimit, LagPolicy.Skip, Never);
             var subscriptions = Enumerable.Range(0, 3).Select(_ => core.Add(new Owner())).ToArray();
@@ -396,7 +396,7 @@ public sealed class FanOutCoreTests
     public void No_backlog_ever_exceeds_twice_the_buffer_in_datums_or_bytes(LagPolicy policy)
     {
         // A sender that heeds HasRoom, takers that come and go.
-        Gen.Select(Gen.Int[0, 9], Gen.Int[0, 2], Gen.Int[1, 30]).Array[0, 300].Sample(script =>
+        Gen.Select(Gen.Int[0, 9], Gen.Int[0, 2], Gen.Int[1, 30]).Array[0, 300].ForAll(script =>
         {
             const int BufferSize = 3;
             const int MaxBytes = 60;

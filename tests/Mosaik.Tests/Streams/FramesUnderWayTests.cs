@@ -7,7 +7,7 @@ public sealed class FramesUnderWayTests
 {
     [Fact]
     public void What_is_left_are_the_frames_that_end_behind_the_acknowledged_bytes() =>
-        Gen.Select(Gen.Int[4, 7], Gen.Int[0, 3], Gen.Int[0, 25]).Array[0, 60].Sample(static steps =>
+        Gen.Select(Gen.Int[4, 7], Gen.Int[0, 3], Gen.Int[0, 25]).Array[0, 60].ForAll(static steps =>
         {
             var frames = new FramesUnderWay();
             var model = new List<(long End, int Length)>();

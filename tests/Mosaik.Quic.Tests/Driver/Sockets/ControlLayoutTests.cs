@@ -99,7 +99,7 @@ public sealed class ControlLayoutTests
     }
 
     [Fact]
-    public void Any_bytes_are_walked_to_an_end() => Gen.Byte.Array[0, 256].Sample(static bytes =>
+    public void Any_bytes_are_walked_to_an_end() => Gen.Byte.Array[0, 256].ForAll(static bytes =>
     {
         foreach (var read in new Reader[] { LinuxMessages.Read, WindowsMessages.Read, AppleMessages.Read })
         {

@@ -85,7 +85,7 @@ public sealed class RangeFetcherTests
 
     [Fact]
     public void Whatever_is_asked_arrives_or_is_dropped_everything_comes_out_once() =>
-        Gen.Select(Gen.Int[0, 2], Gen.Int[0, 3], Gen.ULong[1, 12]).Array[1, 200].Sample(steps =>
+        Gen.Select(Gen.Int[0, 2], Gen.Int[0, 3], Gen.ULong[1, 12]).Array[1, 200].ForAll(steps =>
         {
             var parts = new RangeFetcher<string>(Limits);
             parts.Begin(5, 105);
