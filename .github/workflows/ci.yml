@@ -72,7 +72,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        script: [simulate, packages, native, site]
+        script: [simulate, scenarios/install-packages, scenarios/release, platforms/native-aot, docs/site]
     steps:
       - uses: actions/checkout@v4
         with:

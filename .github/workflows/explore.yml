@@ -23,3 +23,4 @@ jobs:
         with:
           global-json-file: global.json
       - run: eng/simulate --explore 5000
+      - run: MOSAIK_PROPERTY_SEED=$GITHUB_RUN_ID dotnet test -c Checked

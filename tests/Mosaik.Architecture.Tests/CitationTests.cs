@@ -37,7 +37,7 @@ public sealed partial class CitationTests
         SourceText.AssertNone(broken);
     }
 
-    /// <summary><c>eng/site</c> generates the site's table of contents from these index pages.</summary>
+    /// <summary><c>eng/docs/site</c> generates the site's table of contents from these index pages.</summary>
     [Fact]
     public void Every_page_of_the_manual_is_in_an_index()
     {

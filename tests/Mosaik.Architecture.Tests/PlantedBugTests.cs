@@ -7,7 +7,7 @@ using Mosaik.Simulation.Mutants;
 namespace Mosaik.Architecture.Tests;
 
 /// <summary>
-/// Every planted bug finds the text that it changes, and finds it once. <c>eng/mutants</c> needs that; whoever moves such a line
+/// Every planted bug finds the text that it changes, and finds it once. <c>eng/mutation/run</c> needs that; whoever moves such a line
 /// learns it here, in a moment.
 /// </summary>
 public sealed class PlantedBugTests

@@ -5,7 +5,7 @@ namespace Mosaik.EndToEnd.Tests;
 
 /// <summary>
 /// Replicas with data directories as processes under load: all are killed at once, and started again in any order. One round here;
-/// <c>eng/durable</c> has twenty, five replicas too, and a file system that fills up.
+/// <c>eng/scenarios/kill-replicas</c> has twenty, five replicas too, and a file system that fills up.
 /// </summary>
 [Collection("many processes")]
 [Slow]
@@ -30,11 +30,11 @@ public sealed class KilledGroupTests : IDisposable
     [Fact]
     public Task What_was_acknowledged_is_there_after_all_were_killed() => RoundsAsync(3, losesFolder: false);
 
-    [Theory(Skip = "see eng/durable", SkipUnless = nameof(IsLong))]
+    [Theory(Skip = "see eng/scenarios/kill-replicas", SkipUnless = nameof(IsLong))]
     [InlineData(5, false), InlineData(3, true), InlineData(5, true)]
     public Task So_it_is_with_more_replicas_and_with_a_folder_deleted_each_time(int replicas, bool losesFolder) => RoundsAsync(replicas, losesFolder);
 
-    [Fact(Skip = "see eng/durable", SkipUnless = nameof(IsLong))]
+    [Fact(Skip = "see eng/scenarios/kill-replicas", SkipUnless = nameof(IsLong))]
     public async Task A_folder_that_is_put_back_from_an_old_copy_is_refused()
     {
         await using var group = await StartAsync(3, DataOf);
@@ -56,7 +56,7 @@ public sealed class KilledGroupTests : IDisposable
         await EndAsync(group);
     }
 
-    [Fact(Skip = "see eng/durable", SkipUnless = nameof(HasSmallDisk))]
+    [Fact(Skip = "see eng/scenarios/kill-replicas", SkipUnless = nameof(HasSmallDisk))]
     public async Task A_replica_whose_disk_was_full_rejoins_without_a_restart()
     {
         await using var group = await StartAsync(3, key => key == "0" ? Path.Combine(SmallDisk!, "data") : DataOf(key));

@@ -23,7 +23,7 @@ internal static class Cli
                                                                 runs one seed again
         determinism <world> [--seeds <n>] [--from <seed>]       runs each seed twice here and once in another process
         traces <world> <from> <n>                               prints what that one compares
-        mutants plant <tree> <list> <catalogues>                plants bugs into a copy of the source (eng/mutants)
+        mutants plant <tree> <list> <catalogues>                plants bugs into a copy of the source (eng/mutation/run)
         mutants run <list> <known> [--seeds <n>] [--from <seed>] [--threads <t>] [--worlds <w,w>] [--record]
                                                                 in a planted build: seeds under each bug, until one shows it, first the
                                                                 known one; --record writes down which did

@@ -1,5 +1,5 @@
 # Hosts of one's own (network namespaces on a switch), and the command line on them: what the cases beside this file are made of.
-# eng/hosts reads it. A case is a list of commands whose result is its own; 77 ($unable) says that this machine cannot run it.
+# eng/scenarios/multiple-hosts reads it. A case is a list of commands whose result is its own; 77 ($unable) says that this machine cannot run it.
 
 # lan: a switch that hosts are plugged into.
 lan() { ip netns add "$net-lan" && ip -n "$net-lan" link add br0 type bridge && ip -n "$net-lan" link set br0 up; }

@@ -1,5 +1,5 @@
 # What scripts share that run cases on hosts of their own: a folder, the count of cases, and tidying up after each. They read it after
-# eng/common.sh; on a machine that cannot make hosts it ends them with a line.
+# eng/lib/common.sh; on a machine that cannot make hosts it ends them with a line.
 
 patience=300 # only what hangs takes so long
 dir=$(mktemp -d)

@@ -1,4 +1,4 @@
-// What eng/ui runs on the host "ops". Processes run on "ams" and "fra"; a split isolates the ports of these two on the switch.
+// What eng/scenarios/dashboard runs on the host "ops". Processes run on "ams" and "fra"; a split isolates the ports of these two on the switch.
 import { execFile, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';

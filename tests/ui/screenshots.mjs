@@ -1,4 +1,4 @@
-// Run by eng/screenshots. Starts a small network on loopback, and photographs the dashboard and the terminal output of mosaik top.
+// Run by eng/docs/screenshots. Starts a small network on loopback, and photographs the dashboard and the terminal output of mosaik top.
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { hostname } from 'node:os';

@@ -4,7 +4,7 @@ using System.Globalization;
 namespace Mosaik.EndToEnd.Tests.Deployments;
 
 /// <summary>
-/// A service with <c>Replicas=3</c> and data directories is deployed under HTTP load. <c>eng/deployments</c> runs the operations,
+/// A service with <c>Replicas=3</c> and data directories is deployed under HTTP load. <c>eng/scenarios/deployments</c> runs the operations,
 /// and <c>eng/compat</c> runs the cases with a released version.
 /// </summary>
 [Collection("many processes")]

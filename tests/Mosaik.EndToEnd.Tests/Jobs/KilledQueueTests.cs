@@ -3,7 +3,7 @@ using System.Globalization;
 
 namespace Mosaik.EndToEnd.Tests.Jobs;
 
-/// <summary>Work queues in processes with data directories, which are killed. <c>eng/jobs</c> runs these tests.</summary>
+/// <summary>Work queues in processes with data directories, which are killed. <c>eng/scenarios/kill-workers</c> runs these tests.</summary>
 public sealed class KilledQueueTests(ITestOutputHelper output) : IAsyncDisposable
 {
     private readonly DirectoryInfo _data = Directory.CreateTempSubdirectory("mosaik-jobs-");

@@ -8,7 +8,7 @@ namespace Mosaik.Simulation.Mutants;
 /// <param name="Milliseconds">How long it took to show the bug, roughly: those that take long begin first.</param>
 internal sealed record KnownSeed(string World, ulong Seed, int Milliseconds)
 {
-    private const string Head = "# What showed each planted bug: its name, world, seed, and milliseconds. Written by eng/mutants --record.";
+    private const string Head = "# What showed each planted bug: its name, world, seed, and milliseconds. Written by eng/mutation/run --record.";
 
     /// <summary>Those of a file by the name of their bugs; none, if there is no such file.</summary>
     public static Dictionary<string, KnownSeed> ReadAll(string path)

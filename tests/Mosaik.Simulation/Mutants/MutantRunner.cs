@@ -36,7 +36,7 @@ internal sealed class MutantRunner
         if (PlantedSwitch.Find() is not { } planted)
         {
             Console.Error.WriteLine(
-                "nothing is planted in this build: use eng/mutants, which makes a copy of the source that has the bugs");
+                "nothing is planted in this build: use eng/mutation/run, which makes a copy of the source that has the bugs");
             return 3;
         }
 
@@ -55,7 +55,7 @@ internal sealed class MutantRunner
         }
         else if (all.Count(static s => !s.WasKnown) is > 0 and var searched)
         {
-            Console.WriteLine($"{searched} of {all.Count} had to be searched for; eng/mutants --record notes the seeds, for the next time");
+            Console.WriteLine($"{searched} of {all.Count} had to be searched for; eng/mutation/run --record notes the seeds, for the next time");
         }
 
         var caught = found.Count;

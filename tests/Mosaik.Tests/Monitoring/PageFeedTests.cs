@@ -7,7 +7,7 @@ using Mosaik.Testing;
 namespace Mosaik.Tests.Monitoring;
 
 /// <summary>What the page costs on the wire, and that its messages add up.</summary>
-/// <remarks><c>MOSAIK_UI_NODES=200</c> has so many nodes; <c>MOSAIK_UI_FEED=FILE</c> keeps the messages, which <c>eng/ui</c> shows in a browser.</remarks>
+/// <remarks><c>MOSAIK_UI_NODES=200</c> has so many nodes; <c>MOSAIK_UI_FEED=FILE</c> keeps the messages, which <c>eng/scenarios/dashboard</c> shows in a browser.</remarks>
 public sealed class PageFeedTests
 {
     private static readonly int Nodes = int.Parse(Environment.GetEnvironmentVariable("MOSAIK_UI_NODES") ?? "20", CultureInfo.InvariantCulture);

@@ -1,4 +1,4 @@
-// A QUIC peer on iroh, with the options, modes, events and exit codes of tests/Mosaik.Quic.Peer, as far as eng/iroh needs them.
+// A QUIC peer on iroh, with the options, modes, events and exit codes of tests/Mosaik.Quic.Peer, as far as eng/interop/iroh needs them.
 //
 //   node peer.mjs server --listen ADDR:PORT --key SEED --alpn NAME [--mode echo|source:N]
 //   node peer.mjs client --connect ADDR:PORT --key SEED --peer PUBLIC --alpn NAME --mode MODE [--close CODE:REASON]
@@ -8,7 +8,7 @@
 //   --log LEVEL of iroh
 //
 // A server serves one connection, and echoes datagrams as well. It uses no relay and no name service but those that are named; still
-// eng/iroh runs it on hosts without a way out, since iroh asks routers for port mappings.
+// eng/interop/iroh runs it on hosts without a way out, since iroh asks routers for port mappings.
 import { createRequire } from 'node:module'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
