@@ -85,7 +85,7 @@ public sealed partial class MosaikBuilder
         where T : CollectionReader =>
         Add(kind, name, starter => open(starter.Network.Collections, StoreId.From(name), OptionsOf(starter, name, configure)));
 
-    /// <summary>The options of a collection: those of the settings, after the program has had its say.</summary>
+    /// <summary>Reads a collection's options from the configuration, and then applies <paramref name="configure"/>.</summary>
     internal static CollectionOptions OptionsOf(NodeStarter starter, string name, Func<CollectionOptions, CollectionOptions>? configure)
     {
         var section = starter.Section.Section("Collections").Section(name);

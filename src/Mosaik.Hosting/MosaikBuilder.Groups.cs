@@ -73,14 +73,17 @@ public sealed partial class MosaikBuilder
     public MosaikBuilder AddGroup(string name, Func<GroupOptions, GroupOptions>? configure = null, GroupKey? key = null) =>
         Add("group", name, starter => starter.Network.Groups.Join(KeyOf(starter, name, key), OptionsOf(starter, name, configure)), Describe);
 
-    /// <summary>What the host has to know of a group, whether its machine replies or not.</summary>
+    /// <summary>Adds access to the group's leadership, for state machines with or without replies.</summary>
     private static NodePart Describe<TCommand, TQuery, TResult>(
         NodePart part, Func<IServiceProvider, Group<TCommand, TQuery, TResult>> find) => part with
         {
             Lead = provider => new GroupLead(find(provider).When, find(provider).StepDownAsync),
         };
 
-    /// <summary>Where the network has a key, the name of a group is enough: strangers do not get so far. Its data outlives a change of that key.</summary>
+    /// <summary>
+    /// With a network key, the group key can be derived from the name, because unauthorized nodes cannot join the network. It does not
+    /// depend on the network key, so the group's data survives key rotation.
+    /// </summary>
     private static GroupKey KeyOf(NodeStarter starter, string name, GroupKey? key) =>
         SectionOf(starter, name).Value("Key", GroupKey.FromSecret, null) ?? key
         ?? (starter.Options?.Key is null ? null : GroupKey.FromName(UniqueId.Hash("mosaik.net/hosting/group/1"u8).Derive(name)))

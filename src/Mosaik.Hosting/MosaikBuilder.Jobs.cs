@@ -33,7 +33,7 @@ public sealed partial class MosaikBuilder
             options = configure?.Invoke(options) ?? options;
             options.Validate();
 
-            // The groups of this process must also receive a job that it enqueues before their workers have started.
+            // This process's consumer groups must also receive jobs that it enqueues before their workers have started.
             var groups = options.ConsumerGroups.Union(plan.Workers.Select(static worker => worker.Options.ConsumerGroup), StringComparer.Ordinal);
             return starter.Network.Jobs.WorkQueue<T>(name, options with { ConsumerGroups = [.. groups] });
         });

@@ -90,7 +90,9 @@ public sealed partial class MosaikBuilder
         return this;
     }
 
-    /// <summary>Registers a part as a service of its type, by its name and, where it is the only one of the type, without.</summary>
+    /// <summary>
+    /// Registers a component as a service keyed by its name. It also resolves without a key if no other component has its type.
+    /// </summary>
     private MosaikBuilder Add<T>(
         string kind, string name, Func<NodeStarter, T> open, Func<NodePart, Func<IServiceProvider, T>, NodePart>? describe = null)
         where T : class, IAsyncDisposable, IDisposable
@@ -102,7 +104,7 @@ public sealed partial class MosaikBuilder
         var (starter, key) = (_plan.ServiceKey, _plan.Key is null ? name : $"{_plan.Key}:{name}");
         Services.AddKeyedSingleton(key, (provider, _) =>
         {
-            // What is made first is disposed last: the node outlives its parts.
+            // Services are disposed in reverse order of creation, so resolving the node first makes it outlive its components.
             _ = _plan.FindNode(provider);
             return open(provider.GetRequiredKeyedService<NodeStarter>(starter));
         });

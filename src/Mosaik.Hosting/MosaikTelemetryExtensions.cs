@@ -2,7 +2,7 @@ using Mosaik.Diagnostics;
 using OpenTelemetry.Metrics;
 using OpenTelemetry.Trace;
 
-// Where every program that sets up its services already looks.
+// Applications that register services already import this namespace.
 #pragma warning disable IDE0130
 namespace Microsoft.Extensions.DependencyInjection;
 #pragma warning restore IDE0130

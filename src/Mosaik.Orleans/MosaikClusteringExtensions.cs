@@ -5,7 +5,7 @@ using Mosaik.Orleans;
 using Mosaik.Orleans.Driver;
 using Orleans.Messaging;
 
-// Where every program with Orleans already looks.
+// Orleans applications already import this namespace.
 #pragma warning disable IDE0130
 namespace Orleans.Hosting;
 #pragma warning restore IDE0130

@@ -4,7 +4,7 @@ using Mosaik.Orleans.Driver;
 using Orleans.Providers;
 using Orleans.Runtime.Hosting;
 
-// Where every program with Orleans already looks.
+// Orleans applications already import this namespace.
 #pragma warning disable IDE0130
 namespace Orleans.Hosting;
 #pragma warning restore IDE0130

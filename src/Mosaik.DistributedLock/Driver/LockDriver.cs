@@ -6,8 +6,11 @@ using Mosaik.Waiting;
 
 namespace Mosaik.DistributedLock.Driver;
 
-/// <summary>Owns the session of this process and its copy of the table: sends what the session wants, and tells callers.</summary>
-/// <remarks>Callers, the group's loop and this one's take turns under one lock. This loop waits for no call, so that a holder is told in time.</remarks>
+/// <summary>Owns this process's lock session and its replica of the lock table. Sends the session's commands and notifies callers.</summary>
+/// <remarks>
+/// One lock serializes callers, the group's loop and the driver's loop. The driver's loop never waits for a group call, so that a holder
+/// learns of a lost lock in time.
+/// </remarks>
 internal sealed class LockDriver : IAsyncDisposable
 {
     private static readonly CallOptions UntilApplied = new() { Retry = RetryPolicy.Idempotent, Timeout = Timeout.InfiniteTimeSpan };
@@ -45,7 +48,7 @@ internal sealed class LockDriver : IAsyncDisposable
 
     private TimeSpan Now => Time.GetElapsedTime(_startedAt);
 
-    /// <summary>Asks for a lock. Whoever gets a claim has to <see cref="Close"/> it.</summary>
+    /// <summary>Requests a lock. The caller must <see cref="Close"/> the returned claim.</summary>
     public (Claim Claim, LockCaller Caller) Open(string name, string key, Ticket? ticket, bool waits)
     {
         var caller = new LockCaller(name, _node.Scheduler);
@@ -140,7 +143,7 @@ internal sealed class LockDriver : IAsyncDisposable
 
         lock (_lock)
         {
-            Tell(Loss.LeaseExpired); // these locks were lost before the group ended
+            Tell(Loss.LeaseExpired); // these locks were lost before the group stopped
             var open = _session.End();
             Tell(Loss.LeftGroup);
             foreach (var caller in open.Select(static claim => claim.Caller).OfType<LockCaller>())
@@ -173,7 +176,8 @@ internal sealed class LockDriver : IAsyncDisposable
         }
         catch (Exception error) when (error is MosaikException or OperationCanceledException or ObjectDisposedException)
         {
-            // The call is retried until this node leaves the group. Nothing more is sent, and callers are told when the group has ended.
+            // The call is retried until this node leaves the group. Nothing more is sent, and callers are notified when the group has
+            // stopped.
             LocksLog.Stopped(Logger, error.Message);
             return;
         }
@@ -183,7 +187,7 @@ internal sealed class LockDriver : IAsyncDisposable
         _signal.Set();
     }
 
-    /// <summary>Under the lock: nothing of the application runs here.</summary>
+    /// <summary>Runs under the lock, so it must not call application code.</summary>
     private void Tell(Loss loss)
     {
         while (_session.News.TryDequeue(out var item))
@@ -218,7 +222,6 @@ internal sealed class LockDriver : IAsyncDisposable
             LocksLog.Lost(Logger, caller.Label, Lease);
     }
 
-    /// <summary>Why a holder has lost its lock.</summary>
     private enum Loss
     {
         LeaseExpired,
@@ -226,7 +229,7 @@ internal sealed class LockDriver : IAsyncDisposable
         Abandoned,
     }
 
-    /// <summary>The table as the group sees it. A query tells the number of requests.</summary>
+    /// <summary>The state machine around the lock table. A query returns the number of requests.</summary>
     [WireName("mosaik::locks")]
     private sealed class Machine(LockDriver driver) : IStateMachine<LockCommand, Unit, int>, ISnapshotable, IResettable, IFeatureLevels<LockCommand>
     {

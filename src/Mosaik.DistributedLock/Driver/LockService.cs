@@ -3,7 +3,9 @@ using Microsoft.Extensions.Hosting;
 
 namespace Mosaik.DistributedLock.Driver;
 
-/// <summary>Has the server join with the host: the others need its vote, even if it never asks for a lock.</summary>
+/// <summary>
+/// Joins the lock group when the host starts, because the other servers need this server's vote even if it never requests a lock.
+/// </summary>
 internal sealed class LockService(IServiceProvider services) : IHostedService
 {
     public Task StartAsync(CancellationToken cancellationToken)

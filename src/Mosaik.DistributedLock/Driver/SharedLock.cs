@@ -49,7 +49,8 @@ internal class SharedLock(LockDriver driver, string name, Ticket? ticket = null)
         if (timeout == Timeout.InfiniteTimeSpan)
             return (await RequestAsync(waits: true, timeout, cancellationToken).ConfigureAwait(false)).Handle;
 
-        // However short the time-out is, a lock that is free is taken. But no answer can come while too few replicas have the locks.
+        // A free lock is acquired however short the timeout is. The timeout is not extended while too few replicas have joined the lock
+        // group, because no response can arrive.
         var (start, patience) = (driver.Time.GetTimestamp(), timeout > driver.Lease || driver.Group.IsAwaitingReplicas ? timeout : driver.Lease);
         for (var before = TimeSpan.Zero; ;)
         {

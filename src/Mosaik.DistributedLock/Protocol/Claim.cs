@@ -1,49 +1,49 @@
 namespace Mosaik.DistributedLock.Protocol;
 
-/// <summary>Where a claim stands.</summary>
+/// <summary>The lifecycle phase of a <see cref="Claim"/>.</summary>
 internal enum ClaimPhase
 {
-    /// <summary>It is asked for, or waits in the table.</summary>
+    /// <summary>The request is not applied yet, or waits in the lock table.</summary>
     Wanted,
 
-    /// <summary>Its ticket is in the table, and waits for earlier tickets.</summary>
+    /// <summary>The claim's ticket is in the table and waits for earlier tickets.</summary>
     Queued,
 
-    /// <summary>The table has given it the lock; its caller is told when the lease is known to last.</summary>
+    /// <summary>The table has granted the lock. The caller is notified once enough of the lease is known to remain.</summary>
     Granted,
 
-    /// <summary>Its caller has the lock.</summary>
+    /// <summary>The caller holds the lock.</summary>
     Held,
 
-    /// <summary>Its caller was told not to count on the lock, and has not let go of it yet.</summary>
+    /// <summary>The caller was notified that the lock is lost, and has not released it yet.</summary>
     Lost,
 
-    /// <summary>It has to leave the table.</summary>
+    /// <summary>The request must still be removed from the table.</summary>
     Leaving,
 
-    /// <summary>It is forgotten.</summary>
+    /// <summary>The session no longer tracks the claim.</summary>
     Gone,
 }
 
-/// <summary>What a caller of this process is told about its claim.</summary>
+/// <summary>An event that the session reports to the local caller of a claim.</summary>
 internal enum ClaimNews
 {
     Held,
     Taken,
     Full,
 
-    /// <summary>It must not count on the lock any more.</summary>
+    /// <summary>The caller must no longer rely on the lock.</summary>
     Lost,
 
-    /// <summary>It has left the table.</summary>
+    /// <summary>The request has left the table.</summary>
     Released,
 }
 
 /// <summary>A request of this process for a lock.</summary>
-/// <param name="number">Among those of the session.</param>
-/// <param name="name">Of the lock.</param>
-/// <param name="waits">Whether it takes a place in the queue.</param>
-/// <param name="caller">Whom to tell; null for one that this process has found in the table, and does not want.</param>
+/// <param name="number">The request number, unique within the session.</param>
+/// <param name="name">The name of the lock.</param>
+/// <param name="waits">Whether the request queues if the lock is held.</param>
+/// <param name="caller">The caller to notify, or null for an orphaned request that this process found in the table.</param>
 internal sealed class Claim(ulong number, string name, bool waits, object? caller)
 {
     public ulong Number { get; private set; } = number;
@@ -54,17 +54,16 @@ internal sealed class Claim(ulong number, string name, bool waits, object? calle
 
     public object? Caller => caller;
 
-    /// <summary>Null for an exclusive lock.</summary>
     public Ticket? Ticket { get; init; }
 
-    /// <summary>Whether its ticket was not admitted and may not wait. The caller is told when the ticket is out of the way of others.</summary>
+    /// <summary>Whether the ticket was not admitted and may not wait. The caller is notified once the ticket has left the table.</summary>
     public bool IsRefused { get; set; }
 
     public ClaimPhase Phase { get; set; }
 
     public long FencingToken { get; set; }
 
-    /// <summary>Whether it was ever sent, and so may be in the table.</summary>
+    /// <summary>Whether the request was ever sent, and so may be in the table.</summary>
     public bool WasSent { get; set; }
 
     /// <summary>Whether its ticket was left out of a batch because the resource seemed to be taken.</summary>
@@ -76,7 +75,7 @@ internal sealed class Claim(ulong number, string name, bool waits, object? calle
     /// <summary>How often its place in the queue was granted to a caller that had given up.</summary>
     public int WastedGrants { get; set; }
 
-    /// <summary>What it asks for. Waiting claims with equal targets are interchangeable.</summary>
+    /// <summary>The requested ticket or lock name. Waiting claims with equal targets are interchangeable.</summary>
     public object Target => (object?)Ticket ?? Name;
 
     /// <summary>Adopts the request of a claim whose release was never sent.</summary>

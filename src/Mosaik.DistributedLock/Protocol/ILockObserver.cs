@@ -1,21 +1,21 @@
 namespace Mosaik.DistributedLock.Protocol;
 
-/// <summary>Hears what happens in the table of locks, in the order of the log.</summary>
+/// <summary>Observes the changes of the lock table, in log order.</summary>
 internal interface ILockObserver
 {
-    /// <summary>A session has given a sign of life.</summary>
+    /// <summary>A session has renewed its lease.</summary>
     void OnSign(ulong session, TimeSpan sign, TimeSpan lease);
 
     /// <summary>A session has no request in the table any more.</summary>
     void OnIdle(ulong session);
 
-    /// <summary>A request holds its lock.</summary>
+    /// <summary>A request was granted its lock.</summary>
     void OnGranted(ulong session, ulong request, string name, long fencingToken);
 
-    /// <summary>A request is not in the table, or not any more.</summary>
+    /// <summary>A request was rejected or removed from the table.</summary>
     void OnAbsent(ulong session, ulong request, Absence why);
 
-    /// <summary>The table was replaced by a saved one.</summary>
+    /// <summary>The table was loaded from a snapshot.</summary>
     void OnLoaded(LockTableCore table);
 }
 
@@ -25,9 +25,9 @@ internal enum Absence
     Released,
     Expired,
 
-    /// <summary>Another has the lock, and it did not want to wait.</summary>
+    /// <summary>The lock is held, and the request does not wait.</summary>
     Taken,
 
-    /// <summary>The table has no room.</summary>
+    /// <summary>The table is at capacity, or the lock name is too long.</summary>
     Full,
 }

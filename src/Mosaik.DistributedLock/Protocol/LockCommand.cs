@@ -3,32 +3,32 @@ using PolyType;
 
 namespace Mosaik.DistributedLock.Protocol;
 
-/// <summary>What a command does. The numbers travel.</summary>
+/// <summary>The operation of a <see cref="LockCommand"/>. The numeric values are part of the wire format.</summary>
 internal enum LockVerb
 {
-    /// <summary>Takes a lock, or a place in its queue. Again: nothing more.</summary>
+    /// <summary>Acquires a lock or queues for it. A duplicate has no further effect.</summary>
     Acquire = 0,
 
-    /// <summary>Takes a lock if it is free.</summary>
+    /// <summary>Acquires a lock only if it is free.</summary>
     TryAcquire = 1,
 
-    /// <summary>Gives up a lock, or the place in its queue.</summary>
+    /// <summary>Releases a lock or leaves its queue.</summary>
     Release = 2,
 
-    /// <summary>Only the sign of life that all of the above are.</summary>
+    /// <summary>Only renews the lease, which the operations above also do.</summary>
     Renew = 3,
 
-    /// <summary>Said by another server: the session has given no sign of life after this one for the whole of its lease.</summary>
+    /// <summary>Sent by another server when a whole lease has passed since the given renewal of the session.</summary>
     Expire = 4,
 }
 
-/// <summary>A command of the table of locks. Each can be repeated without harm.</summary>
-/// <param name="Verb">What it does.</param>
-/// <param name="Session">The process that it is about, drawn at random.</param>
-/// <param name="Sign">When that process has sent it, by its own monotonic clock. To the others it is only a number that grows.</param>
-/// <param name="Lease">How long that process may be silent.</param>
-/// <param name="Request">Numbers the requests of a session.</param>
-/// <param name="Name">The lock.</param>
+/// <summary>A command of the lock table. All commands are idempotent.</summary>
+/// <param name="Verb">The operation.</param>
+/// <param name="Session">The random id of the process that the command concerns.</param>
+/// <param name="Sign">When that process sent the command, by its own monotonic clock. Other nodes treat it only as an increasing number.</param>
+/// <param name="Lease">How long the session lasts without a renewal.</param>
+/// <param name="Request">The request number, unique within the session.</param>
+/// <param name="Name">The name of the lock.</param>
 [GenerateShape]
 [StructLayout(LayoutKind.Auto)]
 internal readonly partial record struct LockCommand(

@@ -1,7 +1,8 @@
 namespace Mosaik.DistributedLock.Protocol;
 
-// Builds the batches. A request that nobody wants blocks its lock until its release is committed, so under overload such requests could block it
-// all the time. The session avoids them by itself, because a new rule in the table would make an upgrade irreversible (docs/web/locks.md#overload).
+// Builds the command batches. An abandoned request blocks its lock until its release is committed, so under overload such requests could
+// block it permanently. The session prevents this locally, because a new rule in the table would make an upgrade irreversible
+// (docs/web/locks.md#overload).
 internal sealed partial class LockSessionCore
 {
     private const int MaxBatch = 1024;

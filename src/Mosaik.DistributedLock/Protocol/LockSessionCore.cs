@@ -4,14 +4,15 @@ using Mosaik.Waiting;
 namespace Mosaik.DistributedLock.Protocol;
 
 /// <summary>
-/// One process among the locks: brings the table into line with what its callers want, keeps its lease, and ends those of silent processes.
+/// The lock session of one process. It turns callers' requests into table commands, renews its lease, and expires the leases of
+/// unresponsive processes.
 /// </summary>
 /// <remarks>
 /// Every command renews the session's lease, under the rules of <see cref="LeaseTracker"/>. Set <see cref="Now"/> before every input. The
 /// owner executes one batch of <see cref="TakeCommands"/> at a time, and retries it until it is applied.
 /// </remarks>
-/// <param name="self">The session.</param>
-/// <param name="lease">Its lease.</param>
+/// <param name="self">The session id.</param>
+/// <param name="lease">The lease duration.</param>
 internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILockObserver
 {
     private readonly SortedDictionary<ulong, Claim> _claims = [];
@@ -23,24 +24,23 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
     private ulong _lastNumber;
     private int _held;
 
-    /// <summary>Monotonic time, from zero on.</summary>
+    /// <summary>The monotonic time, starting at zero.</summary>
     public TimeSpan Now { get; set; }
 
-    /// <summary>What callers have to be told, in order.</summary>
+    /// <summary>The events to deliver to callers, in order.</summary>
     public Queue<(Claim Claim, ClaimNews News)> News { get; } = new();
 
-    /// <summary>How many claims it keeps.</summary>
     public int Count => _claims.Count;
 
-    /// <summary>When <see cref="Advance"/> has something to do.</summary>
+    /// <summary>When the held locks are lost unless the lease is renewed. Call <see cref="Advance"/> at that time.</summary>
     public TimeSpan NextLoss => _held > 0 ? _leases.ValidUntil : TimeSpan.MaxValue;
 
-    /// <summary>When <see cref="TakeCommands"/> has any.</summary>
+    /// <summary>When <see cref="TakeCommands"/> next has commands to return.</summary>
     public TimeSpan NextCommand => _unsent.Count > 0 ? TimeSpan.Zero : TimeSpan.FromTicks(Math.Min(RenewalAt.Ticks, _leases.NextExpiration.Ticks));
 
     private TimeSpan RenewalAt => _claims.Count > 0 ? _leases.RenewAt : TimeSpan.MaxValue;
 
-    /// <summary>A caller wants the exclusive lock with this name or, if it has a ticket, the resource of the ticket.</summary>
+    /// <summary>Requests the exclusive lock <paramref name="name"/> or, if <paramref name="ticket"/> is given, the ticket's resource.</summary>
     public Claim Open(string name, bool waits, object caller, Ticket? ticket = null)
     {
         var number = ++_lastNumber;
@@ -50,7 +50,7 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
         return claim;
     }
 
-    /// <summary>And does not any more, whether it has it or not.</summary>
+    /// <summary>Releases the claim's lock, or withdraws its request.</summary>
     public void Close(Claim claim)
     {
         if (claim.Phase is ClaimPhase.Leaving or ClaimPhase.Gone)
@@ -66,7 +66,7 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
         _unsent.Add(claim.Number);
     }
 
-    /// <summary>Tells holders when the lease cannot be counted on any more, and callers of their locks when it can.</summary>
+    /// <summary>Reports held locks as lost if the lease is no longer valid, and hands granted locks to their callers if it is fresh.</summary>
     public void Advance()
     {
         if (Now >= NextLoss)
@@ -74,7 +74,7 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
 
         Invariant.Always(_held == 0 || Now < _leases.ValidUntil, "no lock is held beyond the lease");
 
-        // Who gets a lock has time to use it.
+        // Hand out a lock only if enough of the lease remains to use it.
         if (Now >= _leases.FreshUntil)
             return;
         foreach (var claim in _granted.Where(static claim => claim.Phase == ClaimPhase.Granted))
@@ -86,8 +86,8 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
         _granted.Clear();
     }
 
-    /// <summary>The group has ended on this node.</summary>
-    /// <returns>The claims that were not over.</returns>
+    /// <summary>Drops all claims after the group has stopped on this node.</summary>
+    /// <returns>The claims that were still open.</returns>
     public Claim[] End()
     {
         LoseAll();
@@ -119,7 +119,7 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
             return;
         if (!_claims.TryGetValue(request, out var claim))
         {
-            // An attempt that had seemed to fail has come after its release.
+            // An acquire attempt that seemed to have failed was applied after its release.
             _claims.Add(request, claim = new Claim(request, name, waits: false, caller: null) { WasSent = true });
             Close(claim);
         }
@@ -170,7 +170,7 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
         }
         else
         {
-            // It has lost its place with the lease, and takes a new one.
+            // The request left the queue when the lease expired, so it is sent again.
             claim.Phase = ClaimPhase.Wanted;
             _unsent.Add(request);
         }
@@ -198,7 +198,10 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
             OnGranted(self, request.Number, request.Name, request.Token);
     }
 
-    /// <summary>A lost lock is given back only when its holder has let go of it, or with the lease: its work may take a moment to stop.</summary>
+    /// <summary>
+    /// A lost lock stays in the table until its holder releases it or the lease expires, because the protected work may take a moment to
+    /// stop.
+    /// </summary>
     private void LoseAll()
     {
         foreach (var claim in _claims.Values.Where(static claim => claim.Phase == ClaimPhase.Held).ToArray())

@@ -4,9 +4,9 @@ using PolyType;
 
 namespace Mosaik.DistributedLock.Protocol;
 
-/// <summary>The replicated state: who holds which lock, and who waits for it. No clock decides anything here but the fencing tokens.</summary>
-/// <param name="observer">Of this node.</param>
-/// <param name="capacity">How many requests it takes.</param>
+/// <summary>The replicated lock table: the holder and the waiters of each lock. Only the fencing tokens depend on a clock.</summary>
+/// <param name="observer">The local observer.</param>
+/// <param name="capacity">The maximum number of requests.</param>
 internal sealed class LockTableCore(ILockObserver observer, int capacity = LockTableCore.Capacity)
 {
     public const int Capacity = 100_000;
@@ -14,22 +14,23 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
 
     private const int RequestsPerPiece = 1024;
 
-    // The first request of a line holds the lock.
+    // The first request in each queue holds the lock.
     private readonly Dictionary<string, LinkedList<Request>> _lines = new(StringComparer.Ordinal);
     private readonly Dictionary<ulong, Session> _sessions = [];
     private long _lastToken;
 
-    /// <summary>The requests that hold a lock or wait for one.</summary>
+    /// <summary>The number of requests that hold or wait for a lock.</summary>
     public int Count { get; private set; }
 
-    /// <summary>The sessions that have requests.</summary>
-    public IEnumerable<(ulong Id, TimeSpan Sign, TimeSpan Lease)> Sessions => _sessions.Select(static s => (s.Key, s.Value.Sign, s.Value.Lease));
+    public IEnumerable<(ulong Id, TimeSpan RenewedAt, TimeSpan Lease)> Sessions => _sessions.Select(static s => (s.Key, s.Value.Sign, s.Value.Lease));
 
-    /// <summary>The requests of a session, ascending.</summary>
+    /// <summary>Returns the requests of a session, ordered by number.</summary>
     public IEnumerable<Request> RequestsOf(ulong session) => _sessions.GetValueOrDefault(session)?.Requests.Values.Select(static place => place.Value) ?? [];
 
     /// <param name="command">The command.</param>
-    /// <param name="microseconds">The agreed time. Tokens are at least that, so that they also grow beyond the end of all servers.</param>
+    /// <param name="microseconds">
+    /// The group's agreed time. It is a lower bound for tokens, so that they keep increasing even after all servers restart.
+    /// </param>
     public void Apply(in LockCommand command, long microseconds)
     {
         _lastToken = Math.Max(_lastToken, microseconds);
@@ -53,7 +54,6 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
         Invariant.Always(_lines.Count <= Count && _sessions.Count <= Count, "every queue and every session has a request");
     }
 
-    /// <summary>The state as it is now.</summary>
     public IEnumerable<ReadOnlyMemory<byte>> Save()
     {
         SavedRequest[] requests =
@@ -66,7 +66,6 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
             .Select(piece => (ReadOnlyMemory<byte>)PostcardSerializer.Default.Encode(new SavedLocks(lastToken, piece)));
     }
 
-    /// <summary>Replaces it.</summary>
     public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces)
     {
         _lines.Clear();
@@ -117,7 +116,7 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
             GrantFirst(place.Value.Name);
     }
 
-    /// <summary>All its requests go before any lock is granted: the next in a line may be one of them.</summary>
+    /// <summary>Removes all requests of the session before it grants any lock, because the next waiter may belong to the same session.</summary>
     private void Expire(Session session)
     {
         LinkedListNode<Request>[] places = [.. session.Requests.Values];
@@ -176,15 +175,15 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
 }
 
 /// <summary>A request in the table.</summary>
-/// <param name="Session">Whose it is.</param>
-/// <param name="Number">Among those of the session.</param>
-/// <param name="Name">Of the lock.</param>
+/// <param name="Session">The id of the requesting session.</param>
+/// <param name="Number">The request number, unique within the session.</param>
+/// <param name="Name">The name of the lock.</param>
 /// <param name="Token">Its fencing token; 0 while it waits.</param>
 internal sealed record Request(ulong Session, ulong Number, string Name, long Token);
 
-/// <summary>A request, and what is known of its session.</summary>
+/// <summary>A request in a snapshot, with the last renewal and the lease of its session.</summary>
 internal sealed record SavedRequest(Request Request, TimeSpan Sign, TimeSpan Lease);
 
-/// <summary>A piece of the saved table; the requests of a lock are in their order.</summary>
+/// <summary>A chunk of a snapshot. The requests for each lock are in queue order.</summary>
 [GenerateShape]
 internal sealed partial record SavedLocks(long LastToken, SavedRequest[] Requests);

@@ -18,7 +18,7 @@ internal enum TicketKind
 /// fencing token is its position in the queue of the resource. Nodes that do not know tickets replicate, save and expire them like any
 /// other lock. No name of a real lock starts with <see cref="Prefix"/>, because all versions hash names that contain surrogates.
 /// </remarks>
-/// <param name="Kind">What is asked for.</param>
+/// <param name="Kind">The kind of access.</param>
 /// <param name="Resource">Identifies the semaphore or the reader-writer lock.</param>
 /// <param name="Permits">The size of the semaphore. It is not replicated: each caller applies its own.</param>
 internal sealed record Ticket(TicketKind Kind, string Resource, int Permits = 0)

@@ -46,10 +46,10 @@ internal sealed class TicketQueuesCore
         return true;
     }
 
-    /// <summary>Has <see cref="Remove"/> return a claim of this process once its ticket is admitted.</summary>
+    /// <summary>Registers a local claim, which <see cref="Remove"/> returns once its ticket is admitted.</summary>
     public void Wait(Ticket ticket, Claim claim) => _lines[ticket.Resource].Waiting[claim.FencingToken] = (ticket, claim);
 
-    /// <summary>Forgets a request that has left the table, and returns the waiting claims that this admits.</summary>
+    /// <summary>Removes a request that has left the table, and returns the waiting claims that are now admitted.</summary>
     public IReadOnlyList<Claim> Remove(ulong session, ulong request)
     {
         if (!_places.Remove((session, request), out var place))
@@ -65,7 +65,6 @@ internal sealed class TicketQueuesCore
         return admitted.ConvertAll(static waiter => waiter.Value.Claim);
     }
 
-    /// <summary>Forgets all tickets and waiting claims.</summary>
     public void Clear()
     {
         _lines.Clear();

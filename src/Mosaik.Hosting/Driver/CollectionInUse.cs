@@ -1,4 +1,4 @@
 namespace Mosaik.Hosting.Driver;
 
-/// <summary>A service that says: the host opens a collection of this name by itself, so settings for it are no mistake.</summary>
+/// <summary>A marker service for a collection that the host opens itself, so that its configuration section is not reported as unused.</summary>
 internal sealed record CollectionInUse(string Name);

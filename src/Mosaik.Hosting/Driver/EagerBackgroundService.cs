@@ -2,7 +2,7 @@ using Microsoft.Extensions.Hosting;
 
 namespace Mosaik.Hosting.Driver;
 
-/// <summary>A background service whose work begins within its start.</summary>
+/// <summary>A background service that starts its work synchronously in <see cref="StartAsync"/>.</summary>
 /// <remarks>
 /// The base class only queues the work. If a later service fails to start, the queued work is canceled, and the host logs that as a second,
 /// misleading failure.

@@ -6,15 +6,14 @@ using Microsoft.Extensions.Options;
 
 namespace Mosaik.Hosting.Driver;
 
-/// <summary>What a host may have among its services, and what is taken where it has not.</summary>
+/// <summary>Resolves optional host services, with a default for each.</summary>
 internal static class HostServices
 {
     extension(IServiceProvider provider)
     {
-        /// <summary>The clock of pauses and time-outs.</summary>
+        /// <summary>The clock for delays and timeouts.</summary>
         public TimeProvider Clock => provider.GetService<TimeProvider>() ?? TimeProvider.System;
 
-        /// <summary>Where hosting logs.</summary>
         public ILogger Logger => provider.GetService<ILoggerFactory>()?.CreateLogger("Mosaik.Hosting") ?? NullLogger.Instance;
 
         /// <summary>How long services may take to stop; it may be infinite.</summary>

@@ -3,12 +3,13 @@ using Mosaik.Primitives;
 namespace Mosaik.Hosting.Driver;
 
 /// <summary>
-/// All that a host does as the leader of one group. It ends together, and the leadership with it: while other services of the host take
-/// their time to stop, another node does the work.
+/// Runs all leader-only services of one group. At shutdown it stops them together and then steps down, so that another node takes over
+/// while the host's other services are still stopping.
 /// </summary>
 internal sealed class LeaderDuty(IServiceProvider provider, NodePart group) : IDisposable
 {
-    // Two hosts that stop at the same time would otherwise pass the lead back and forth, and a group takes no commands during an attempt.
+    // Without a delay between step-downs, two hosts that stop together would pass leadership back and forth, and a group accepts no
+    // commands during a transfer.
     private static readonly TimeSpan AfterSuccess = TimeSpan.FromSeconds(1), AfterFailure = TimeSpan.FromSeconds(5);
 
     private readonly Lock _lock = new();
@@ -18,15 +19,15 @@ internal sealed class LeaderDuty(IServiceProvider provider, NodePart group) : ID
     private readonly CancellationTokenSource _stop = new(), _hurry = new(), _disposed = new();
     private Task? _stopped;
 
-    /// <summary>Has a job run whenever this node leads.</summary>
+    /// <summary>Runs <paramref name="job"/> whenever this node is the leader.</summary>
     public void Begin(LeaderJob job)
     {
         lock (_lock)
             _work.Add(job.RunAsync(_lead.When, _stop.Token, _hurry.Token));
     }
 
-    /// <summary>Stops all jobs, then gives the lead away.</summary>
-    /// <param name="cancellationToken">The host's: its services are to stop now, gracefully or not.</param>
+    /// <summary>Stops all jobs and then steps down.</summary>
+    /// <param name="cancellationToken">The host's token, which is canceled when the shutdown is no longer graceful.</param>
     public async Task StopAsync(CancellationToken cancellationToken)
     {
         Task stopped;
@@ -36,7 +37,10 @@ internal sealed class LeaderDuty(IServiceProvider provider, NodePart group) : ID
         await stopped.ConfigureAwait(false);
     }
 
-    /// <summary>Also for a host that is disposed without having been stopped. The sources have no timers, and jobs may still look at them.</summary>
+    /// <summary>
+    /// Also stops the jobs if the host was never stopped. The token sources are not disposed: they have no timers, and jobs may still use
+    /// them.
+    /// </summary>
     public void Dispose()
     {
         _disposed.Cancel();
@@ -54,7 +58,7 @@ internal sealed class LeaderDuty(IServiceProvider provider, NodePart group) : ID
             _work.Add(refusing);
     }
 
-    /// <summary>Steps down, now and whenever this node is elected in the time that it has left.</summary>
+    /// <summary>Steps down now, and again whenever this node is elected during the shutdown.</summary>
     private async Task RefuseAsync(CancellationToken end)
     {
         try
@@ -68,7 +72,7 @@ internal sealed class LeaderDuty(IServiceProvider provider, NodePart group) : ID
         }
         catch (Exception error) when (error is OperationCanceledException or MosaikException or ObjectDisposedException)
         {
-            // The group was left: there is no lead to give.
+            // The node has left the group, so it is no longer the leader.
         }
     }
 }

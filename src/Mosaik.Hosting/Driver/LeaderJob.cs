@@ -7,10 +7,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Hosting.Driver;
 
-/// <summary>Runs a service while this node leads a group: a new one, with a scope of its own, each time.</summary>
+/// <summary>Runs a service while this node leads a group. Each run creates a new instance in a new scope.</summary>
 /// <remarks>
-/// No failure of the service reaches the host. What one leader runs every successor runs: if it ended the host, one bad entry would end all
-/// replicas, and their data with them.
+/// A failure of the service never reaches the host. Every new leader runs the same service, so one bad entry would otherwise stop all
+/// replicas and lose their data.
 /// </remarks>
 internal sealed class LeaderJob(IServiceProvider provider, string name, Func<IServiceProvider, IHostedService> make)
 {
@@ -20,13 +20,13 @@ internal sealed class LeaderJob(IServiceProvider provider, string name, Func<ISe
     private readonly ILogger _logger = provider.Logger;
     private readonly TimeSpan _timeToStop = provider.ShutdownTimeout;
 
-    /// <summary>Runs until it is stopped, or the group has ended. Never throws.</summary>
+    /// <summary>Runs until <paramref name="stop"/> is canceled or the group stops. Never throws.</summary>
     /// <param name="when">The group's conditions.</param>
-    /// <param name="stop">Has the service stopped.</param>
-    /// <param name="hurry">Tells a service that stops that its time is over.</param>
+    /// <param name="stop">Requests a graceful stop of the service.</param>
+    /// <param name="hurry">Signals that the time for a graceful stop has elapsed.</param>
     public async Task RunAsync(GroupWhen when, CancellationToken stop, CancellationToken hurry)
     {
-        await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding); // the start of the host does not wait for that of the service
+        await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding); // host startup must not wait for the service
         var pause = FirstPause;
         try
         {
@@ -39,7 +39,7 @@ internal sealed class LeaderJob(IServiceProvider provider, string name, Func<ISe
                     pause = FirstPause;
                 if (failure is null)
                     continue;
-                var paused = Task.Delay(pause, _time, stop); // counts from the failure, however long the log takes
+                var paused = Task.Delay(pause, _time, stop); // starts at the failure, however long logging takes
                 HostingLog.JobFailed(_logger, failure, name, DurationText.Of(pause));
                 await paused.ConfigureAwait(false);
                 pause = pause * 2 < LongestPause ? pause * 2 : LongestPause;
@@ -52,7 +52,9 @@ internal sealed class LeaderJob(IServiceProvider provider, string name, Func<ISe
         }
     }
 
-    /// <summary>One life of the service, until the leadership ends or the host stops. The result is what it has failed with before that.</summary>
+    /// <summary>
+    /// Runs one service instance until leadership is lost or the host stops. Returns the exception if the instance fails earlier.
+    /// </summary>
     private async Task<Exception?> LeadAsync(GroupWhen when, CancellationToken stop, CancellationToken hurry)
     {
         using var life = CancellationTokenSource.CreateLinkedTokenSource(stop);
@@ -72,7 +74,7 @@ internal sealed class LeaderJob(IServiceProvider provider, string name, Func<ISe
         }
 
         life.Cancel();
-        await end.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // if the group is gone, the next wait says so
+        await end.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // the next wait reports a stopped group
         if (service is not null)
             await StopAsync(service, hasFailed: failure is not null, hurry).ConfigureAwait(false);
         if (scope is { } used)
@@ -82,7 +84,7 @@ internal sealed class LeaderJob(IServiceProvider provider, string name, Func<ISe
 
     private static async Task ServeAsync(IHostedService service, Task end)
     {
-        // As in a host, the token of the start is for the start alone: it is the call to stop that ends a service.
+        // As in a host, the startup token cancels only the startup. A running service is stopped by StopAsync.
         using (var tooLate = new CancellationTokenSource())
         {
             var start = StartAsync(service, tooLate.Token);
@@ -98,7 +100,7 @@ internal sealed class LeaderJob(IServiceProvider provider, string name, Func<ISe
             }
         }
 
-        // One that has done its work is not started again before the next term.
+        // A service that has finished its work is not restarted before the next term.
         if (service is BackgroundService { ExecuteTask: { } work } && await Task.WhenAny(end, work).ConfigureAwait(false) == work)
             await work.ConfigureAwait(false);
         await end.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -112,7 +114,9 @@ internal sealed class LeaderJob(IServiceProvider provider, string name, Func<ISe
         await (lifecycle?.StartedAsync(tooLate) ?? Task.CompletedTask).ConfigureAwait(false);
     }
 
-    /// <summary>As a host does it: all steps, whatever becomes of one, with a token that is cancelled after the host's time-out.</summary>
+    /// <summary>
+    /// Stops the service as a host does: runs every step even if one fails, with a token that is canceled after the shutdown timeout.
+    /// </summary>
     private async Task StopAsync(IHostedService service, bool hasFailed, CancellationToken hurry)
     {
         using var timeout = new CancellationTokenSource(_timeToStop, _time);
@@ -136,7 +140,7 @@ internal sealed class LeaderJob(IServiceProvider provider, string name, Func<ISe
         }
         catch (OperationCanceledException) when (over.IsCancellationRequested)
         {
-            // It was told to give up.
+            // The step was aborted, which is not a failure.
         }
         catch (Exception error)
         {

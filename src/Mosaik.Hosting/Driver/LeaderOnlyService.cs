@@ -3,11 +3,11 @@ using Microsoft.Extensions.Hosting;
 
 namespace Mosaik.Hosting.Driver;
 
-/// <summary>The place of a leader-only service among those of the host: it says when the service may begin, and when it has to end.</summary>
+/// <summary>The hosted service that starts and stops a leader-only service in the host's service order.</summary>
 /// <param name="provider">The host's services.</param>
-/// <param name="group">The group whose leader runs it.</param>
-/// <param name="name">What the log calls it.</param>
-/// <param name="make">Makes it in a scope.</param>
+/// <param name="group">The group whose leader runs the service.</param>
+/// <param name="name">The service's name in logs.</param>
+/// <param name="make">Creates the service in a scope.</param>
 internal sealed class LeaderOnlyService(IServiceProvider provider, NodePart group, string name, Func<IServiceProvider, IHostedService> make)
     : IHostedService
 {

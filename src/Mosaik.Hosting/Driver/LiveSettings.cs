@@ -4,7 +4,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Hosting.Driver;
 
-/// <summary>A source of configuration that a map fills. It is added before there is a node; <see cref="LiveSettingsService"/> finds it.</summary>
+/// <summary>
+/// A configuration source backed by a replicated map. It is added before the node exists, and <see cref="LiveSettingsService"/> connects it
+/// later.
+/// </summary>
 internal sealed class LiveSettings(string name, Func<CollectionOptions, CollectionOptions>? configure) : ConfigurationProvider, IConfigurationSource
 {
     private readonly Lock _lock = new();
@@ -12,10 +15,9 @@ internal sealed class LiveSettings(string name, Func<CollectionOptions, Collecti
     private IDictionary<string, string?> _applied = new Dictionary<string, string?>(StringComparer.Ordinal);
     private bool _hasCaughtUp;
 
-    /// <summary>The name of the map.</summary>
     public string Name => name;
 
-    /// <summary>Those of a host.</summary>
+    /// <summary>Returns all live settings sources of a host.</summary>
     public static IEnumerable<LiveSettings> Of(IServiceProvider provider) => Of(provider.GetService(typeof(IConfiguration)) as IConfiguration);
 
     public IConfigurationProvider Build(IConfigurationBuilder builder) => this;
@@ -63,7 +65,7 @@ internal sealed class LiveSettings(string name, Func<CollectionOptions, Collecti
         }
     }
 
-    /// <summary>As <c>GetDebugView</c> names it.</summary>
+    /// <summary>Returns the name that <c>GetDebugView</c> shows.</summary>
     public override string ToString() => $"Mosaik map \"{name}\"";
 
     private bool IsBehind(Map<string, string> map)
@@ -80,7 +82,8 @@ internal sealed class LiveSettings(string name, Func<CollectionOptions, Collecti
 
     private static Dictionary<string, string?> SettingsOf(IEnumerable<KeyValuePair<string, string>> entries)
     {
-        // Settings know no case. Of keys that differ by it alone the same one wins on all servers, for maps have one order.
+        // Configuration keys are case-insensitive. If map keys differ only in case, the same key wins on all servers, because maps are
+        // ordered.
         var data = new Dictionary<string, string?>(StringComparer.OrdinalIgnoreCase);
         foreach (var (key, value) in entries)
         {

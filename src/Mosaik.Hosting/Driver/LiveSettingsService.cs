@@ -5,12 +5,12 @@ using Mosaik.Networking;
 
 namespace Mosaik.Hosting.Driver;
 
-/// <summary>Keeps the <see cref="LiveSettings"/> of a host as their maps are.</summary>
+/// <summary>Keeps the <see cref="LiveSettings"/> of a host in sync with their maps.</summary>
 internal sealed partial class LiveSettingsService(IServiceProvider provider) : EagerBackgroundService
 {
     private (LiveSettings Settings, Map<string, string> Map)[] _sources = [];
 
-    /// <summary>The maps are opened here, so that a mistake in their settings ends the start.</summary>
+    /// <summary>Opens the maps here, so that invalid options fail the host's startup.</summary>
     public override Task StartAsync(CancellationToken cancellationToken)
     {
         var starter = provider.GetRequiredKeyedService<NodeStarter>(MosaikBuilder.RootSection);
@@ -18,7 +18,7 @@ internal sealed partial class LiveSettingsService(IServiceProvider provider) : E
         return base.StartAsync(cancellationToken);
     }
 
-    /// <summary>The maps stay open until the node leaves, which hands their leadership over.</summary>
+    /// <summary>The maps stay open until the node leaves, which transfers their leadership.</summary>
     protected override Task ExecuteAsync(CancellationToken stoppingToken) =>
         Task.WhenAll(_sources.Select(source => FollowAsync(source.Settings, source.Map, stoppingToken)));
 
@@ -42,7 +42,7 @@ internal sealed partial class LiveSettingsService(IServiceProvider provider) : E
         }
         catch (Exception e) when (e is NetworkClosedException || (e is OperationCanceledException && stoppingToken.IsCancellationRequested))
         {
-            // The host ends; or the map has failed, which it logs, and the settings stay as they are.
+            // The host is stopping, or the map has failed and logged the failure. The settings keep their last values.
         }
     }
 

@@ -5,10 +5,10 @@ using Mosaik.Networking;
 
 namespace Mosaik.Hosting.Driver;
 
-/// <summary>Says of the whole network what <c>mosaik status</c> says.</summary>
+/// <summary>A health check for the whole network, with the same result as <c>mosaik status</c>.</summary>
 internal sealed class NetworkHealth(IServiceProvider provider, NodePlan plan) : IHealthCheck
 {
-    /// <summary>The first check waits for the nodes to answer; later ones find a picture.</summary>
+    /// <summary>How long the first check waits for the nodes to respond. Later checks use the status that is already collected.</summary>
     private static readonly TimeSpan FirstLook = TimeSpan.FromSeconds(5);
 
     /// <inheritdoc/>

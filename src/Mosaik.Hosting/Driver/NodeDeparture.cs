@@ -5,13 +5,13 @@ using Mosaik.Hosting.Settings;
 namespace Mosaik.Hosting.Driver;
 
 /// <summary>
-/// Has a node leave its network when all services of the host have stopped, and within the host's time-out whatever they do: a supervisor
-/// that allows as long kills the process then, and the others would miss the node only after their own time-outs.
+/// Makes a node leave its network after all other hosted services have stopped, or at the latest just before the shutdown timeout. A
+/// process supervisor with the same timeout kills the process then, and peers would notice only after their own timeouts.
 /// </summary>
-/// <remarks>It is the first of the host's services, which are stopped in the opposite order.</remarks>
+/// <remarks>This service is registered first, so the host stops it last.</remarks>
 internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter starter) : IHostedLifecycleService, IDisposable
 {
-    /// <summary>What is kept of the time-out for the goodbye; of a short one a quarter.</summary>
+    /// <summary>The part of the shutdown timeout that is reserved for leaving. At most a quarter of the timeout is reserved.</summary>
     private static readonly TimeSpan Reserve = TimeSpan.FromSeconds(2);
 
     private readonly Lock _lock = new();

@@ -5,7 +5,9 @@ using Mosaik.Networking;
 
 namespace Mosaik.Hosting.Driver;
 
-/// <summary>The health checks of a node. They report <see cref="Network.CheckReadiness()"/>, and add what only a host knows.</summary>
+/// <summary>
+/// The health checks of a node. They report <see cref="Network.CheckReadiness()"/>, plus the state of live settings and of the relay.
+/// </summary>
 internal sealed class NodeHealth(NodeStarter starter, Func<NodeStarter, Network, (bool IsHealthy, IEnumerable<string> Reasons)> check) : IHealthCheck
 {
     /// <summary>The check that fails when a restart of the process is the fix.</summary>
@@ -27,14 +29,14 @@ internal sealed class NodeHealth(NodeStarter starter, Func<NodeStarter, Network,
         return (result.IsReady && pending.Length == 0, [.. result.Reasons, .. pending, .. lacksRelay ? ["No relay is connected."] : (string[])[]]);
     });
 
-    /// <summary>A check under a name of its own for one part of the main node, which <see cref="Readiness"/> covers as well.</summary>
+    /// <summary>A separately named check for one component of the default node. <see cref="Readiness"/> also covers that component.</summary>
     public static HealthCheckRegistration OfPart(string checkName, string kind, string name) => Register(checkName, "ready", MosaikBuilder.RootSection, (_, network) =>
     {
         var result = network.CheckReadiness(part => part.Kind == kind && part.Name == name);
         return (result.IsReady, result.Reasons);
     });
 
-    /// <summary>Whether too few replicas have opened a collection, so that waiting for its leader is in vain.</summary>
+    /// <summary>Whether too few replicas have opened a collection to elect a leader.</summary>
     public static bool IsAwaitingReplicas(CollectionReader collection) => collection.IsAwaitingReplicas;
 
     /// <inheritdoc/>

@@ -2,18 +2,17 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace Mosaik.Hosting.Driver;
 
-/// <summary>Starts a node and opens its parts with the host, and ends the host when the node fails.</summary>
+/// <summary>Starts a node and opens its components when the host starts, and stops the host if the node fails.</summary>
 internal sealed class NodeService(IServiceProvider provider, NodePlan plan) : EagerBackgroundService
 {
     private NodeStarter? _starter;
 
-    /// <summary>Resolved when the service starts.</summary>
     private NodeStarter Starter => _starter ??= provider.GetRequiredKeyedService<NodeStarter>(plan.ServiceKey);
 
     /// <inheritdoc/>
     public override async Task StartAsync(CancellationToken cancellationToken)
     {
-        // A start that throws because the host was told to end crashes the program. So only one is given up that the program has made wait.
+        // Throwing because of a shutdown request would crash the process, so the wait is cancelable only if OnlineTimeout prolongs it.
         var start = Starter.StartAsync();
         await start.WaitAsync(Starter.Options?.OnlineTimeout > TimeSpan.Zero ? cancellationToken : CancellationToken.None).ConfigureAwait(false);
         foreach (var part in plan.Parts)
@@ -32,11 +31,11 @@ internal sealed class NodeService(IServiceProvider provider, NodePlan plan) : Ea
         }
         catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested)
         {
-            // The host stops; the node stays until its other services have.
+            // The host is stopping. The node keeps running until the other services have stopped.
         }
         catch
         {
-            // The host ends when this throws, but as if all were well: what restarts programs looks at the exit code.
+            // The exception stops the host but leaves the exit code at 0, and process supervisors decide on a restart by the exit code.
             if (Environment.ExitCode == 0)
                 Environment.ExitCode = 1;
             throw;

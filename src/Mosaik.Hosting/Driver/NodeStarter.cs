@@ -12,7 +12,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Hosting.Driver;
 
-/// <summary>Starts a node once, for whoever needs it first: the host, or a service that is made before.</summary>
+/// <summary>Starts a node once, on first use: by the host, or by a service that is created before the host starts.</summary>
 internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IAsyncDisposable, IDisposable
 {
     private readonly ConcurrentQueue<string> _sources = [];
@@ -20,44 +20,44 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
     private readonly CancellationTokenSource _end = new();
     private Task<Network>? _network;
 
-    /// <summary>The host's services.</summary>
     public IServiceProvider Services => provider;
 
-    /// <summary>The section of the settings.</summary>
     public SettingsSection Section { get; } = new(provider.GetService<IConfiguration>(), plan.Section);
 
-    /// <summary>What the settings say; read when first asked for.</summary>
+    /// <summary>The node's settings, read on first access.</summary>
     public NodeSettings Settings => field ??= NodeSettings.Read(Section);
 
-    /// <summary>What the node was started with; null before.</summary>
+    /// <summary>The options that the node was started with, or null before the start.</summary>
     public NetworkOptions? Options { get; private set; }
 
-    /// <summary>The safety of what names none.</summary>
+    /// <summary>The safety mode of collections and groups that do not specify one.</summary>
     public Safety DefaultSafety => Network.Groups.DefaultSafety;
 
-    /// <summary>The format of collections and groups whose settings name none.</summary>
+    /// <summary>The format of collections and groups that do not specify one.</summary>
     public DatumFormat DefaultFormat => Network.Groups.Context.DefaultFormat;
 
     /// <summary>The running node.</summary>
     /// <remarks>
-    /// Services are made synchronously, and one that takes a <see cref="Mosaik.Network"/> may be made before the host starts. A node
-    /// starts in milliseconds, on threads that wait for nobody.
+    /// This property blocks, because services are created synchronously and one that needs a <see cref="Mosaik.Network"/> may be created
+    /// before the host starts. A node starts in milliseconds, on threads that do not depend on the caller.
     /// </remarks>
 #pragma warning disable VSTHRD002, VSTHRD104 // there is no synchronization context that the start could need
     public Network Network => StartAsync().GetAwaiter().GetResult();
 #pragma warning restore VSTHRD002, VSTHRD104
 
-    /// <summary>Starts the node, or waits for a start that is under way.</summary>
-    /// <exception cref="MosaikConfigurationException">A setting cannot work; the message names it.</exception>
+    /// <summary>Starts the node, or returns the task of the earlier start.</summary>
+    /// <exception cref="MosaikConfigurationException">A setting is invalid. The message names the setting.</exception>
     public Task<Network> StartAsync()
     {
         lock (_lock)
             return _network ??= StartOnceAsync();
     }
 
-    /// <summary>Has the node leave, if there is one. May be called again.</summary>
-    /// <param name="hurry">Cuts the goodbye short.</param>
-    /// <param name="handoverTime">What the host's shutdown timeout leaves for handing votes over. It applies unless the node has its own timeout.</param>
+    /// <summary>Makes the node leave its network, if it was started. This method is idempotent.</summary>
+    /// <param name="hurry">Aborts the graceful shutdown.</param>
+    /// <param name="handoverTime">
+    /// The remainder of the host's shutdown timeout, used to hand votes over. Ignored if the node has its own timeout.
+    /// </param>
     public async Task LeaveAsync(CancellationToken hurry, TimeSpan? handoverTime = null)
     {
         Task<Network>? start;
@@ -65,8 +65,8 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
             start = _network;
         if (start is null)
             return;
-        _end.Cancel(); // a start that is under way, of a host that was stopped meanwhile
-        await ((Task)start).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // who waited for the start was told
+        _end.Cancel(); // the host may stop while the node is still starting
+        await ((Task)start).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // callers of StartAsync observe the error
         if (!start.IsCompletedSuccessfully)
             return;
         var network = await start.ConfigureAwait(false);
@@ -83,10 +83,10 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
     /// <inheritdoc/>
     public async ValueTask DisposeAsync() => await LeaveAsync(CancellationToken.None).ConfigureAwait(false);
 
-    /// <summary>Notes that a collection is the source of a migration, so that its settings are in use.</summary>
+    /// <summary>Records that a collection is the source of a migration, so that its settings are not reported as unused.</summary>
     public void AddSource(string name) => _sources.Enqueue(name);
 
-    /// <summary>Warns of settings for collections that nothing uses. The sources of migrations are known only once all parts are open.</summary>
+    /// <summary>Warns about settings for unused collections. Migration sources are known only once all components are open.</summary>
     public void WarnOfUnusedCollections() => TellUnused($"{plan.Section}:Collections", CollectionNames().Union(_sources, StringComparer.Ordinal));
 
     private async Task<Network> StartOnceAsync()
@@ -105,7 +105,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
             throw Section.Wrong(nameof(settings.Format), $"is {configured}, but the program calls UseFormat with {format}: remove one of the two");
         var options = new NetworkOptions
         {
-            Name = settings.Name ?? (RecentNames.IsName(Environment.MachineName) ? Environment.MachineName : null), // given, so that it learns those of others
+            Name = settings.Name ?? (RecentNames.IsName(Environment.MachineName) ? Environment.MachineName : null), // only a named node learns the names of its peers
             SecretKey = settings.Secret,
             Key = settings.Key,
             PreviousKey = settings.PreviousKey,
@@ -116,7 +116,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
             DataDirectory = DataDirectoryOf(settings),
             BindAddresses = settings.Listen,
             Peers = settings.Peers,
-            OnlineTimeout = TimeSpan.Zero, // the host waits for no relay: the health checks say what is missing
+            OnlineTimeout = TimeSpan.Zero, // startup does not wait for a relay; the health checks report a missing one
             Mdns = settings.Mdns,
             DhtNodes = settings.DhtNodes,
             Relay = RelayMode.FromSetting(settings.Relays),
@@ -154,7 +154,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
             HostingLog.NearMiss(provider.Logger, key, problem);
     }
 
-    /// <summary>The collections that have settings.</summary>
+    /// <summary>The names of the collections that read settings.</summary>
     private IEnumerable<string> CollectionNames()
     {
         var added = plan.Parts.Where(static p => p.Kind is not ("group" or "producer" or "consumer" or "cache")).Select(static p => p.Name);
@@ -163,7 +163,10 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
             : [.. added, .. LiveSettings.Of(provider).Select(static s => s.Name), .. provider.GetServices<CollectionInUse>().Select(static c => c.Name)];
     }
 
-    /// <summary>Further nodes lie inside the host's directory, unless they name their own. The current directory of a service is anywhere.</summary>
+    /// <summary>
+    /// A keyed node defaults to a subdirectory of the default node's directory. Relative paths start at the content root, because a
+    /// service's working directory is arbitrary.
+    /// </summary>
     private string? DataDirectoryOf(NodeSettings settings)
     {
         var path = settings.DataDirectory;
@@ -177,8 +180,8 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
     }
 
     /// <summary>
-    /// Several programs may share a file, so settings for what only others have are no error. But where a name is misspelled, a collection is
-    /// less safe than its settings say.
+    /// Unused sections are not an error, because several applications may share a configuration file. They deserve a warning, because a
+    /// misspelled name leaves a collection less safe than intended.
     /// </summary>
     private void TellUnused(string section, IEnumerable<string> known)
     {

@@ -3,7 +3,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Hosting.Settings;
 
-/// <summary>A duration as settings and the command line say it: a number and ms, s, m or h; seconds without a unit; or <c>00:00:05</c>.</summary>
+/// <summary>
+/// Parses and formats durations in settings and on the command line: a number with ms, s, m or h (seconds by default), or <c>00:00:05</c>.
+/// </summary>
 internal static class DurationText
 {
     private static readonly (string Unit, double Seconds)[] Units = [("ms", 0.001), ("s", 1), ("m", 60), ("h", 3600)];
@@ -19,7 +21,7 @@ internal static class DurationText
         return isOne;
     }
 
-    /// <summary>For people: in the largest unit of which there is at least one.</summary>
+    /// <summary>Formats a duration for display, in a unit that suits its size.</summary>
     public static string Of(TimeSpan duration) => duration switch
     {
         { TotalSeconds: < 1 } => string.Create(CultureInfo.InvariantCulture, $"{duration.TotalMilliseconds:0.#} ms"),
@@ -28,7 +30,7 @@ internal static class DurationText
         _ => string.Create(CultureInfo.InvariantCulture, $"{duration.TotalHours:0} h"),
     };
 
-    /// <summary>Zero for what is no duration. A number alone would be one of days to the base class library.</summary>
+    /// <summary>Returns zero for invalid text. A bare number is not passed to <c>TimeSpan.TryParse</c>, which would read it as days.</summary>
     private static double SecondsOf(string text)
     {
         if (text.Contains(':', StringComparison.Ordinal))

@@ -2,11 +2,11 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Hosting.Settings;
 
-/// <summary>A serialization format in the configuration.</summary>
+/// <summary>Parses a serialization format in the configuration.</summary>
 internal static class FormatText
 {
     /// <summary>Reads <c>Json</c> or <c>Postcard</c>.</summary>
-    /// <exception cref="FormatException">It is neither.</exception>
+    /// <exception cref="FormatException">The text names neither format.</exception>
     public static DatumFormat? Parse(string text) => SettingText.Read(text).ToUpperInvariant() switch
     {
         "JSON" => DatumFormat.Json(),

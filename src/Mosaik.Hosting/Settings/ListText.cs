@@ -2,13 +2,13 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Hosting.Settings;
 
-/// <summary>A list in one text, as settings, variables and the command line say it: separated by commas.</summary>
+/// <summary>Splits comma-separated lists in settings, environment variables and command-line arguments.</summary>
 internal static class ListText
 {
-    /// <summary>The items, without what is around them; a comma too many makes none.</summary>
+    /// <summary>Returns the trimmed items, omitting empty ones.</summary>
     public static IEnumerable<string> Split(string text) => text.Split(',').Select(SettingText.Trim).Where(static item => item.Length > 0);
 
-    /// <summary>Peers, of which each may itself have several addresses separated by commas.</summary>
+    /// <summary>Splits a list of peers, each of which may have several comma-separated addresses.</summary>
     public static IEnumerable<string> SplitPeers(string text)
     {
         var peers = new List<string>();

@@ -3,16 +3,16 @@ using Microsoft.Extensions.Configuration;
 
 namespace Mosaik.Hosting.Settings;
 
-/// <summary>Finds settings that are legal, and almost certainly not what their author meant.</summary>
+/// <summary>Finds settings that are valid but almost certainly mistakes.</summary>
 /// <remarks>
-/// They are warnings, because a deployment may depend on them: replicas that all have the same unexpanded key do work together. No finding
-/// quotes a value, which may be a secret.
+/// The findings are only warnings, because a deployment may depend on the mistake: replicas that all have the same unexpanded key do work
+/// together. No finding quotes a value, which may be a secret.
 /// </remarks>
 internal static partial class NearMisses
 {
     private const string Root = MosaikBuilder.RootSection;
 
-    /// <summary>The findings, each a key of the configuration and a clause that says what is wrong and what to do.</summary>
+    /// <summary>Returns each suspicious configuration key, with a clause that describes the problem and the fix.</summary>
     public static IEnumerable<(string Key, string Problem)> Find(IConfiguration configuration) =>
         [.. configuration.GetChildren().SelectMany(entry => Misnamed(configuration, entry)), .. Suspicious(configuration.GetSection(Root))];
 
@@ -22,7 +22,7 @@ internal static partial class NearMisses
             yield break;
         var letters = LettersOf(entry.Key);
 
-        // MOSAIK_KEY is also the variable of the command-line tool, so it is no mistake beside the real setting.
+        // The CLI reads variables such as MOSAIK_KEY, so they are not a mistake if the real setting is also present.
         if (entry.Value is not null && NodeSettings.Names.FirstOrDefault(name => letters == LettersOf(Root + name)) is { } meant && !IsSet(meant))
             yield return (entry.Key, $"is not read. The setting is {Root}:{meant}, or {Root}__{meant} with two underscores as an environment variable");
         if (Distance(letters, LettersOf(Root)) <= 2
@@ -73,7 +73,7 @@ internal static partial class NearMisses
         return row[^1];
     }
 
-    // The forms of shells and Compose, Kubernetes, Helm, and Windows.
+    // Matches the placeholder syntax of shells, Compose, Kubernetes, Helm and Windows.
     [GeneratedRegex(@"\$\{[^}]+\}|\$\([^)]+\)|\{\{[^}]+\}\}|^\$[A-Za-z_]+\w*$|^%\w+%", RegexOptions.NonBacktracking)]
     private static partial Regex Placeholder();
 

@@ -7,10 +7,9 @@ using Mosaik.Quic;
 
 namespace Mosaik.Hosting.Settings;
 
-/// <summary>What the configuration says about a node.</summary>
+/// <summary>The settings of a node, as read from the configuration.</summary>
 internal sealed record NodeSettings
 {
-    /// <summary>The keys of the section.</summary>
     public static readonly string[] Names =
     [
         "Network", "Secret", "Listen", "Peers", "Key", "PreviousKey", "Replicas", "Zone", "Format", "Mdns", "DhtNodes", "Relays", "RelayToken", "RelayOnly",
@@ -19,22 +18,21 @@ internal sealed record NodeSettings
         "Groups", "Collections", "Networks",
     ];
 
-    /// <summary>The network's name; null = not set.</summary>
     public string? Network { get; init; }
 
-    /// <summary>What people call the node; null = as its host.</summary>
+    /// <summary>The node's display name; null = the host name.</summary>
     public string? Name { get; init; }
 
-    /// <summary>The identity; null = a new one.</summary>
+    /// <summary>The node identity key; null = generate one.</summary>
     public SecretKey? Secret { get; init; }
 
-    /// <summary>What all nodes of the network have to know; null = nothing.</summary>
+    /// <summary>The network key; null = none.</summary>
     public string? Key { get; init; }
 
-    /// <summary>The key before, while it is being changed.</summary>
+    /// <summary>The previous network key, during key rotation.</summary>
     public string? PreviousKey { get; init; }
 
-    /// <summary>The voters of groups and collections that name no safety; null = they are available.</summary>
+    /// <summary>The number of voters for groups and collections that specify no safety mode; null = <c>Safety.Available</c>.</summary>
     public int? Replicas { get; init; }
 
     /// <summary>The failure domain of the node; null = unknown.</summary>
@@ -45,53 +43,48 @@ internal sealed record NodeSettings
     /// <summary>The format of the application's values; null = not set.</summary>
     public DatumFormat? Format { get; init; }
 
-    /// <summary>Addresses to bind.</summary>
     public IReadOnlyList<IPEndPoint> Listen { get; init; } = [];
 
-    /// <summary>Addresses of first contact, host names not yet looked up.</summary>
+    /// <summary>The addresses of the seed nodes. Host names are not resolved yet.</summary>
     public IReadOnlyList<string> Peers { get; init; } = [];
 
-    /// <summary>Whether peers are found on the local network.</summary>
+    /// <summary>Whether peers are discovered on the local network.</summary>
     public bool Mdns { get; init; }
 
-    /// <summary>Nodes of the Mainline DHT through which peers are found.</summary>
+    /// <summary>The Mainline DHT nodes used for discovery.</summary>
     public IReadOnlyList<string> DhtNodes { get; init; } = [];
 
-    /// <summary>Relays for peers that cannot be reached directly; <c>public</c> alone for those of n0.</summary>
+    /// <summary>Relays for peers that cannot be reached directly. The single value <c>public</c> selects n0's public relays.</summary>
     public IReadOnlyList<string> Relays { get; init; } = [];
 
-    /// <summary>What private relays want to see.</summary>
+    /// <summary>The access token for private relays.</summary>
     public string? RelayToken { get; init; }
 
-    /// <summary>Whether everything goes through relays.</summary>
     public bool RelayOnly { get; init; }
 
-    /// <summary>Whether its router is asked to forward a port.</summary>
+    /// <summary>Whether the node asks its router to forward a port.</summary>
     public bool PortMapping { get; init; } = true;
 
-    /// <summary>Whether it guesses ports with its peers.</summary>
+    /// <summary>Whether NAT traversal may guess ports.</summary>
     public bool PortGuessing { get; init; } = true;
 
-    /// <summary>The node's roles.</summary>
     public IReadOnlyList<Tag> Tags { get; init; } = [];
 
-    /// <summary>How long leaving may take; null = the default.</summary>
+    /// <summary>The time limit for leaving the network; null = the default.</summary>
     public TimeSpan? ShutdownTimeout { get; init; }
 
-    /// <summary>The election timeout of groups and collections; null = the default.</summary>
     public TimeSpan? ElectionTimeout { get; init; }
 
-    /// <summary>Bytes of the largest datagram; null = the default.</summary>
+    /// <summary>The maximum datagram size in bytes; null = the default.</summary>
     public int? MaxDatagramSize { get; init; }
 
-    /// <summary>How fast the node sends; null = the default.</summary>
     public CongestionControl? CongestionControl { get; init; }
 
-    /// <summary>Where identity, groups and collections are kept; null = in memory.</summary>
+    /// <summary>Where the identity, groups and collections are persisted; null = in memory only.</summary>
     public string? DataDirectory { get; init; }
 
     /// <summary>Reads and checks the section.</summary>
-    /// <exception cref="MosaikConfigurationException">Names the key and what is wrong with it.</exception>
+    /// <exception cref="MosaikConfigurationException">A setting is invalid. The message names the key and the problem.</exception>
     public static NodeSettings Read(SettingsSection section)
     {
         section.Expect(Names);

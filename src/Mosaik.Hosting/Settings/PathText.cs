@@ -1,9 +1,9 @@
 namespace Mosaik.Hosting.Settings;
 
-/// <summary>A directory, as settings and the command line say it.</summary>
+/// <summary>Validates a directory path from the settings or the command line.</summary>
 internal static class PathText
 {
-    /// <exception cref="FormatException">It cannot be meant: data would be kept where nobody looks for it.</exception>
+    /// <exception cref="FormatException">The path is evidently a mistake, and data would be stored in an unintended place.</exception>
     public static string Read(string text) => text switch
     {
         _ when string.IsNullOrWhiteSpace(text) => throw new FormatException("The path is empty."),

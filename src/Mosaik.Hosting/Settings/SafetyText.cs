@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Hosting.Settings;
 
-/// <summary>How safe a group or collection is, as settings and the command line say it.</summary>
+/// <summary>Parses a safety mode from the settings or the command line.</summary>
 internal static class SafetyText
 {
     /// <summary>Reads <c>Available</c>, <c>Majority:3</c>, <c>Majority:3:10</c> or <c>Strict:ID,ID</c>.</summary>
@@ -28,7 +28,7 @@ internal static class SafetyText
     private static int? CountOf(string text) =>
         int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var count) && count > 0 ? count : null;
 
-    // The text is not shown: it may be the secret instead of its id.
+    // The message omits the text, which may be a node's secret pasted instead of its id.
     private static PeerId VoterOf(string text, int index) => PeerId.TryParse(text, provider: null, out var voter)
         ? voter
         : throw new FormatException(

@@ -5,17 +5,16 @@ using Mosaik.Primitives;
 namespace Mosaik.Hosting.Settings;
 
 /// <summary>
-/// A section of the configuration, read by hand: the messages name the key as it stands in the file, a key that does not exist is
-/// noticed, and a program that is published as native code needs no reflection.
+/// Reads a configuration section without the binder, so that errors name the full key, unknown keys are detected, and Native AOT needs no
+/// reflection.
 /// </summary>
 internal readonly struct SettingsSection(IConfiguration? configuration, string path)
 {
     private readonly IConfigurationSection? _section = configuration?.GetSection(path);
 
-    /// <summary>A section inside.</summary>
     public SettingsSection Section(string name) => new(configuration, $"{path}:{name}");
 
-    /// <summary>One value, without the white space around it; null when it is not set.</summary>
+    /// <summary>Returns a trimmed value, or null if it is not set.</summary>
     public string? Text(string name)
     {
         if (_section?.GetSection(name) is not { } found)
@@ -26,19 +25,19 @@ internal readonly struct SettingsSection(IConfiguration? configuration, string p
         return text is "" ? throw Wrong(name, "is empty; remove it or give a value") : text;
     }
 
-    /// <summary>One value, read by a rule.</summary>
-    /// <param name="name">Its name.</param>
-    /// <param name="read">Reads it; throws <see cref="FormatException"/> or <see cref="ArgumentException"/>.</param>
-    /// <param name="otherwise">When it is not set.</param>
+    /// <summary>Returns a parsed value.</summary>
+    /// <param name="name">The name of the setting.</param>
+    /// <param name="read">The parser, which throws <see cref="FormatException"/> or <see cref="ArgumentException"/>.</param>
+    /// <param name="otherwise">The value to return if the setting is absent.</param>
     public T Value<T>(string name, Func<string, T> read, T otherwise) => Text(name) is { } text ? Read(name, text, read) : otherwise;
 
     /// <summary>
-    /// The values of a list. A single value, such as a variable has, is cut into items. An empty item is none: that is the only way to take
-    /// away what another source of settings has put at its place.
+    /// Returns a parsed list. A single value, such as an environment variable, is split into items. Empty items are skipped, because that
+    /// is the only way to remove an item that another configuration source has set.
     /// </summary>
-    /// <param name="name">Its name.</param>
-    /// <param name="read">Reads an item.</param>
-    /// <param name="split">Cuts a single value; null = at commas.</param>
+    /// <param name="name">The name of the setting.</param>
+    /// <param name="read">Parses an item.</param>
+    /// <param name="split">Splits a single value; null = at commas.</param>
     public IReadOnlyList<T> List<T>(string name, Func<string, T> read, Func<string, IEnumerable<string>>? split = null)
     {
         if (_section?.GetSection(name) is not { } found)
@@ -56,18 +55,16 @@ internal readonly struct SettingsSection(IConfiguration? configuration, string p
         return list;
     }
 
-    /// <summary>Refuses names that nothing reads, which are mostly typing errors.</summary>
+    /// <summary>Throws for an unknown key, which is usually a typo.</summary>
     public void Expect(params string[] known)
     {
         foreach (var name in NamesBut(known))
             throw Wrong(name, $"is not a known setting. Valid settings: {string.Join(", ", known)}");
     }
 
-    /// <summary>The names of what is set, but for some.</summary>
     public IEnumerable<string> NamesBut(IEnumerable<string> known) =>
         _section?.GetChildren().Select(static s => s.Key).Except(known, StringComparer.OrdinalIgnoreCase) ?? [];
 
-    /// <summary>The error about a setting.</summary>
     public MosaikConfigurationException Wrong(string name, string problem) => new($"{path}:{name}", problem);
 
     private T Read<T>(string name, string text, Func<string, T> read)

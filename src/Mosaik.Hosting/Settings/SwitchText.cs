@@ -2,7 +2,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Hosting.Settings;
 
-/// <summary>On or off, as settings and variables say it.</summary>
+/// <summary>Parses a Boolean value from a setting or an environment variable.</summary>
 internal static class SwitchText
 {
     public static bool Parse(string text) => SettingText.Trim(text).ToLowerInvariant() switch

@@ -2,10 +2,12 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Hosting.Settings;
 
-/// <summary>The token of a relay, as settings and the command line say it. It is compared, not hashed, and may look like a key.</summary>
+/// <summary>
+/// Validates a relay token from the settings or the command line. A token is compared literally, not hashed, so it may look like a key.
+/// </summary>
 internal static class TokenText
 {
-    /// <exception cref="FormatException">It cannot be meant, or not be sent. The message does not show it.</exception>
+    /// <exception cref="FormatException">The token is empty, quoted, or invalid in an HTTP header. The message omits the token.</exception>
     public static string Read(string text) => SettingText.Trim(text) switch
     {
         "" => throw new FormatException("The value is empty."),

@@ -8,7 +8,7 @@ using Orleans.Runtime;
 
 namespace Mosaik.Orleans.Driver;
 
-/// <summary>The gateways for a client, from its own copy of the table: it knows them also while the silos have no leader.</summary>
+/// <summary>Lists the gateways from a client's local replica of the membership table, which also works while the silos have no leader.</summary>
 internal sealed class GatewayList(TableGroup group, IOptions<GatewayOptions> options) : IGatewayListProvider
 {
     public TimeSpan MaxStaleness => options.Value.GatewayListRefreshPeriod;

@@ -6,12 +6,12 @@ using Orleans.Runtime;
 
 namespace Mosaik.Orleans.Driver;
 
-/// <summary>The table as a silo uses it: every read shows all that was written before.</summary>
+/// <summary>The Orleans membership table of a silo. Reads are linearizable.</summary>
 internal sealed class MembershipTable(TableGroup group) : IMembershipTable
 {
     private volatile bool _hasInserted;
 
-    /// <summary>The first silos of a cluster wait here for each other.</summary>
+    /// <summary>Waits until enough silos have started for the group to come online.</summary>
     public async Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken = default)
     {
         await group.When.Online().WaitAsync(cancellationToken).ConfigureAwait(false);
@@ -67,7 +67,7 @@ internal sealed class MembershipTable(TableGroup group) : IMembershipTable
 
     private static string TagOf(long revision) => revision.ToString(CultureInfo.InvariantCulture);
 
-    /// <summary>A tag that this table has not given out matches nothing.</summary>
+    /// <summary>An ETag that this table did not issue yields -1, which matches no revision.</summary>
     private static long RevisionOf(string? tag) => long.TryParse(tag, NumberStyles.None, CultureInfo.InvariantCulture, out var revision) ? revision : -1;
 
     private static DateTime TimeOf(long ticks) => new(ticks, DateTimeKind.Utc);
@@ -82,8 +82,8 @@ internal sealed class MembershipTable(TableGroup group) : IMembershipTable
         SiloAddress = SiloAddress.FromParsableString(row.Silo),
         Status = (SiloStatus)row.Status,
         ProxyPort = row.ProxyPort,
-        HostName = row.HostName!, // as it was given
-        SiloName = row.SiloName!, // the same
+        HostName = row.HostName!, // null only if Orleans wrote null
+        SiloName = row.SiloName!, // null only if Orleans wrote null
         RoleName = RowOwner.RoleOf(row),
         UpdateZone = row.UpdateZone,
         FaultZone = row.FaultZone,

@@ -11,7 +11,7 @@ using Orleans.Runtime;
 
 namespace Mosaik.Orleans.Driver;
 
-/// <summary>What the providers have in common: the node, and the names, keys, ETags and errors of their tables.</summary>
+/// <summary>Helpers that the providers share: resolving the node, opening tables, and converting keys, ETags and errors.</summary>
 internal static class SiloTables
 {
     public static Network NodeOf(IServiceProvider services, string? key, string method, string options) =>
@@ -55,7 +55,7 @@ internal static class SiloTables
 
     public static IdSpan IdOf(string text) => text.Length == 0 ? default : new(text[0] == '\0' ? Convert.FromHexString(text.AsSpan(1)) : Encoding.UTF8.GetBytes(text));
 
-    /// <summary>The revision of an ETag. No ETag stands for a missing row, and a foreign ETag matches no row.</summary>
+    /// <summary>Converts an ETag to a revision. A null or empty ETag stands for a missing row, and a foreign ETag matches no row.</summary>
     public static Revision RevisionOf(string? eTag) => new(
         string.IsNullOrEmpty(eTag) ? 0 : ulong.TryParse(eTag, NumberStyles.None, CultureInfo.InvariantCulture, out var number) && number > 0 ? number : ulong.MaxValue);
 

@@ -9,7 +9,10 @@ using Orleans.Configuration;
 
 namespace Mosaik.Orleans.Driver;
 
-/// <summary>This process in the group that keeps the table of a cluster. Its calls wait through a change of the leader, and no longer.</summary>
+/// <summary>
+/// This process's member of the group that replicates a cluster's membership table. Calls wait through a leader change, up to the
+/// configured timeout.
+/// </summary>
 internal sealed class TableGroup : IAsyncDisposable, IDisposable
 {
     private const int MaxCommandBytes = 32 * 1024;
@@ -19,9 +22,9 @@ internal sealed class TableGroup : IAsyncDisposable, IDisposable
     private readonly CallOptions _calls;
 
     /// <param name="network">The node.</param>
-    /// <param name="cluster">Which cluster.</param>
-    /// <param name="options">Settings.</param>
-    /// <param name="role">A client learns, and never counts.</param>
+    /// <param name="cluster">Identifies the Orleans cluster.</param>
+    /// <param name="options">The clustering options.</param>
+    /// <param name="role">The member's role. A client is a learner, which does not count toward the quorum.</param>
     public TableGroup(Network network, ClusterOptions cluster, MosaikClusteringOptions options, GroupRole role)
     {
         var safety = options.Safety ?? network.Groups.DefaultSafety;
@@ -63,7 +66,7 @@ internal sealed class TableGroup : IAsyncDisposable, IDisposable
 
     public GroupWhen When => _group.When;
 
-    /// <summary>That of a host.</summary>
+    /// <summary>Creates the member from a host's services.</summary>
     public static TableGroup Of(IServiceProvider services, GroupRole role)
     {
         var options = services.GetRequiredService<IOptions<MosaikClusteringOptions>>().Value;
@@ -71,7 +74,7 @@ internal sealed class TableGroup : IAsyncDisposable, IDisposable
         return new TableGroup(network, services.GetRequiredService<IOptions<ClusterOptions>>().Value, options, role);
     }
 
-    /// <summary>Executes a command once, whoever leads meanwhile: a write that was carried out is never told as a conflict.</summary>
+    /// <summary>Executes a command exactly once across leader changes, so that an applied write is never reported as a conflict.</summary>
     public async Task<TableReply> ExecuteAsync(TableCommand command, CancellationToken cancellationToken) =>
         (await ExplainAsync(_group.ExecuteOnceAsync(command, null, _calls, cancellationToken)).ConfigureAwait(false)).Reply;
 

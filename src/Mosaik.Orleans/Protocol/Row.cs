@@ -2,7 +2,7 @@ using PolyType;
 
 namespace Mosaik.Orleans.Protocol;
 
-/// <summary>A silo in the table. Times are ticks of UTC.</summary>
+/// <summary>The row of one silo in the membership table. Times are UTC ticks.</summary>
 internal sealed record Row(
     string Silo,
     int Status,
@@ -16,23 +16,23 @@ internal sealed record Row(
     long AliveAt,
     Suspicion[] Suspicions)
 {
-    /// <summary>The number of Orleans for a silo that is dead.</summary>
+    /// <summary>The value of <c>SiloStatus.Dead</c> in Orleans.</summary>
     public const int Dead = 6;
 
-    /// <summary>The table's revision at which the row was written; a sign of life leaves it.</summary>
+    /// <summary>The table's revision when the row was written. A heartbeat does not change it.</summary>
     public long Revision { get; init; }
 }
 
-/// <summary>The vote of a silo that another is dead.</summary>
+/// <summary>One silo's vote that another silo is dead.</summary>
 internal sealed record Suspicion(string Silo, long At);
 
-/// <summary>The table, or some rows of it.</summary>
-/// <param name="Version">As Orleans counts it.</param>
-/// <param name="Revision">Changes with the version, and never comes back: the entity tag.</param>
-/// <param name="Rows">Ascending by silo.</param>
+/// <summary>The membership table, or a subset of its rows.</summary>
+/// <param name="Version">The table version that Orleans maintains.</param>
+/// <param name="Revision">The table's ETag. It changes with the version and never repeats.</param>
+/// <param name="Rows">The rows, ordered by silo address.</param>
 [GenerateShape]
 internal sealed partial record Table(int Version, long Revision, Row[] Rows);
 
-/// <summary>Asks for the row of a silo; null = for all.</summary>
+/// <summary>Queries the row of one silo, or all rows if <c>Silo</c> is null.</summary>
 [GenerateShape]
 internal sealed partial record TableQuery(string? Silo);

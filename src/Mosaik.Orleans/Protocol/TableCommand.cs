@@ -2,7 +2,7 @@ using PolyType;
 
 namespace Mosaik.Orleans.Protocol;
 
-/// <summary>A change of the table.</summary>
+/// <summary>A command that changes the membership table.</summary>
 [GenerateShape]
 [DerivedTypeShape(typeof(Write), Tag = 0)]
 [DerivedTypeShape(typeof(Alive), Tag = 1)]
@@ -10,17 +10,17 @@ namespace Mosaik.Orleans.Protocol;
 [DerivedTypeShape(typeof(Clear), Tag = 3)]
 internal abstract partial record TableCommand
 {
-    /// <summary>Writes a row and the version together, if neither has changed.</summary>
+    /// <summary>Atomically writes a row and the table version, if both still have the expected revisions.</summary>
     /// <param name="Row">The new row.</param>
-    /// <param name="RowRevision">That of the old one; null = there is none.</param>
+    /// <param name="RowRevision">The expected revision of the row, or null if the row must not exist.</param>
     /// <param name="Version">The new version.</param>
-    /// <param name="TableRevision">That of the old one.</param>
+    /// <param name="TableRevision">The expected revision of the table.</param>
     internal sealed record Write(Row Row, long? RowRevision, int Version, long TableRevision) : TableCommand;
 
-    /// <summary>A silo's sign of life.</summary>
+    /// <summary>A silo's heartbeat.</summary>
     internal sealed record Alive(string Silo, long At) : TableCommand;
 
-    /// <summary>Removes the dead of whom nothing was written since a time.</summary>
+    /// <summary>Removes dead silos whose last activity was before the given time.</summary>
     internal sealed record Sweep(long Before) : TableCommand;
 
     /// <summary>Removes all rows.</summary>

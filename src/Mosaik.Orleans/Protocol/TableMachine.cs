@@ -4,20 +4,20 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Orleans.Protocol;
 
-/// <summary>What has become of a command.</summary>
+/// <summary>The result of a membership command.</summary>
 internal enum TableReply
 {
     Done,
 
-    /// <summary>The row or the version is not the expected one.</summary>
+    /// <summary>The row or the table does not have the expected revision.</summary>
     Conflict,
 
-    /// <summary>There is no room for another silo.</summary>
+    /// <summary>The table is at capacity and has no dead silo to evict.</summary>
     Full,
 }
 
-/// <summary>The table of members of one cluster, as its silos replicate it.</summary>
-/// <param name="capacity">How many rows it keeps; for a new silo the one goes that has been dead for longest.</param>
+/// <summary>The replicated state machine of one cluster's membership table.</summary>
+/// <param name="capacity">The maximum number of rows. In a full table, a new silo evicts the silo that has been dead the longest.</param>
 [WireName("mosaik::orleans_members")]
 internal sealed class TableMachine(int capacity = TableMachine.Capacity)
     : IStateMachine<TableCommand, TableQuery, Table, TableReply>, ISnapshotable, IResettable, IFeatureLevels<TableCommand>
@@ -85,7 +85,10 @@ internal sealed class TableMachine(int capacity = TableMachine.Capacity)
         }
     }
 
-    /// <summary>A silo that was declared dead a moment ago may have been silent for long, and the others have to see that it is dead.</summary>
+    /// <summary>
+    /// Includes the votes, because a silo that was just declared dead may have a very old heartbeat, and the other silos must still see its
+    /// status.
+    /// </summary>
     private static long LastWordOf(Row row) => row.Suspicions.Select(static vote => vote.At).Append(row.StartedAt).Append(row.AliveAt).Max();
 
     private TableReply Write(TableCommand.Write write)

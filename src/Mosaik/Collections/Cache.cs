@@ -41,7 +41,7 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     private int _disposed;
 
     internal Cache(NetworkCollections collections, CacheDriver driver, TimeSpan lifetime) =>
-        (_collections, _driver, _lifetime, _values) = (collections, driver, lifetime, (ValueCodec<TValue>)driver.Values); // checked at opening
+        (_collections, _driver, _lifetime, _values) = (collections, driver, lifetime, (ValueCodec<TValue>)driver.Values); // the type was checked on opening
 
     /// <summary>Gets the name of the cache.</summary>
     public string Name => _driver.Name;

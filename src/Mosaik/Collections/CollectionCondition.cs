@@ -47,7 +47,7 @@ public readonly record struct CollectionCondition : IEquatable<CollectionConditi
     /// <param name="cancellationToken">Cancels this wait.</param>
     /// <returns>A task that completes when the condition is met.</returns>
     /// <exception cref="TimeoutException">The condition was not met within the timeout.</exception>
-    [OverloadResolutionPriority(-1)] // WaitAsync(default) means no token
+    [OverloadResolutionPriority(-1)] // WaitAsync(default) binds to the token overload
     public ValueTask WaitAsync(TimeSpan timeout, CancellationToken cancellationToken = default) =>
         TimeLimit.WaitAsync(WaitAsync, timeout, _condition.Time, "a collection", cancellationToken);
 

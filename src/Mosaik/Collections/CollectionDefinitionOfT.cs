@@ -50,7 +50,9 @@ public sealed class CollectionDefinition<TWriter, TReader>
     public ValueTask<TReader> OnlineReaderAsync(NetworkCollections collections, CancellationToken cancellationToken = default) =>
         OnlineAsync(Reader(collections), cancellationToken);
 
-    /// <summary>Opens the collection with options that are derived from its own, which may be null.</summary>
+    /// <summary>
+    /// Opens the collection with the options that <paramref name="configure"/> derives from the definition's options, which may be null.
+    /// </summary>
     internal TReader Open(NetworkCollections collections, bool isWriter, Func<CollectionOptions?, CollectionOptions> configure) => isWriter
         ? _write(collections, StoreId, configure(_options?.Invoke()))
         : _read(collections, StoreId, configure(_options?.Invoke()));

@@ -23,7 +23,7 @@ namespace Mosaik.Collections;
 /// </example>
 public sealed class CollectionMigration
 {
-    /// <summary>What to do if the source exists with other types or in another format.</summary>
+    /// <summary>The advice for the error that the source exists with other types or in another format.</summary>
     internal const string SourceFix = "give the old type the members, the [WireName] and the Format of the previous release";
 
     private CollectionMigration(StoreId source, Type itemType) => (Source, ItemType) = (source, itemType);
@@ -34,7 +34,9 @@ public sealed class CollectionMigration
     /// <summary>The type of the items that <see cref="Convert"/> returns.</summary>
     internal Type ItemType { get; }
 
-    /// <summary>Opens the source as a writer or a reader. The options are those of a host's settings, if there is a host.</summary>
+    /// <summary>
+    /// Opens the source as a writer or a reader. The options come from the .NET host's configuration, and are null without a host.
+    /// </summary>
     internal Func<NetworkCollections, CollectionOptions?, bool, CollectionReader> OpenSource { get; private init; } = null!; // set by From
 
     /// <summary>Returns an <see cref="IEnumerable{T}"/> of <see cref="ItemType"/> for the source.</summary>
@@ -96,7 +98,7 @@ public sealed class CollectionMigration
                 return (configure?.Invoke(options) ?? options) with
                 {
                     AffectsReadiness = false,
-                    AllowEmptyStart = false, // or nothing would be copied
+                    AllowEmptyStart = false, // an empty source would copy nothing
                     ConflictFix = SourceFix,
                 };
             }),

@@ -41,7 +41,6 @@ public sealed record CollectionOptions
     [AffectsGroupId]
     public Safety Safety { get; init => (field, NamesSafety) = (value, new(true)); } = Safety.Available;
 
-    /// <summary>Whether <see cref="Safety"/> was set.</summary>
     internal Uncompared<bool> NamesSafety { get; private init; }
 
     /// <summary>
@@ -155,7 +154,7 @@ public sealed record CollectionOptions
     /// <summary>The options that a host's settings give the source of the <see cref="Migration"/>.</summary>
     internal CollectionOptions? SourceSettings { get; init; }
 
-    /// <summary>For tests and the simulation: a member that neither sends nor reads extensions, as one of Rust.</summary>
+    /// <summary>For tests and the simulation: the member neither sends nor reads .NET extensions, like a Rust node.</summary>
     internal bool IsPlain { get; init; }
 
     /// <summary>For the simulation: receives everything that this member applies.</summary>

@@ -8,7 +8,7 @@ namespace Mosaik.Collections;
 /// <content>Compare-exchange, which maps, registers and priority queues share.</content>
 public abstract partial class CollectionReader
 {
-    /// <summary>Whether a write did what it was for.</summary>
+    /// <summary>Returns whether a conditional write took effect.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private protected static async ValueTask<bool> OutcomeOf(ValueTask<ReplyAt<bool>> exchange) => await exchange.ConfigureAwait(false);
 
@@ -25,8 +25,8 @@ public abstract partial class CollectionReader
         }
     }
 
-    /// <summary>Submits the first attempt of a compare-exchange, and only then becomes asynchronous.</summary>
-    /// <param name="arguments">What the caller gave, for exceptions.</param>
+    /// <summary>Runs a compare-exchange. The first attempt is submitted synchronously.</summary>
+    /// <param name="arguments">The caller's arguments, for exceptions.</param>
     /// <param name="expected">The expected value.</param>
     /// <param name="replacement">The new value.</param>
     /// <param name="read">Returns the stored bytes on this node; null = no value.</param>
@@ -50,8 +50,8 @@ public abstract partial class CollectionReader
 
         ValueTask<ReplyAt<bool>> Attempt(Func<TArguments, byte[]> prepare) => AskAsync(Encode(prepare, arguments), arguments, cancellationToken);
 
-        // After a miss, this node has applied everything before the attempt. If it holds the expected value in other bytes, the miss was
-        // caused by a stale replica or by a write to members that this release cannot see.
+        // After a failed comparison, this node has applied everything before the attempt. If it now holds the expected value in a different
+        // encoding, the cause was a stale replica or a write to properties that this release does not know, so retry.
         async ValueTask<ReplyAt<bool>> RepeatAsync(ValueTask<ReplyAt<bool>> first)
         {
             var outcome = await first.ConfigureAwait(false);

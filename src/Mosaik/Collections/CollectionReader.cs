@@ -64,12 +64,12 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     /// <inheritdoc cref="Group{TCommand, TQuery, TResult}.IsAwaitingReplicas"/>
     internal bool IsAwaitingReplicas => Instance.Group.IsAwaitingReplicas;
 
-    /// <summary>What all handles of the collection on this node share.</summary>
+    /// <summary>The instance that all handles of the collection on this node share.</summary>
     internal CollectionInstance Shared => _handle.Instance;
 
     private protected CollectionInstance Instance => _handle.Instance;
 
-    /// <summary>Whether a write that two parts of a divided network have is there twice when they are merged.</summary>
+    /// <summary>Whether a write that was applied on both sides of a partition appears twice after the merge.</summary>
     private protected virtual bool WritesAddUp => false;
 
     private RetrySettings Retry => new(_handle.Options.WriteTimeout, RetryPolicy.IfNotExecuted, IsCumulative: WritesAddUp);
@@ -133,27 +133,27 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         return State;
     }
 
-    /// <summary>Encodes and submits a write, and only then becomes asynchronous.</summary>
+    /// <summary>Encodes and submits a write synchronously, and returns a task for its commit.</summary>
     private protected ValueTask<Revision> SubmitAsync<TArguments>(
         Func<TArguments, byte[]> encode, TArguments arguments, CancellationToken cancellationToken) =>
         ExecuteAsync(Encode(encode, arguments), arguments, cancellationToken);
 
-    /// <summary>The same for a write that contains values.</summary>
+    /// <summary>Submits a write that contains values.</summary>
     private protected ValueTask<Revision> SubmitAsync<TArguments, TValue>(
         Func<TArguments, ValueCodec<TValue>, byte[]> encode, ValueCodec<TValue> values, TArguments arguments, CancellationToken cancellationToken) =>
         ExecuteAsync(Encode(encode, values, arguments), arguments, cancellationToken);
 
-    /// <summary>The same for a caller that wants to know whether the write did what it was for.</summary>
+    /// <summary>Submits a conditional write and returns whether it took effect.</summary>
     private protected ValueTask<bool> TryAsync<TArguments>(
         Func<TArguments, byte[]> encode, TArguments arguments, CancellationToken cancellationToken) =>
         OutcomeOf(AskAsync(Encode(encode, arguments), arguments, cancellationToken));
 
-    /// <summary>The same for a write that contains values.</summary>
+    /// <summary>Submits a conditional write that contains values.</summary>
     private protected ValueTask<bool> TryAsync<TArguments, TValue>(
         Func<TArguments, ValueCodec<TValue>, byte[]> encode, ValueCodec<TValue> values, TArguments arguments, CancellationToken cancellationToken) =>
         OutcomeOf(AskAsync(Encode(encode, values, arguments), arguments, cancellationToken));
 
-    /// <summary>Submits a list; nothing is submitted where there is nothing to write.</summary>
+    /// <summary>Submits a batch as one write. An empty batch is not submitted.</summary>
     private protected ValueTask<Revision> SubmitManyAsync<T>(
         Func<IReadOnlyList<T>, byte[]> encode, IEnumerable<T> items, CancellationToken cancellationToken)
     {
@@ -162,25 +162,25 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         return list.Count == 0 ? new ValueTask<Revision>(Revision) : SubmitAsync(encode, list, cancellationToken);
     }
 
-    /// <summary>The same for a list that contains values.</summary>
+    /// <summary>Submits a batch that contains values.</summary>
     private protected ValueTask<Revision> SubmitManyAsync<T, TValue>(
         Func<IReadOnlyList<T>, ValueCodec<TValue>, byte[]> encode, ValueCodec<TValue> values, IEnumerable<T> items, CancellationToken cancellationToken) =>
         SubmitManyAsync(list => encode(list, values), items, cancellationToken);
 
-    /// <summary>The state now, then each time it has changed the one there is then, with the one before.</summary>
+    /// <summary>Yields the current state, and then the latest state after each change, paired with the previously yielded state.</summary>
     private protected async IAsyncEnumerable<(CollectionState? Before, CollectionState After)> StatesAsync(
         [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         CollectionState? before = null;
         while (true)
         {
-            var updated = When.Updated(); // before the look, so that nothing falls between
+            var updated = When.Updated(); // created before the state is read, so that no update is missed
             Instance.ThrowIfFailed();
-            var isMigrating = Instance.IsMigrating; // before the state, which may be a part of the copy
+            var isMigrating = Instance.IsMigrating; // read before the state, which may be an incomplete copy
             var after = Instance.State;
             if (isMigrating || Instance.ReadObstacle is not null)
             {
-                // A watch outlives a suspension, and shows nothing of the state during it.
+                // A watch pauses during a suspension or migration, and continues afterwards.
                 await GroupCondition.On(Instance.Group.When.Status, s => s.Suspension is null && !Instance.IsMigrating)
                     .WaitAsync(cancellationToken).ConfigureAwait(false);
                 continue;
@@ -215,7 +215,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
 
     private ValueTask<T> AfterMigrationAsync<TArguments, T>(
         byte[] command, TArguments arguments, Func<byte[], byte[], RetrySettings, CancellationToken, ValueTask<T>> submit, CancellationToken cancellationToken) =>
-        Instance.Gate!.PassAsync(arguments, () => submit(command, command, Retry, cancellationToken), Retry.Timeout, cancellationToken); // it is migrating
+        Instance.Gate!.PassAsync(arguments, () => submit(command, command, Retry, cancellationToken), Retry.Timeout, cancellationToken); // set while migrating
 
     private byte[] Encode<TArguments>(Func<TArguments, byte[]> encode, TArguments arguments) =>
         Encode(static (given, encode) => encode(given), encode, arguments);
@@ -264,5 +264,5 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     private MosaikException Failed<TArguments>(TArguments arguments, MosaikException cause) =>
         cause is GroupOfflineException offline
             ? new CollectionOfflineException<TArguments>(StoreId, arguments, offline)
-            : new CollectionClosedException(StoreId, (GroupTerminatedException)cause); // as caught
+            : new CollectionClosedException(StoreId, (GroupTerminatedException)cause); // the only other type caught
 }

@@ -32,7 +32,8 @@ public sealed class CollectionWhen
     /// <returns>The condition.</returns>
     public CollectionCondition Updated()
     {
-        // Not its number: a state that replaces the writes of a partition can have the same one. States come before the status.
+        // Compare references, because a state that replaces a partition's writes can have the same revision. A new state is published
+        // before the status that re-evaluates this condition.
         var start = _instance.State;
         return On(_ => !ReferenceEquals(_instance.State, start) && !_instance.IsMigrating);
     }

@@ -50,7 +50,7 @@ public sealed partial class Map<TKey, TValue>
 
         // EncodeValue turns null into a removal.
         var made = await _updates.UpdateAsync(key, old => EncodeValue(key, update(ValueOf(key, old))!, old), cancellationToken).ConfigureAwait(false);
-        return ValueOf(key, made)!; // null only where the caller has returned that
+        return ValueOf(key, made)!; // null only if the callback returned null
     }
 
     /// <summary>
@@ -98,7 +98,7 @@ public sealed partial class Map<TKey, TValue>
     /// </param>
     /// <returns>The number of keys that this call removed.</returns>
     /// <inheritdoc cref="TryCompareExchangeAsync" path="/exception"/>
-    [OverloadResolutionPriority(-1)] // an empty collection expression goes on meaning keys
+    [OverloadResolutionPriority(-1)] // an empty collection expression binds to the overload for keys
     public async ValueTask<int> RemoveManyAsync(IEnumerable<KeyValuePair<TKey, TValue>> entries, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(entries);
@@ -145,7 +145,7 @@ public sealed partial class Map<TKey, TValue>
         }
     }
 
-    /// <summary>The bytes as they are kept: a value that is decoded and encoded again need not have the same.</summary>
+    /// <summary>Returns the stored bytes, because decoding and re-encoding a value may produce different bytes.</summary>
     private byte[]? EncodedValueOf(TKey key) => Stored.TryFind(Instance.State.Items, key, out var item) ? item.Part(1).ToArray() : null;
 
     private ValueTask<bool> ExchangeEncodedAsync(TKey key, byte[]? expected, byte[]? replacement) =>

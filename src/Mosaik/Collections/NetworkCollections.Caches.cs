@@ -78,7 +78,7 @@ public sealed partial class NetworkCollections
             if (--driver.Handles > 0)
                 return default;
             _caches.Remove(driver.Channel);
-            return driver.DisposeAsync(); // begun here, so that its channel is free for who opens the cache from now on
+            return driver.DisposeAsync(); // started under the lock, so that the channel is free for the next open
         }
     }
 }

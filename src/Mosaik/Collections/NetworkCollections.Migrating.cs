@@ -8,7 +8,7 @@ namespace Mosaik.Collections;
 /// <content>The collections that a migration opens beside its target.</content>
 public sealed partial class NetworkCollections
 {
-    /// <summary>Opens the source and the record. They come before the target, so that no peer sees the target without them.</summary>
+    /// <summary>Opens the source and the progress record before the target, so that no peer sees the target without them.</summary>
     /// <param name="migration">The declaration.</param>
     /// <param name="store">The target's name.</param>
     /// <param name="baseId">The target's id without its safety mode.</param>

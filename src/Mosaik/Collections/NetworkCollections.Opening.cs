@@ -9,7 +9,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections;
 
-// One pair of methods for each kind: a handle to write and one to read only.
+// Each kind of collection has two methods: one opens a read-write handle, and one a read-only handle.
 public sealed partial class NetworkCollections
 {
     /// <summary>Opens a replicated dictionary for reading and writing.</summary>

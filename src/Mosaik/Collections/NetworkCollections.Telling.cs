@@ -10,7 +10,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections;
 
-/// <content>What others may ask about collections.</content>
+/// <content>Inspection of open collections, for monitoring, tools and tests.</content>
 public sealed partial class NetworkCollections
 {
     private static readonly (CollectionKind Kind, string Name)[] KindsOfOneType =
@@ -21,7 +21,9 @@ public sealed partial class NetworkCollections
 
     private readonly ConditionalWeakTable<CollectionInstance, string> _kinds = [];
 
-    /// <summary>The collection that a group replicates: its name, the method that opens it, its types, its items; null for another group.</summary>
+    /// <summary>
+    /// Returns the id, kind, types and item count of the collection that a group replicates, or null if the group is not a collection.
+    /// </summary>
     internal (StoreId Store, string Kind, Type[] Types, int Items)? Describe(GroupId group)
     {
         CollectionInstance? instance;
@@ -47,21 +49,21 @@ public sealed partial class NetworkCollections
             return _open.GetValueOrDefault(ConfiguredIdOf(group)) is { } instance ? (instance.State, instance.Types.Length) : null;
     }
 
-    /// <summary>Whether a collection has changes of a history that has ended here, which are still to be written.</summary>
+    /// <summary>Whether a collection has rolled-back changes that are not merged yet.</summary>
     internal bool IsMerging(GroupId group)
     {
         lock (_lock)
             return _open.TryGetValue(group, out var instance) && instance.Merger.IsMerging;
     }
 
-    /// <summary>What the group of an open collection has published last.</summary>
+    /// <summary>Returns the latest status of an open collection's group.</summary>
     internal GroupStatus StatusOf(GroupId group)
     {
         lock (_lock)
             return _open[ConfiguredIdOf(group)].Group.When.Status.Current;
     }
 
-    /// <summary>Where the number of types does not tell the kind the machine's signature does, which follows from it.</summary>
+    /// <summary>Infers the kind from the number of type arguments or, if that is ambiguous, from the state machine's signature.</summary>
     private string KindOf(CollectionInstance instance)
     {
         if (instance.TableDriver is not null)

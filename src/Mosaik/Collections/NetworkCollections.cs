@@ -48,7 +48,6 @@ public sealed partial class NetworkCollections
         _names = new WireNameResolver(logger);
     }
 
-    /// <summary>The clock and the scheduler of the node.</summary>
     internal GroupsContext Context => _context;
 
     /// <summary>Closes a handle; the last one leaves the collection.</summary>
@@ -67,7 +66,7 @@ public sealed partial class NetworkCollections
             if (_open.TryGetValue(instance.Group.ConfiguredId, out var current) && current == instance)
                 _open.Remove(instance.Group.ConfiguredId);
 
-            // Begun here, so that who opens the collection from now on joins a new group, and not the one that ends.
+            // Leaving starts under the lock, so that a later open joins a new group instead of the one that is stopping.
             leaving = instance.Group.DisposeAsync();
             instance.Notice.Dispose();
         }
@@ -91,7 +90,7 @@ public sealed partial class NetworkCollections
         };
     }
 
-    // The rules are null for a table, which has its own state machine.
+    // createCore is null for a table, which has its own state machine.
     private CollectionHandle Open(
         CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter, Func<CollectionCore>? rules,
         Type[] types, ValueCodec? values, (string, LayoutUse, PostcardConverter)[] keys, MigrationPlan plan, ulong? capacity = null)
@@ -114,7 +113,7 @@ public sealed partial class NetworkCollections
             Tickets = options.Tickets,
             AgreesOnTime = kind.AgreesOnTime,
             QuorumHoldTime = options.QuorumHoldTime,
-            MaxCommandBytes = RaftWire.MaxCommand, // each handle has a limit of its own
+            MaxCommandBytes = RaftWire.MaxCommand, // each handle enforces its own limit
             IsPlain = options.IsPlain,
             IsStored = options.IsStored,
             AllowBootstrap = options.AllowBootstrap,
@@ -185,7 +184,7 @@ public sealed partial class NetworkCollections
                 instance.Count(wish, 1);
                 instance.Group.Loop.Wake(); // its preference may have changed
                 if (group.Role == GroupRole.Voter)
-                    instance.Group.BecomeVoter(); // it may have been opened to read
+                    instance.Group.BecomeVoter(); // an earlier handle may have joined as a learner
             }
 
             return instance;
@@ -206,13 +205,15 @@ public sealed partial class NetworkCollections
             Watch = instance.Metrics,
         };
 
-        // Who loses its place in a full queue must be the same everywhere, and Rust members choose otherwise.
+        // All members must evict the same entry from a full queue, and Rust members would choose a different one.
         var isBounded = capacity is not (null or ulong.MaxValue);
         return new CollectionMachine(
             signature, new CollectionSync(sync, replica, options), replica, isBounded, () => instance.Preference);
     }
 
-    /// <summary>Gives the reason as streams and groups do. The types of collections would hide it behind the error of an initializer.</summary>
+    /// <summary>
+    /// Throws the serializer's own error for an unsupported type. A static initializer would later wrap it in a less useful exception.
+    /// </summary>
     private static void RequireSendable<T>() => PostcardSerializer.Default.GetConverter<T>();
 
     private void RequireKey<T>(string name)

@@ -23,10 +23,10 @@ public class OnceReader<T> : ValueReader<T>
     {
         while (true)
         {
-            var updated = When.Updated(); // before the look, so that nothing falls between
+            var updated = When.Updated(); // created before the state is read, so that no update is missed
             Instance.ThrowIfFailed();
-            if (ValueOf(Instance.State) is { HasValue: true } known) // not State, which tells those who read too early
-                return known.Value!; // there is one
+            if (ValueOf(Instance.State) is { HasValue: true } known) // State would log a warning about an early read
+                return known.Value!; // HasValue is true
             await updated.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
     }

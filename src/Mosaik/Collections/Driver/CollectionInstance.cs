@@ -15,33 +15,30 @@ namespace Mosaik.Collections.Driver;
 /// </summary>
 internal sealed class CollectionInstance(StoreId store, CollectionOptions options, Type[] types)
 {
-    // How many writers are open that may lead, by the factors of their preferences.
+    // The number of open writers that may lead, by the factor of their leadership preference.
     private readonly SortedDictionary<int, int> _wishes = [];
     private CollectionState _state = CollectionState.Empty;
     private int _keenest;
 
-    /// <summary>The collection's name.</summary>
     public StoreId StoreId => store;
 
-    /// <summary>The settings that concern all handles: those of the one that was opened first.</summary>
+    /// <summary>The options of the first handle, which apply to all handles.</summary>
     public CollectionOptions Options => options;
 
-    /// <summary>The handle's own type and its arguments.</summary>
+    /// <summary>The handle's type and its type arguments.</summary>
     public Type[] Types => types;
 
-    /// <summary>The group. Set before anybody sees the instance.</summary>
-    public Group<byte[], Unit, Unit, bool> Group { get; set; } = null!; // see the summary
+    public Group<byte[], Unit, Unit, bool> Group { get; set; } = null!; // set before the instance is shared
 
     /// <summary>The codec of the values; null for a set.</summary>
     public ValueCodec? Values { get; init; }
 
-    /// <summary>Shows the items as text.</summary>
+    /// <summary>Renders the items as text.</summary>
     public required Lazy<ItemTable> Table { get; init; }
 
-    /// <summary>Makes reads current. Set before anybody sees the instance.</summary>
-    public ReadBarrier Barrier { get; set; } = null!; // see the summary
+    public ReadBarrier Barrier { get; set; } = null!; // set before the instance is shared
 
-    /// <summary>Holds calls back until the collection's migration is complete; null if it has none.</summary>
+    /// <summary>Blocks calls until the collection's migration is complete; null if it has none.</summary>
     public MigrationGate? Gate { get; init; }
 
     /// <summary>The driver of a table; null for any other kind.</summary>
@@ -53,28 +50,25 @@ internal sealed class CollectionInstance(StoreId store, CollectionOptions option
     /// <summary>Whether the collection's migration is not known to be complete.</summary>
     public bool IsMigrating => Gate is { IsOpen: false };
 
-    /// <summary>The state published last.</summary>
     public CollectionState State => Volatile.Read(ref _state);
 
-    /// <summary>How many handles are open. Under the lock of the network's collections.</summary>
+    /// <summary>The number of open handles, guarded by the lock of <see cref="NetworkCollections"/>.</summary>
     public int Handles { get; private set; }
 
     /// <summary>
-    /// That of the keenest writer. Readers and visitors stand in at most, but where the group was founded with a number of voters:
-    /// there each is needed.
+    /// The preference of the writer that is most willing to lead. Without such a writer, the node leads only as a stand-in. A group with a
+    /// quorum needs every voter, so it always uses the normal preference.
     /// </summary>
     public LeadershipPreference Preference => options.Safety.Digest is not null ? LeadershipPreference.Normal
         : Volatile.Read(ref _keenest) is > 0 and var factor ? LeadershipPreference.Reluctant(factor)
         : LeadershipPreference.StandIn;
 
-    /// <summary>Its metrics. Set before anybody sees the instance.</summary>
-    public CollectionMetrics Metrics { get; set; } = null!; // see the summary
+    public CollectionMetrics Metrics { get; set; } = null!; // set before the instance is shared
 
-    /// <summary>Merges what parts of a divided network have written. Set before anybody sees the instance.</summary>
-    public Merger Merger { get; set; } = null!; // see the summary
+    /// <summary>Merges the writes of both sides after a network partition.</summary>
+    public Merger Merger { get; set; } = null!; // set before the instance is shared
 
-    /// <summary>What it says about itself. Set before anybody sees the instance.</summary>
-    public OfflineNotice Notice { get; set; } = null!; // see the summary
+    public OfflineNotice Notice { get; set; } = null!; // set before the instance is shared
 
     /// <summary>
     /// The suspension that makes the state unfit for reading; null if there is none. A member that is rejoining keeps serving the items
@@ -84,7 +78,7 @@ internal sealed class CollectionInstance(StoreId store, CollectionOptions option
         Group.When.Status.Current.Suspension is { } suspension
         && (suspension is not { Kind: SuspensionKind.Rejoining, LacksState: false } || State.Items.Count == 0) ? suspension : null;
 
-    /// <summary>The state for a user, who is told when there is none yet.</summary>
+    /// <summary>Returns the state for an application read. Logs a warning if no state has arrived yet.</summary>
     public CollectionState Read()
     {
         ThrowIfFailed();
@@ -98,23 +92,23 @@ internal sealed class CollectionInstance(StoreId store, CollectionOptions option
         return state;
     }
 
-    /// <summary>Throws if the collection has failed on this node. Its state may then be empty or arbitrarily old, and must not pass for data.</summary>
+    /// <summary>Throws if the collection has failed on this node, because its state may then be empty or arbitrarily stale.</summary>
     public void ThrowIfFailed()
     {
         if (Group.Failure is { } failure)
             throw CollectionClosedException.Failed(store, failure);
     }
 
-    /// <summary>A new state, from the group's loop.</summary>
+    /// <summary>Publishes a new state. Runs on the group's loop.</summary>
     public void Publish(CollectionState state)
     {
         Volatile.Write(ref _state, state);
-        if (Group is { } group) // a state from the disk can come before the group has been assigned
+        if (Group is { } group) // a persisted state can be published before Group is set
             Metrics.Follow(group.Id);
         Metrics.Size(state.Items.Count);
     }
 
-    /// <summary>A handle was opened (1) or closed (-1). Under the lock of the network's collections.</summary>
+    /// <summary>Records that a handle was opened (1) or closed (-1). Requires the lock of <see cref="NetworkCollections"/>.</summary>
     public void Count(LeadershipPreference? wish, int change)
     {
         Handles += change;

@@ -45,14 +45,14 @@ internal sealed class CollectionMachine(
         replica.Apply(commands, new LogCursor(context.Term, context.Committed.Index.Next), replies);
 
     /// <inheritdoc/>
-    /// <remarks>Only a collection with a quorum is reset, when its history yields to another one.</remarks>
+    /// <remarks>Only a collection with a quorum is reset, when its history is discarded in favor of another.</remarks>
     public void Reset() => replica.Install(default, LogCursor.Zero, new Installation(default, []));
 
     /// <inheritdoc/>
     public bool IsHousekeeping(ReadOnlySpan<byte> command) => command is [var variant, ..] && variant == replica.Core.SnapshotVariant;
 
     /// <inheritdoc/>
-    public Unit Query(Unit query) => query; // readers look at the published state
+    public Unit Query(Unit query) => query; // readers use the published state
 
     /// <inheritdoc/>
     public bool IsWellFormed(ReadOnlySpan<byte> command) => replica.Core.IsWellFormed(command);

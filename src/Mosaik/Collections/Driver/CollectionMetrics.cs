@@ -7,7 +7,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Driver;
 
-/// <summary>The instruments <c>mosaik.collections.*</c> of one collection, and what is logged about its snapshots.</summary>
+/// <summary>The instruments <c>mosaik.collections.*</c> of one collection. Also logs its snapshot transfers.</summary>
 internal sealed class CollectionMetrics : ISyncWatch
 {
     private readonly GuardedGauge _size;
@@ -49,23 +49,21 @@ internal sealed class CollectionMetrics : ISyncWatch
         (_expired, _conflicts) = (expired, conflicts);
     }
 
-    /// <summary>The node may have joined the collection under another id.</summary>
+    /// <summary>Updates the group label, because the node may have joined the collection under another id.</summary>
     public void Follow(GroupId group)
     {
         if (group != _group)
             (_group, _labels[1]) = (group, new("group", group.ToString("S", null)));
     }
 
-    /// <summary>A state was published.</summary>
     public void Size(int items) => _size.Record(items, _labels);
 
-    /// <summary>Rows of a table have expired.</summary>
     public void Expired(long rows) => _expired?.Add(rows, _labels);
 
-    /// <summary>An attempt of a transaction was rejected.</summary>
+    /// <summary>Counts a rejected transaction attempt.</summary>
     public void Conflicted() => _conflicts?.Add(1, _labels);
 
-    /// <summary>A merge has ended.</summary>
+    /// <summary>Counts the changes that a finished merge has kept and discarded.</summary>
     public void Merged(int merged, int contested)
     {
         _merged.Add(merged, _labels);

@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Driver;
 
-/// <summary>Members that are behind get snapshots.</summary>
+/// <summary>The state sync of collections, which sends snapshots to lagging members.</summary>
 internal sealed class CollectionSync(UniqueId signature, Replica replica, SnapshotSyncOptions options) : ISyncSchemeSource
 {
     /// <inheritdoc/>

@@ -17,7 +17,7 @@ internal sealed class CommandCodec : IDatumCodec<byte[]>
     /// <inheritdoc/>
     public bool TryDecode(ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out byte[] datum)
     {
-        datum = payload.ToArray(); // items keep it
+        datum = payload.ToArray(); // stored items retain the array
         return true;
     }
 }

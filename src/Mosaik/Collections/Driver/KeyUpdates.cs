@@ -5,17 +5,17 @@ using Mosaik.Waiting;
 namespace Mosaik.Collections.Driver;
 
 /// <summary>
-/// Computes values of a map from their old ones, by comparing and exchanging: every member of every version has that command. All updates of
-/// a key that wait on this handle go into one exchange, so that they do not defeat each other.
+/// Implements read-modify-write for a map with compare-and-swap (CAS), which members of all versions support. A handle's pending updates of
+/// one key are batched into a single CAS, so that they do not conflict with each other.
 /// </summary>
 /// <param name="context">The node's clock and scheduler.</param>
-/// <param name="read">The encoded value that a key has here; null = none.</param>
-/// <param name="exchange">Writes a value or none if the key has the expected one, and says whether it had.</param>
+/// <param name="read">Returns the encoded local value of a key, or null if the key is absent.</param>
+/// <param name="exchange">Writes or removes a value if the key has the expected value, and returns whether it did.</param>
 internal sealed class KeyUpdates<TKey>(GroupsContext context, Func<TKey, byte[]?> read, Func<TKey, byte[]?, byte[]?, ValueTask<bool>> exchange)
 {
     /// <summary>
-    /// The leader learns of its commits first, so that no other node wins an exchange while it keeps changing a key. Hence whoever has won
-    /// for so long pauses for some round trips.
+    /// The leader sees its commits first, so it wins every CAS on a key that it keeps changing. To prevent starvation, a node that has kept
+    /// winning for this long pauses for a few round trips.
     /// </summary>
     private static readonly TimeSpan LongestRun = TimeSpan.FromMilliseconds(100);
 
@@ -27,9 +27,9 @@ internal sealed class KeyUpdates<TKey>(GroupsContext context, Func<TKey, byte[]?
 
     /// <summary>Changes the value of a key.</summary>
     /// <param name="key">The key.</param>
-    /// <param name="change">From the encoded value or none to the new one. It may be called several times.</param>
-    /// <param name="cancellationToken">Withdraws it, unless it is under way.</param>
-    /// <returns>What it has made of the value.</returns>
+    /// <param name="change">Maps the old encoded value to the new one, where null means absent. It may be called several times.</param>
+    /// <param name="cancellationToken">Withdraws the update, unless it is in flight.</param>
+    /// <returns>The value that <paramref name="change"/> produced.</returns>
     public ValueTask<byte[]?> UpdateAsync(TKey key, Func<byte[]?, byte[]?> change, CancellationToken cancellationToken)
     {
         var (bytes, update) = (ValueForm<TKey>.Instance.Converter.Encode(in key), new Update(change, context.Scheduler, cancellationToken));
@@ -59,7 +59,7 @@ internal sealed class KeyUpdates<TKey>(GroupsContext context, Func<TKey, byte[]?
         }
     }
 
-    /// <summary>Adds those that have come; false = there are none left, and the key is given up.</summary>
+    /// <summary>Adds newly queued updates to the batch. If none remain, removes the key's queue and returns false.</summary>
     private bool TryFill(List<Update> round, byte[] key)
     {
         round.RemoveAll(static u => u.Done.IsCompleted || u.Token.IsCancellationRequested);
@@ -71,7 +71,7 @@ internal sealed class KeyUpdates<TKey>(GroupsContext context, Func<TKey, byte[]?
         }
     }
 
-    /// <summary>Completes the updates, unless another write was faster. Never throws.</summary>
+    /// <summary>Completes the updates, unless another write wins the race. Never throws.</summary>
     private async ValueTask<bool> TryExchangeAsync(TKey key, List<Update> round)
     {
         try
@@ -112,7 +112,10 @@ internal sealed class KeyUpdates<TKey>(GroupsContext context, Func<TKey, byte[]?
 
         public CancellationToken Token => token;
 
-        /// <summary>One that throws changes nothing. Its error counts only if the value that it has seen proves to be the current one.</summary>
+        /// <summary>
+        /// A callback that throws leaves the value unchanged. Its exception is reported only if the CAS confirms that it saw the current
+        /// value.
+        /// </summary>
         public byte[]? Apply(byte[]? value)
         {
             try

@@ -5,12 +5,12 @@ using Mosaik.Groups.Driver.Definitions;
 namespace Mosaik.Collections.Driver;
 
 /// <summary>
-/// Tells the log what may be wrong with a collection that has no state: it is read too early, or nobody is there who could
-/// give it one. Each is said once.
+/// Logs warnings about a collection that has no state yet: it is read too early, or no member can provide the state. Each warning is logged
+/// once.
 /// </summary>
 internal sealed class OfflineNotice : IDisposable
 {
-    /// <summary>Longer than a first member waits for others, and than an election.</summary>
+    /// <summary>Longer than an election, and than the time that a first member waits for others.</summary>
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(15);
 
     /// <summary>Hundreds of groups that start together share the disk and the CPU, so their delay says nothing about the other nodes.</summary>
@@ -27,10 +27,10 @@ internal sealed class OfflineNotice : IDisposable
     {
         (_instance, _logger, _context) = (instance, logger, context);
         _timer = context.TimeProvider.CreateTimer(
-            static notice => ((OfflineNotice)notice!).OnTime(), this, Patience, Timeout.InfiniteTimeSpan); // given here
+            static notice => ((OfflineNotice)notice!).OnTime(), this, Patience, Timeout.InfiniteTimeSpan); // the state is this instance
     }
 
-    /// <summary>Somebody reads, and there is no state: too early, or nobody has written yet.</summary>
+    /// <summary>Called for a read without a state: either the read is too early, or nothing was written yet.</summary>
     public void OnEmptyRead()
     {
         if (Volatile.Read(ref _isTold) == 0 && !_instance.Group.HasBeenOnline && Interlocked.Exchange(ref _isTold, 1) == 0)
@@ -43,7 +43,7 @@ internal sealed class OfflineNotice : IDisposable
     {
         var group = _instance.Group;
         if (group.HasBeenOnline || !group.When.Authorized().IsMet || group.When.Status.Current.Suspension is not null)
-            return; // it was opened rightly; or the group says why, or has ended
+            return; // it came online, has stopped, or logs the cause itself
         if (!_isExtended && _context.Definitions.Count is > DefinitionRegistry.MaxUnbatchedGroups and var count)
         {
             _isExtended = true;

@@ -8,14 +8,14 @@ using Mosaik.Postcard;
 namespace Mosaik.Collections.Driver;
 
 /// <summary>
-/// Typed reads of stored items. What is decoded into objects is kept with the item and shared by all readers; plain values
-/// are decoded at every look, which costs less than an object.
+/// Typed reads of stored items. Decoded objects are cached in the item and shared by all readers. Values without references are decoded on
+/// every read, which is cheaper than boxing them.
 /// </summary>
 internal static class Stored
 {
     private const int StackBuffer = 256;
 
-    /// <summary>The part that items are found by.</summary>
+    /// <summary>Decodes the key of an item.</summary>
     public static T Key<T>(StoredItem item, int part)
     {
         if (!RuntimeHelpers.IsReferenceOrContainsReferences<T>())
@@ -30,7 +30,7 @@ internal static class Stored
         }
     }
 
-    /// <summary>The part that holds the value; false = this release cannot decode it.</summary>
+    /// <summary>Decodes the value of an item. Returns false if this release cannot decode it.</summary>
     public static bool TryGetValue<T>(StoredItem item, int part, ValueCodec<T> values, [MaybeNullWhen(false)] out T value)
     {
         if (RuntimeHelpers.IsReferenceOrContainsReferences<T>() && item.Value is T known)
@@ -46,12 +46,12 @@ internal static class Stored
         return true;
     }
 
-    /// <summary>The value of a collection that holds only one, or none.</summary>
+    /// <summary>Decodes the value of a single-value collection, if it has one.</summary>
     public static Optional<T> SingleValue<T>(StoredItem? item, ValueCodec<T> values) => item is null ? default
         : TryGetValue(item, 0, values, out var value) ? new Optional<T>(value)
         : throw values.Undecodable(item.Part(0), null);
 
-    /// <summary>Finds an item by its key, without memory but for long keys.</summary>
+    /// <summary>Finds an item by its key. Allocates only for long keys.</summary>
     [SkipLocalsInit]
     public static bool TryFind<TKey>(Tree<StoredItem> items, TKey key, [MaybeNullWhen(false)] out StoredItem item)
     {
@@ -69,7 +69,7 @@ internal static class Stored
         }
     }
 
-    /// <summary>Finds an item by text that is no string yet.</summary>
+    /// <summary>Finds an item by a string key without allocating the string.</summary>
     [SkipLocalsInit]
     public static bool TryFind(Tree<StoredItem> items, ReadOnlySpan<char> key, [MaybeNullWhen(false)] out StoredItem item)
     {

@@ -14,7 +14,7 @@ public sealed class CollectionClosedException : NetworkClosedException
         : base($"The collection {store:N} was closed on this node, or the node is stopping.{TextOf(cause.Outcome)}", cause) =>
         (StoreId, Outcome) = (store, cause.Outcome);
 
-    /// <summary>For a cache, which is no group.</summary>
+    /// <summary>For a cache, which has no group.</summary>
     internal CollectionClosedException(StoreId store)
         : base($"The collection {store:N} was closed on this node, or the node is stopping.", null) => StoreId = store;
 

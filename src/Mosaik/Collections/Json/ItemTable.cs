@@ -10,7 +10,7 @@ internal sealed class ItemTable(IReadOnlyList<(string Role, string TypeName, Pos
 {
     public const int PageRows = 50;
 
-    /// <summary>A longer cell is cut off, but searched in full.</summary>
+    /// <summary>A longer cell is truncated, but searched in full.</summary>
     public const int MaxCellLength = 2000;
 
     /// <summary>One page examines at most this many items, and stops after this many bytes, so that a search cannot occupy the node.</summary>

@@ -8,7 +8,7 @@ namespace Mosaik.Collections.Json;
 /// <summary>Converts the encoded keys or values of a collection to JSON and back (docs/cli.md#records-and-json-values).</summary>
 internal abstract class JsonForm
 {
-    /// <summary>The form of a type about which nothing is known.</summary>
+    /// <summary>The converter for an unknown type.</summary>
     public static JsonForm Opaque { get; } = new Unknown();
 
     /// <summary>Whether every value is a JSON string, so that people need not type or see its quotation marks.</summary>
@@ -17,7 +17,7 @@ internal abstract class JsonForm
     /// <summary>Whether a type name stands for JSON or a custom format.</summary>
     public static bool IsFormat(string typeName) => typeName.StartsWith("format::", StringComparison.Ordinal);
 
-    /// <summary>The form of a type.</summary>
+    /// <summary>Returns the converter for a type.</summary>
     /// <param name="typeName">Its wire name.</param>
     /// <param name="role">Its role in the layout.</param>
     /// <param name="recorded">The layout of the collection; null if it has none.</param>

@@ -9,7 +9,9 @@ using Mosaik.Postcard.Layouts;
 
 namespace Mosaik.Collections.Json;
 
-/// <summary>The JSON of a built-in type other than a varint. The real converter of the type checks all that is written.</summary>
+/// <summary>
+/// Converts a built-in type other than a varint between postcard and JSON. The type's real converter validates every encoded value.
+/// </summary>
 /// <param name="isText">Whether its JSON is always a string.</param>
 internal abstract class JsonScalar(bool isText)
 {
@@ -36,10 +38,9 @@ internal abstract class JsonScalar(bool isText)
         ["JSON"] = new Embedded(),
     }.ToFrozenDictionary(StringComparer.Ordinal);
 
-    /// <summary>Whether its JSON is always a string.</summary>
     public bool IsText => isText;
 
-    /// <summary>The scalar of a node; null for any other node, and for a scalar of a later version.</summary>
+    /// <summary>Returns the converter for a layout node, or null if the node is not a scalar that this version knows.</summary>
     public static JsonScalar? Of(LayoutNode node) => node.Kind == NodeKind.Scalar ? ByName.GetValueOrDefault(node.Name) : null;
 
     /// <summary>Reads a value and writes it as JSON; false if the bytes are not a value.</summary>
@@ -76,7 +77,10 @@ internal abstract class JsonScalar(bool isText)
             _converter.Write(ref writer, parse(IsText ? JsonText.StringOf(json) : JsonText.Unquote(json)));
     }
 
-    /// <summary>A type that is encoded as a string. Its text is kept, because several .NET types share it and differ in what they keep.</summary>
+    /// <summary>
+    /// A type that is encoded as a string. The text is validated but not normalized, because several .NET types share the encoding and
+    /// preserve different details.
+    /// </summary>
     private sealed class Checked<T>() : JsonScalar(isText: true)
     {
         public override bool TryDecode(ref PostcardReader reader, Utf8JsonWriter json)

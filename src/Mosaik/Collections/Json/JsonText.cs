@@ -13,7 +13,6 @@ internal static class JsonText
 
     private static readonly JsonWriterOptions Options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping, MaxDepth = MaxDepth };
 
-    /// <summary>The JSON that an action writes.</summary>
     public static string Write(Action<Utf8JsonWriter> write)
     {
         var buffer = new ArrayBufferWriter<byte>();
@@ -22,7 +21,6 @@ internal static class JsonText
         return Encoding.UTF8.GetString(buffer.WrittenSpan);
     }
 
-    /// <summary>A text as a JSON string.</summary>
     public static string Quote(string text) => Write(writer => writer.WriteStringValue(text));
 
     /// <summary>Parses one JSON value.</summary>

@@ -5,12 +5,12 @@ using Mosaik.Postcard.Layouts;
 
 namespace Mosaik.Collections.Json;
 
-/// <summary>Writes one postcard value as JSON by following its layout. The bytes and the layout may come from anyone.</summary>
+/// <summary>Writes one postcard value as JSON by following its layout. The bytes and the layout are untrusted.</summary>
 /// <param name="layout">The layout.</param>
 /// <param name="json">The destination.</param>
 internal sealed class LayoutDecoder(Layout layout, Utf8JsonWriter json)
 {
-    /// <summary>A null string in a collection.</summary>
+    /// <summary>The encoding of a null string inside a sequence or map.</summary>
     public static ReadOnlySpan<byte> NullString => [0x01, 0xff];
 
     private long _stepsLeft;
@@ -23,7 +23,7 @@ internal sealed class LayoutDecoder(Layout layout, Utf8JsonWriter json)
     /// <exception cref="FormatException">The layout does not describe all of the bytes.</exception>
     public void Decode(ReadOnlySpan<byte> bytes, int type)
     {
-        // Elements without bytes would otherwise allow any amount of output.
+        // Limits the work, because zero-length elements could otherwise produce unbounded output.
         _stepsLeft = (4L * PostcardReader.MaxEmptyElements) + (16L * bytes.Length);
         DecodeAll(bytes, type, isOutermost: true);
     }

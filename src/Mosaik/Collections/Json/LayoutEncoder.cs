@@ -6,10 +6,10 @@ using Mosaik.Postcard.Layouts;
 namespace Mosaik.Collections.Json;
 
 /// <summary>Encodes JSON as one postcard value by following its layout. It is the inverse of <see cref="LayoutDecoder"/>.</summary>
-/// <param name="layout">The layout, which may come from anyone.</param>
+/// <param name="layout">The layout, which is untrusted.</param>
 internal sealed class LayoutEncoder(Layout layout)
 {
-    // The members from the root to the value that is being encoded. It is left as it is when an error is thrown.
+    // The members from the root to the current value. It is not unwound on an exception, so that the message can include it.
     private readonly List<string> _path = [];
     private int _depth;
 

@@ -7,7 +7,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Json;
 
 /// <summary>Rewrites JSON in the spelling that the application reads, and rejects JSON that is not a value of its type.</summary>
-/// <param name="schema">A schema of <see cref="JsonLayout"/>, which may come from anyone.</param>
+/// <param name="schema">An untrusted schema in the format of <see cref="JsonLayout"/>.</param>
 /// <param name="writer">Receives the result.</param>
 internal sealed class SchemaNormalizer(Layout schema, Utf8JsonWriter writer)
 {

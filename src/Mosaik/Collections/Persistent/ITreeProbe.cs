@@ -1,12 +1,14 @@
 namespace Mosaik.Collections.Persistent;
 
-/// <summary>What is looked for in a tree. The order of a tree is that of the ranks; where they are equal, this decides.</summary>
-/// <typeparam name="T">The items.</typeparam>
+/// <summary>A search key for a tree. Items are ordered by a 64-bit rank, and the probe breaks ties between equal ranks.</summary>
+/// <typeparam name="T">The type of the items.</typeparam>
 internal interface ITreeProbe<in T>
 {
-    /// <summary>Its rank.</summary>
+    /// <summary>The rank of the search key.</summary>
     ulong Rank { get; }
 
-    /// <summary>Whether it is before (negative) or behind (positive) an item of the same rank; 0 = this is it.</summary>
+    /// <summary>
+    /// Compares the key with an item of the same rank: negative if the key sorts first, positive if it sorts last, 0 for a match.
+    /// </summary>
     int CompareTo(T item);
 }

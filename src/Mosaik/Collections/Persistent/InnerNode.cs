@@ -2,7 +2,7 @@ using System.Runtime.CompilerServices;
 
 namespace Mosaik.Collections.Persistent;
 
-/// <summary>A node of nodes of one height, with the number of items below each.</summary>
+/// <summary>An inner node of a tree. Its children have equal height, and it stores the item count of each child's subtree.</summary>
 internal sealed class InnerNode(object owner) : TreeNode(owner)
 {
     private NodeCounts _counts;
@@ -11,21 +11,20 @@ internal sealed class InnerNode(object owner) : TreeNode(owner)
     /// <inheritdoc/>
     public override int Count => _count;
 
-    /// <summary>A node below.</summary>
-    public TreeNode Child(int at) => Unsafe.As<TreeNode>(this[at]); // inner nodes have nothing else in their slots
+    public TreeNode Child(int at) => Unsafe.As<TreeNode>(this[at]); // the slots of an inner node hold only nodes
 
-    /// <summary>A node below that the owner of this one may change.</summary>
+    /// <summary>Returns a child that this node's owner may modify, copying the child if it is shared.</summary>
     public TreeNode OwnChild(int at)
     {
         var child = Child(at);
-        var own = child.For(Owner!); // inner nodes are made for an owner
+        var own = child.For(Owner!); // an inner node always has an owner
         if (own != child)
             Set(at, Ranks[at], own);
         return own;
     }
 
-    /// <summary>The child that an item is below; the index becomes that inside the child.</summary>
-    /// <param name="index">Of an item of this node, or one behind the last.</param>
+    /// <summary>Returns the slot of the child that contains an item, and makes <paramref name="index"/> relative to that child.</summary>
+    /// <param name="index">The item's index in this subtree, or <see cref="Count"/> for the end.</param>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public int Seek(ref int index)
     {
@@ -35,7 +34,7 @@ internal sealed class InnerNode(object owner) : TreeNode(owner)
         return at;
     }
 
-    /// <summary>How many items are before a child.</summary>
+    /// <summary>Returns the number of items in the children before a slot.</summary>
     public int CountBefore(int at)
     {
         var count = 0;
@@ -44,17 +43,15 @@ internal sealed class InnerNode(object owner) : TreeNode(owner)
         return count;
     }
 
-    /// <summary>Puts a node behind the others.</summary>
     public void Add(TreeNode child) => Insert(Length, child.Ranks[0], child);
 
-    /// <summary>A child will have so many items more.</summary>
     public void Grow(int at, int count)
     {
         _counts[at] += count;
         _count += count;
     }
 
-    /// <summary>A child has changed.</summary>
+    /// <summary>Updates the cached rank and item count of a child that has changed.</summary>
     public void Refresh(int at)
     {
         var child = Child(at);

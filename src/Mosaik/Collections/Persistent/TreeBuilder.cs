@@ -3,23 +3,22 @@ using System.Runtime.CompilerServices;
 namespace Mosaik.Collections.Persistent;
 
 /// <summary>
-/// Makes a tree of items that come one behind the other: leaves are filled one after the other, and each node is put into the
-/// one above it when it is full. An item costs little more than in a list.
+/// Bulk-loads a tree from items in order. It fills the leaves one by one and adds each full node to its parent, so an item costs little
+/// more than in a list.
 /// </summary>
-/// <remarks>Not thread-safe. Makes one tree.</remarks>
+/// <remarks>Not thread-safe. An instance builds one tree.</remarks>
 /// <typeparam name="T">The items.</typeparam>
 internal sealed class TreeBuilder<T>
     where T : class
 {
     private readonly object _owner = new();
 
-    // The last node of every level above the leaves, the lowest first.
+    // The rightmost node of every level above the leaves, lowest level first.
     private readonly List<InnerNode> _edge = [];
     private TreeNode _leaf;
 
     public TreeBuilder() => _leaf = new TreeNode(_owner);
 
-    /// <summary>How many items there are.</summary>
     public int Count { get; private set; }
 
     /// <summary>Appends an item, or with null a slot for an item that <see cref="Pack"/> supplies.</summary>
@@ -39,7 +38,7 @@ internal sealed class TreeBuilder<T>
     /// <summary>Supplies the missing items of the last leaf, once it is full or the last item has been added.</summary>
     public void Pack(IPackedItems items) => _leaf.Pack(items);
 
-    /// <summary>The tree of all items. Nothing can be added afterwards.</summary>
+    /// <summary>Returns the tree. No items can be added afterwards.</summary>
     public Tree<T> Build()
     {
         if (Count == 0)
@@ -54,7 +53,6 @@ internal sealed class TreeBuilder<T>
         return new Tree<T>(last);
     }
 
-    /// <summary>A node gets no more items.</summary>
     private void Close(TreeNode node, int level)
     {
         if (level == _edge.Count)

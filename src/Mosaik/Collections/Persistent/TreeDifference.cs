@@ -1,17 +1,17 @@
 namespace Mosaik.Collections.Persistent;
 
-/// <summary>What differs between two versions of a tree: as much work as there is that they do not share.</summary>
+/// <summary>Compares two versions of a tree, in time proportional to the nodes that they do not share.</summary>
 internal static class TreeDifference
 {
-    /// <summary>The differences of trees in order, in that order.</summary>
-    /// <param name="before">One tree.</param>
-    /// <param name="after">Another tree.</param>
-    /// <param name="order">The order of items with equal ranks; 0 = one takes the place of the other.</param>
+    /// <summary>Returns the differences between two sorted trees, in sort order.</summary>
+    /// <param name="before">The old tree.</param>
+    /// <param name="after">The new tree.</param>
+    /// <param name="order">Orders items of equal rank. Items that compare as equal are reported as a replacement.</param>
     /// <typeparam name="T">The items.</typeparam>
     public static List<TreeChange<T>> Between<T>(Tree<T> before, Tree<T> after, Comparison<T> order)
         where T : class => [.. Enumerate(before, after, order)];
 
-    /// <summary>The same one by one.</summary>
+    /// <summary>Enumerates the differences lazily.</summary>
     /// <inheritdoc cref="Between"/>
     public static IEnumerable<TreeChange<T>> Enumerate<T>(Tree<T> before, Tree<T> after, Comparison<T> order)
         where T : class
@@ -28,7 +28,7 @@ internal static class TreeDifference
 
             var place = Compare(old, now, order);
             if (place == 0 && old.Height != now.Height)
-                place = old.Height > now.Height ? -1 : 1; // the smaller part may be inside the larger
+                place = old.Height > now.Height ? -1 : 1; // the taller subtree may contain the shorter one
             if (place <= 0 && old.Height > 0)
                 Open(ref old, ref now, place);
             else if (place >= 0 && now.Height > 0)
@@ -38,10 +38,10 @@ internal static class TreeDifference
         }
     }
 
-    /// <summary>The first position at which two trees differ; null = nowhere.</summary>
-    /// <param name="before">One tree.</param>
-    /// <param name="after">Another tree.</param>
-    /// <param name="isEqual">Whether two items count as the same.</param>
+    /// <summary>Returns the first index at which two trees differ, or null if they are equal.</summary>
+    /// <param name="before">The old tree.</param>
+    /// <param name="after">The new tree.</param>
+    /// <param name="isEqual">Compares two items.</param>
     /// <typeparam name="T">The items.</typeparam>
     public static int? FirstBetween<T>(Tree<T> before, Tree<T> after, Func<T, T, bool> isEqual)
         where T : class
@@ -79,7 +79,7 @@ internal static class TreeDifference
         return place != 0 ? place : order(old.First, now.First);
     }
 
-    // Parts that begin with the same item and are equally high are opened together, so that they stay comparable.
+    // Descend into subtrees of equal height and equal first item together, so that the walks stay aligned.
     private static void Open<T>(ref TreeWalk<T> old, ref TreeWalk<T> now, int place)
         where T : class
     {

@@ -2,10 +2,9 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Collections.Persistent;
 
-// Cutting trees apart and joining them: O(log n), whatever is in them.
+// Splitting and concatenating trees, in O(log n) regardless of the size of the range.
 internal sealed partial class TreeEditor<T>
 {
-    /// <summary>Removes successive items.</summary>
     public void RemoveRange(int start, int length)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(start);
@@ -18,10 +17,10 @@ internal sealed partial class TreeEditor<T>
         Reset(Join(left, right));
     }
 
-    /// <summary>Puts the items of another tree behind all others.</summary>
+    /// <summary>Appends the items of another tree.</summary>
     public void AddRange(Tree<T> tree) => Reset(Join(new Tree<T>(Counted()), tree));
 
-    /// <summary>The items before a position, and the others.</summary>
+    /// <summary>Splits a tree before <paramref name="index"/>.</summary>
     private (Tree<T> Left, Tree<T> Right) Split(Tree<T> tree, int index)
     {
         if (index == 0)
@@ -64,7 +63,9 @@ internal sealed partial class TreeEditor<T>
         return node;
     }
 
-    /// <summary>Both parts have items, because the index is inside. What is thin then is at an edge.</summary>
+    /// <summary>
+    /// The index is strictly inside the node, so neither result is empty. Underfull nodes arise only at the edges of the results.
+    /// </summary>
     private (TreeNode Left, TreeNode Right) SplitNode(TreeNode node, int index)
     {
         var (left, right) = (node.CreateEmpty(_owner), node.CreateEmpty(_owner));
@@ -91,8 +92,8 @@ internal sealed partial class TreeEditor<T>
     }
 
     /// <summary>
-    /// Joins neighbors of one height into one node or two. The edges that meet become the inside: from the leaves up
-    /// they are joined too, and what is still thin takes its next neighbor in.
+    /// Joins adjacent subtrees of equal height into one or two nodes. Their facing edges become interior, so they are joined too, from the
+    /// leaves up. A node that is still underfull is merged with its neighbor.
     /// </summary>
     private (TreeNode One, TreeNode? Other) JoinNodes(TreeNode left, TreeNode right)
     {

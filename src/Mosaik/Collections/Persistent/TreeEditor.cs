@@ -3,13 +3,12 @@ using System.Runtime.CompilerServices;
 namespace Mosaik.Collections.Persistent;
 
 /// <summary>
-/// Changes a tree. Nodes that no version has seen yet are changed in place, others are copied first; so a batch of
-/// changes costs little more than in a mutable tree, and <see cref="Freeze"/> costs nothing.
+/// A copy-on-write editor of a tree. It modifies nodes in place unless a frozen version shares them, so a batch of changes costs little
+/// more than in a mutable tree, and <see cref="Freeze"/> copies nothing.
 /// </summary>
 /// <remarks>
-/// <para>Every node but those at the left and the right edge is at least half full. Edges may be thinner, so that what is
-/// appended or put in front fills its leaves.</para>
-/// <para>Not thread-safe; the versions are.</para>
+/// <para>Every node is at least half full, except on the left and right edges. This exception lets appends and prepends fill their leaves
+/// completely.</para> <para>The editor is not thread-safe. Frozen versions are.</para>
 /// </remarks>
 /// <typeparam name="T">The items.</typeparam>
 internal sealed partial class TreeEditor<T>
@@ -18,20 +17,18 @@ internal sealed partial class TreeEditor<T>
     private TreeNode _root = TreeNode.Empty;
     private object _owner = new();
 
-    // The last leaf while items are put behind all others, and how many of them the nodes above it do not count yet.
+    // Fast path for appends: the last leaf, and the number of its items that its ancestors' counts do not include yet.
     private TreeNode? _end;
     private int _uncounted;
 
-    /// <summary>How many items there are.</summary>
     public int Count => _root.Count + _uncounted;
 
-    /// <summary>The tree as it is now, for reads before the next change.</summary>
+    /// <summary>A view of the tree that is valid until the next change.</summary>
     public Tree<T> Current => new(Counted());
 
-    /// <summary>The item at a position.</summary>
     public T this[int index] => Current[index];
 
-    /// <summary>The tree as it is now, which later changes leave alone.</summary>
+    /// <summary>Returns an immutable version that later changes do not affect.</summary>
     public Tree<T> Freeze()
     {
         var root = Counted();
@@ -41,31 +38,30 @@ internal sealed partial class TreeEditor<T>
         return new Tree<T>(root);
     }
 
-    /// <summary>Takes over another tree.</summary>
+    /// <summary>Replaces the content with <paramref name="tree"/>.</summary>
     public void Reset(Tree<T> tree) => (_root, _end, _uncounted) = (tree.Root, null, 0);
 
-    /// <summary>Removes everything.</summary>
     public void Clear() => Reset(default);
 
-    /// <summary>Looks for an item of a tree in order.</summary>
-    /// <param name="probe">What is looked for.</param>
-    /// <param name="path">Where it is, or would be: until the next change.</param>
-    /// <param name="item">The item, if it is there.</param>
+    /// <summary>Finds an item in a sorted tree.</summary>
+    /// <param name="probe">The search key.</param>
+    /// <param name="path">The path to the item or to its insertion point, valid until the next change.</param>
+    /// <param name="item">The item, if it was found.</param>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public bool TryFind<TProbe>(scoped in TProbe probe, out TreePath path, out T? item)
         where TProbe : struct, ITreeProbe<T>, allows ref struct
     {
         path = default;
         var leaf = TreeSearch<T>.Find(Counted(), in probe, ref path, out var at, out var isFound);
-        item = isFound ? Unsafe.As<T>(leaf[at]) : null; // only items are put in
+        item = isFound ? Unsafe.As<T>(leaf[at]) : null; // leaves hold only items
         return isFound;
     }
 
-    /// <summary>The position of what is looked for, or where it would be.</summary>
+    /// <summary>Returns the index of the matching item, or the index at which it would be inserted.</summary>
     public int PositionOf<TProbe>(scoped in TProbe probe)
         where TProbe : struct, ITreeProbe<T>, allows ref struct => new Tree<T>(Counted()).PositionOf(in probe, out _);
 
-    /// <summary>The way to a position, or behind the last item.</summary>
+    /// <summary>Returns the path to an index, which may equal <see cref="Count"/>.</summary>
     public TreePath PathOf(int index)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan((uint)index, (uint)Count, nameof(index));
@@ -76,7 +72,6 @@ internal sealed partial class TreeEditor<T>
         return path;
     }
 
-    /// <summary>Puts an item behind all others.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public void Add(ulong rank, T item)
     {
@@ -91,10 +86,10 @@ internal sealed partial class TreeEditor<T>
         var node = _root;
         while (node is InnerNode inner)
             node = inner.Child(inner.Length - 1);
-        _end = node == _root ? null : node; // a root counts for itself
+        _end = node == _root ? null : node; // a root leaf has no ancestor counts to defer
     }
 
-    /// <summary>Puts an item at a position, or behind the last one.</summary>
+    /// <summary>Inserts an item at an index, which may equal <see cref="Count"/>.</summary>
     public void Insert(int index, ulong rank, T item)
     {
         if (index == Count)
@@ -103,7 +98,6 @@ internal sealed partial class TreeEditor<T>
             Insert(PathOf(index), rank, item);
     }
 
-    /// <summary>Puts an item where a path leads.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public void Insert(in TreePath path, ulong rank, T item)
     {
@@ -111,7 +105,7 @@ internal sealed partial class TreeEditor<T>
         var (leaf, at) = LeafOf(root, path);
         if (at > 0 && leaf.Length < TreeNode.Capacity)
         {
-            // Nothing above changes but the counts.
+            // Only the counts of the ancestors change.
             OwnLeaf(root, path).Insert(at, rank, item);
             return;
         }
@@ -124,10 +118,8 @@ internal sealed partial class TreeEditor<T>
         _root = above;
     }
 
-    /// <summary>Replaces the item that a path leads to.</summary>
     public void Replace(in TreePath path, ulong rank, T item) => Replace(Own(), path, 0, rank, item);
 
-    /// <summary>Removes the item that a path leads to.</summary>
     public void Remove(in TreePath path)
     {
         var root = Own();
@@ -143,7 +135,7 @@ internal sealed partial class TreeEditor<T>
         return (node, path[level]);
     }
 
-    /// <summary>The leaf that a path leads to, for one item more.</summary>
+    /// <summary>Makes the nodes on a path mutable, increments their counts, and returns the leaf.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     private static TreeNode OwnLeaf(TreeNode node, in TreePath path)
     {
@@ -156,7 +148,6 @@ internal sealed partial class TreeEditor<T>
         return node;
     }
 
-    /// <summary>The root, to be changed.</summary>
     private TreeNode Own()
     {
         var root = Counted();
@@ -164,7 +155,7 @@ internal sealed partial class TreeEditor<T>
         return _root = root.For(_owner);
     }
 
-    /// <summary>The root, with all items counted.</summary>
+    /// <summary>Adds the deferred appends to the ancestors' counts, and returns the root.</summary>
     private TreeNode Counted()
     {
         for (var node = _root; _uncounted > 0 && node is InnerNode inner; node = inner.Child(inner.Length - 1))
@@ -195,7 +186,7 @@ internal sealed partial class TreeEditor<T>
         }
     }
 
-    /// <summary>Inserts below a node of this editor; what did not fit is in a new node to its right.</summary>
+    /// <summary>Inserts below a mutable node. Returns the new right sibling if the node was split.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     private TreeNode? Insert(TreeNode node, in TreePath path, int level, ulong rank, T item, bool isFirst, bool isLast)
     {
@@ -217,7 +208,7 @@ internal sealed partial class TreeEditor<T>
             return null;
         }
 
-        // At the edges the old items stay together: the node will not get more of them.
+        // At the edges, keep the existing items together, because further appends or prepends will not reach their node.
         var kept = TreeNode.Least;
         if (isLast && at == TreeNode.Capacity)
             kept = TreeNode.Capacity;
@@ -249,7 +240,7 @@ internal sealed partial class TreeEditor<T>
             Balance(inner, at);
     }
 
-    /// <summary>Fills up a child from a neighbor, or joins the two.</summary>
+    /// <summary>Rebalances an underfull child by borrowing from a sibling or merging with it.</summary>
     private static void Balance(InnerNode node, int at)
     {
         if (node.Length == 1)

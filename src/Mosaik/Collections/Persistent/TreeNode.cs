@@ -4,18 +4,18 @@ namespace Mosaik.Collections.Persistent;
 
 /// <summary>A leaf of a B+tree, whose slots hold items. In the subclass <see cref="InnerNode"/>, they hold child nodes.</summary>
 /// <remarks>
-/// A slot has a rank: that of the item, or of the first item below. Only the editor whose token is the node's owner may
-/// change it; everybody else copies it first.
+/// Each slot has a rank: that of its item, or of the first item in its subtree. Only the editor whose token is the node's owner may modify
+/// the node. Other editors must copy it first.
 /// </remarks>
 internal class TreeNode(object? owner)
 {
-    /// <summary>Slots of a node: more of them make a look faster, and a change, which copies the nodes on its way, slower.</summary>
+    /// <summary>The number of slots. A larger value speeds up lookups and slows down writes, which copy the nodes on their path.</summary>
     public const int Capacity = 16;
 
-    /// <summary>Slots in use of every node that has neighbors on both sides.</summary>
+    /// <summary>The minimum number of used slots, except at the edges of the tree.</summary>
     public const int Least = Capacity / 2;
 
-    /// <summary>A tree without items. It has no owner, hence is never changed.</summary>
+    /// <summary>The root of the empty tree. It has no owner, so it is never modified.</summary>
     public static readonly TreeNode Empty = new(null);
 
     private NodeRanks _ranks;
@@ -31,10 +31,10 @@ internal class TreeNode(object? owner)
     /// <summary>The serialized items of a leaf that has not been unpacked, or null.</summary>
     public IPackedItems? Packed => _isPacked ? (IPackedItems?)Owner : null;
 
-    /// <summary>Slots in use.</summary>
+    /// <summary>The number of used slots.</summary>
     public int Length { get; private set; }
 
-    /// <summary>Items here and below.</summary>
+    /// <summary>The number of items in this subtree.</summary>
     public virtual int Count => Length;
 
     /// <summary>The ranks of the slots in use.</summary>
@@ -43,13 +43,12 @@ internal class TreeNode(object? owner)
     /// <summary>The slots in use.</summary>
     public ReadOnlySpan<object?> Slots => ((ReadOnlySpan<object?>)Unpacked()._slots)[..Length];
 
-    /// <summary>What is in a slot in use.</summary>
-    public object this[int at] => _slots[at] ?? Unpacked()._slots[at]!; // every slot in use is filled then
+    /// <summary>The item or child in a used slot.</summary>
+    public object this[int at] => _slots[at] ?? Unpacked()._slots[at]!; // unpacking fills every used slot
 
-    /// <summary>An empty node of the same kind.</summary>
     public virtual TreeNode CreateEmpty(object owner) => new(owner);
 
-    /// <summary>This node if the owner may change it, else a copy.</summary>
+    /// <summary>Returns this node if <paramref name="owner"/> owns it, or else a copy that it owns.</summary>
     public TreeNode For(object owner)
     {
         if (ReferenceEquals(Owner, owner))
@@ -61,7 +60,6 @@ internal class TreeNode(object? owner)
         return copy;
     }
 
-    /// <summary>Fills a slot.</summary>
     public void Set(int at, ulong rank, object slot)
     {
         _ranks[at] = rank;
@@ -78,7 +76,6 @@ internal class TreeNode(object? owner)
     /// <summary>Supplies the items of the empty slots, before the leaf is published.</summary>
     public void Pack(IPackedItems items) => (_owner, _isPacked) = (items, true);
 
-    /// <summary>Opens one slot and fills it.</summary>
     public void Insert(int at, ulong rank, object slot)
     {
         Open(at, 1);
@@ -86,7 +83,7 @@ internal class TreeNode(object? owner)
         OnSet(at);
     }
 
-    /// <summary>Makes room for slots.</summary>
+    /// <summary>Shifts slots to the right to open a gap at <paramref name="at"/>.</summary>
     public virtual void Open(int at, int length)
     {
         Span<ulong> ranks = _ranks;
@@ -96,18 +93,17 @@ internal class TreeNode(object? owner)
         Length += length;
     }
 
-    /// <summary>Removes slots.</summary>
     public virtual void Close(int at, int length)
     {
         Span<ulong> ranks = _ranks;
         Span<object?> slots = _slots;
         ranks[(at + length)..Length].CopyTo(ranks[at..]);
         slots[(at + length)..Length].CopyTo(slots[at..]);
-        slots[(Length - length)..Length].Clear(); // what is gone is not kept alive
+        slots[(Length - length)..Length].Clear(); // let the GC collect removed items
         Length -= length;
     }
 
-    /// <summary>Inserts slots of a node of the same kind, which stays as it is.</summary>
+    /// <summary>Inserts copies of slots from another node of the same kind.</summary>
     public virtual void InsertFrom(int at, TreeNode source, int start, int length)
     {
         Open(at, length);
@@ -125,7 +121,7 @@ internal class TreeNode(object? owner)
         var (start, length) = (0, Length);
         while (length > 1)
         {
-            // Without a branch that depends on the ranks: it would be mispredicted every other time.
+            // Branchless, because a branch on the ranks would be mispredicted half of the time.
             var half = length / 2;
             start += Unsafe.Add(ref ranks, start + half - 1) < rank ? half : 0;
             length -= half;
@@ -137,10 +133,10 @@ internal class TreeNode(object? owner)
     /// <summary>Creates a node of the same kind, with copies of the fields that its subclass adds.</summary>
     protected virtual TreeNode CreateCopy(object owner) => new(owner);
 
-    /// <summary>A slot was filled.</summary>
+    /// <summary>Called after a slot is filled.</summary>
     protected virtual void OnSet(int at)
     {
-        // A leaf has no more to know about it.
+        // A leaf keeps no counts per slot.
     }
 
     private TreeNode Unpacked()
@@ -150,7 +146,7 @@ internal class TreeNode(object? owner)
         return this;
     }
 
-    // Readers on several threads may run this at once. They write the same references, and the flag is cleared after the slots are filled.
+    // Several readers may run this concurrently. They write the same references, and the flag is cleared after the slots are filled.
     private void Unpack()
     {
         ((IPackedItems?)_owner)?.Unpack(_slots);

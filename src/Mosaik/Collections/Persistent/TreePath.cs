@@ -2,12 +2,12 @@ using System.Runtime.CompilerServices;
 
 namespace Mosaik.Collections.Persistent;
 
-/// <summary>The slots on the way from the root to an item, or to where it would be.</summary>
-/// <remarks>Inner nodes have at least 8 children but for those at the edges: eleven levels hold every int.</remarks>
+/// <summary>The slot index at each level, from the root to an item or an insertion point.</summary>
+/// <remarks>Inner nodes have at least 8 children, except at the edges, so 11 levels hold <c>int.MaxValue</c> items.</remarks>
 [InlineArray(MaxHeight)]
 internal struct TreePath
 {
-    /// <summary>More levels than a tree can have.</summary>
+    /// <summary>An upper bound on the height of a tree.</summary>
     public const int MaxHeight = 12;
 
     private int _first;

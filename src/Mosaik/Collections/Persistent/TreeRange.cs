@@ -3,7 +3,7 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Collections.Persistent;
 
-/// <summary>Successive items of a tree, forwards or backwards.</summary>
+/// <summary>A range of consecutive items in a tree, enumerated forward or backward.</summary>
 /// <typeparam name="T">The items.</typeparam>
 [StructLayout(LayoutKind.Auto)]
 internal readonly struct TreeRange<T>(Tree<T> tree, int start, int length, int step)
@@ -11,7 +11,7 @@ internal readonly struct TreeRange<T>(Tree<T> tree, int start, int length, int s
 {
     public Enumerator GetEnumerator() => new(tree, start, length, step);
 
-    /// <summary>Walks a leaf at a time, and looks for the next one from the root.</summary>
+    /// <summary>Enumerates one leaf at a time, and finds the next leaf from the root.</summary>
     [StructLayout(LayoutKind.Auto)]
     internal struct Enumerator
     {
@@ -30,8 +30,7 @@ internal readonly struct TreeRange<T>(Tree<T> tree, int start, int length, int s
             _at = -1;
         }
 
-        /// <summary>The item.</summary>
-        public readonly T Current => Unsafe.As<T>(_leaf[_at]); // only items are put in
+        public readonly T Current => Unsafe.As<T>(_leaf[_at]); // leaves hold only items
 
         public bool MoveNext()
         {

@@ -2,16 +2,16 @@ using System.Runtime.CompilerServices;
 
 namespace Mosaik.Collections.Persistent;
 
-/// <summary>Looking for an item in a tree that is kept in order.</summary>
+/// <summary>Binary search in a sorted tree.</summary>
 internal static class TreeSearch<T>
     where T : class
 {
-    /// <summary>The leaf that has what is looked for, or would have it.</summary>
+    /// <summary>Returns the leaf that contains the matching item or its insertion point.</summary>
     /// <param name="node">The root.</param>
-    /// <param name="probe">What is looked for.</param>
-    /// <param name="path">Receives the way, the slot in the leaf included.</param>
+    /// <param name="probe">The search key.</param>
+    /// <param name="path">Receives the path, including the slot in the leaf.</param>
     /// <param name="at">The slot in the leaf.</param>
-    /// <param name="isFound">Whether it is there.</param>
+    /// <param name="isFound">Whether the item exists.</param>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public static TreeNode Find<TProbe>(
         TreeNode node, scoped in TProbe probe, scoped ref TreePath path, out int at, out bool isFound)
@@ -22,7 +22,7 @@ internal static class TreeSearch<T>
         {
             at = Position(inner, in probe, out isFound);
             if (!isFound && at > 0)
-                at--; // before the first item of that child, hence in the one before
+                at--; // the key precedes that child's first item, so it belongs to the previous child
             path[level++] = at;
             node = inner.Child(at);
         }
@@ -32,7 +32,7 @@ internal static class TreeSearch<T>
         return node;
     }
 
-    /// <summary>The first slot that does not begin before what is looked for.</summary>
+    /// <summary>Returns the first slot whose first item is not less than the search key.</summary>
     private static int Position<TProbe>(TreeNode node, scoped in TProbe probe, out bool isFound)
         where TProbe : struct, ITreeProbe<T>, allows ref struct
     {
@@ -65,6 +65,6 @@ internal static class TreeSearch<T>
     {
         while (node is InnerNode inner)
             (node, at) = (inner.Child(at), 0);
-        return Unsafe.As<T>(node[at]); // only items are put in
+        return Unsafe.As<T>(node[at]); // leaves hold only items
     }
 }

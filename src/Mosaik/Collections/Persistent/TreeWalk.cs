@@ -3,8 +3,8 @@ using System.Runtime.CompilerServices;
 namespace Mosaik.Collections.Persistent;
 
 /// <summary>
-/// Walks a tree in parts: the head is a whole subtree until it is opened. So two versions are compared without a look at
-/// what they share.
+/// A cursor over a tree. Its current element, the head, is an item or a whole subtree, so a comparison of two versions can skip the
+/// subtrees that they share.
 /// </summary>
 /// <typeparam name="T">The items.</typeparam>
 internal struct TreeWalk<T>
@@ -20,20 +20,17 @@ internal struct TreeWalk<T>
             _path.Push((tree.Root, 0));
     }
 
-    /// <summary>Levels below the head; 0 = it is an item.</summary>
+    /// <summary>The height of the head; 0 for an item.</summary>
     public int Height { get; private set; }
 
-    /// <summary>Whether there is no head.</summary>
     public readonly bool IsAtEnd => _path.Count == 0;
 
-    /// <summary>A node or an item.</summary>
+    /// <summary>The current subtree or item.</summary>
     public readonly object Head => _path.Peek().Node[_path.Peek().At];
 
-    /// <summary>The rank of the head.</summary>
     public readonly ulong Rank => _path.Peek().Node.Ranks[_path.Peek().At];
 
-    /// <summary>How many items the head has.</summary>
-    public readonly int Count => Height == 0 ? 1 : Unsafe.As<TreeNode>(Head).Count; // above the leaves there are nodes only
+    public readonly int Count => Height == 0 ? 1 : Unsafe.As<TreeNode>(Head).Count; // a head with a height is a node
 
     /// <summary>The first item of the head.</summary>
     public readonly T First
@@ -42,19 +39,19 @@ internal struct TreeWalk<T>
         {
             var head = Head;
             for (var height = Height; height > 0; height--)
-                head = Unsafe.As<TreeNode>(head)[0]; // as above
+                head = Unsafe.As<TreeNode>(head)[0]; // a head with a height is a node
             return Unsafe.As<T>(head);
         }
     }
 
-    /// <summary>The head becomes its first part.</summary>
+    /// <summary>Moves to the first child of the head.</summary>
     public void Open()
     {
         _path.Push((Unsafe.As<TreeNode>(Head), 0)); // called for nodes only
         Height--;
     }
 
-    /// <summary>Leaves the head behind.</summary>
+    /// <summary>Moves past the head.</summary>
     public void Skip()
     {
         while (_path.TryPop(out var part))

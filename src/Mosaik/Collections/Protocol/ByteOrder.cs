@@ -2,14 +2,14 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>Writes bytes that are in the order of the values.</summary>
-/// <typeparam name="T">The values.</typeparam>
+/// <summary>An order-preserving encoding: the bytes sort in the same order as the values.</summary>
+/// <typeparam name="T">The type of the values.</typeparam>
 /// <param name="Write">Writes a value.</param>
-/// <param name="IsShort">Whether all values take the same number of bytes, eight at most.</param>
+/// <param name="IsShort">Whether all values have the same encoded length, of at most eight bytes.</param>
 internal sealed record ByteOrder<T>(OrderWriter<T> Write, bool IsShort = false);
 
-/// <summary>Writes a value.</summary>
-/// <typeparam name="T">Its type.</typeparam>
-/// <param name="writer">Where to.</param>
+/// <summary>Writes the order-preserving encoding of a value.</summary>
+/// <typeparam name="T">The type of the value.</typeparam>
+/// <param name="writer">The destination.</param>
 /// <param name="value">The value.</param>
 internal delegate void OrderWriter<T>(ref PostcardWriter writer, T value);

@@ -8,12 +8,12 @@ using PolyType.Abstractions;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>
-/// The order of every type that can be a priority, the same in every process: numbers by value, text by its UTF-8 bytes,
-/// sequences and the fields of records one after the other, nothing before something.
+/// Builds order-preserving encodings for priority types. The order is the same in every process: numbers by value, strings by their UTF-8
+/// bytes, sequences and records lexicographically, and null first.
 /// </summary>
 /// <remarks>
-/// Bytes of text are followed by two zeros, a zero inside by a one; elements by a one before each and a zero at the end. So
-/// no value's bytes are the beginning of another's, and what follows in a record has no say where a field decides.
+/// A string ends with two zero bytes, and a zero inside it is escaped as 0, 1. A sequence has a 1 before each element and a 0 at the end.
+/// The encoding is therefore prefix-free, so a later field cannot override the order of an earlier one.
 /// </remarks>
 internal sealed class ByteOrders : TypeShapeVisitor, ITypeShapeFunc
 {
@@ -41,7 +41,7 @@ internal sealed class ByteOrders : TypeShapeVisitor, ITypeShapeFunc
         new ByteOrder<DateTimeOffset>(static (ref w, v) => Write(ref w, v.UtcTicks), IsShort: true),
         new ByteOrder<DateOnly>(static (ref w, v) => Write(ref w, (long)v.DayNumber), IsShort: true),
         new ByteOrder<TimeOnly>(static (ref w, v) => Write(ref w, v.Ticks), IsShort: true),
-        new ByteOrder<Guid>(static (ref w, v) => v.TryWriteBytes(w.Take(16), bigEndian: true, out _)), // there is room
+        new ByteOrder<Guid>(static (ref w, v) => v.TryWriteBytes(w.Take(16), bigEndian: true, out _)), // 16 bytes always suffice
         new ByteOrder<string>(static (ref w, v) => Write(ref w, Encoding.UTF8.GetBytes(v))),
         new ByteOrder<byte[]>(static (ref w, v) => Write(ref w, (ReadOnlySpan<byte>)v)),
         new ByteOrder<UniqueId>(static (ref w, v) => w.WriteRaw(v.AsSpan())),
@@ -55,11 +55,11 @@ internal sealed class ByteOrders : TypeShapeVisitor, ITypeShapeFunc
 
     private readonly HashSet<Type> _open = [];
 
-    /// <summary>The order of a type.</summary>
+    /// <summary>Returns the encoding of a type.</summary>
     /// <typeparam name="T">The type.</typeparam>
-    /// <exception cref="NotSupportedException">It has none that all members agree on.</exception>
+    /// <exception cref="NotSupportedException">The type has no order that is the same on all members.</exception>
     public static ByteOrder<T> Of<T>() => Simple.TryGetValue(typeof(T), out var simple)
-        ? (ByteOrder<T>)simple // found by its type
+        ? (ByteOrder<T>)simple // the dictionary is keyed by T
         : new ByteOrders().Of(PostcardSerializer.ShapeOf<T>());
 
     object? ITypeShapeFunc.Invoke<T>(ITypeShape<T> typeShape, object? state) => Of(typeShape);
@@ -74,7 +74,7 @@ internal sealed class ByteOrders : TypeShapeVisitor, ITypeShapeFunc
             var isSome = open(v, out var value);
             w.WriteByte(isSome ? Some : None);
             if (isSome)
-                element.Write(ref w, value!); // there is one
+                element.Write(ref w, value!); // isSome is true
         });
     }
 
@@ -86,7 +86,7 @@ internal sealed class ByteOrders : TypeShapeVisitor, ITypeShapeFunc
             (ref w, v) =>
             {
                 var reader = new PostcardReader(converter.Encode(in v));
-                _ = reader.TryReadUInt64(out var number); // was written a moment ago
+                _ = reader.TryReadUInt64(out var number); // cannot fail on the converter's own output
                 if (typeof(TUnderlying) == typeof(ulong))
                     Write(ref w, number);
                 else
@@ -117,10 +117,10 @@ internal sealed class ByteOrders : TypeShapeVisitor, ITypeShapeFunc
     /// <inheritdoc/>
     public override object? VisitObject<T>(IObjectTypeShape<T> objectShape, object? state = null)
     {
-        // What a converter of its own writes is not known: it is ordered by all that can be read.
+        // The output of a custom converter is unknown, so such a type is ordered by all its readable properties.
         var hasConverter = objectShape.AttributeProvider.GetCustomAttribute<PostcardConverterAttribute>(inherit: false) is not null;
         var members = hasConverter ? objectShape.Properties.Where(static p => p.HasGetter) : PostcardSerializer.MembersOf(objectShape);
-        var fields = members.Select(p => (OrderWriter<T>)p.Accept(this)!).ToArray(); // VisitProperty returns one
+        var fields = members.Select(p => (OrderWriter<T>)p.Accept(this)!).ToArray(); // VisitProperty never returns null
         if (fields.Length == 0)
             throw Refuse(typeof(T), "it has no serialized fields or properties to order by");
         return new ByteOrder<T>((ref w, v) =>
@@ -178,12 +178,12 @@ internal sealed class ByteOrders : TypeShapeVisitor, ITypeShapeFunc
     private ByteOrder<T> Of<T>(ITypeShape<T> shape)
     {
         if (Simple.TryGetValue(typeof(T), out var simple))
-            return (ByteOrder<T>)simple; // found by its type
+            return (ByteOrder<T>)simple; // the dictionary is keyed by T
         if (typeof(T) == typeof(float) || typeof(T) == typeof(double))
             throw Refuse(typeof(T), "floating-point numbers are not ordered the same way on all nodes");
         if (!_open.Add(typeof(T)))
             throw Refuse(typeof(T), "the type is recursive");
-        var order = (ByteOrder<T>)shape.Accept(this)!; // every visit returns one
+        var order = (ByteOrder<T>)shape.Accept(this)!; // no Visit method returns null
         _open.Remove(typeof(T));
         return order;
     }

@@ -5,7 +5,7 @@ namespace Mosaik.Collections.Protocol;
 // The operations that a merge needs. An item represents its key, and null represents an absent key. A single value has one implicit key.
 internal abstract partial class CollectionCore
 {
-    /// <summary>The items after everything that was applied.</summary>
+    /// <summary>Returns an immutable version of the current items.</summary>
     public Tree<StoredItem> FreezeItems() => Items.Freeze();
 
     /// <summary>Returns to a frozen state in constant time.</summary>
@@ -52,7 +52,10 @@ internal abstract partial class CollectionCore
     public virtual byte[] Exchange(StoredItem? expected, StoredItem? replacement) =>
         throw new NotSupportedException("This collection has no keys, so it does not support a compare-and-swap by key.");
 
-    /// <summary>The commands that turn one state into another, up to a limit. Removals come first, because they make room in a bounded queue.</summary>
+    /// <summary>
+    /// Returns the commands that turn one state into another, up to a limit. Removals come first, because they free capacity in a bounded
+    /// queue.
+    /// </summary>
     public virtual IEnumerable<byte[]> Transform(Tree<StoredItem> from, Tree<StoredItem> to, int limit) =>
         Changes(from, to).Take(limit).OrderBy(static c => c.After is not null).Select(c => Exchange(c.Before, c.After));
 }

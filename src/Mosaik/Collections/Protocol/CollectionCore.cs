@@ -10,16 +10,14 @@ namespace Mosaik.Collections.Protocol;
 /// </remarks>
 internal abstract partial class CollectionCore
 {
-    /// <summary>The items as they are now.</summary>
     protected TreeEditor<StoredItem> Items { get; } = new();
 
-    /// <summary>The number of items.</summary>
     public int Count => Items.Count;
 
-    /// <summary>The variant of the command that asks for a snapshot.</summary>
+    /// <summary>The tag of the command that requests a snapshot.</summary>
     public abstract uint SnapshotVariant { get; }
 
-    /// <summary>How the keys are encoded that items are ordered by; null = each has its place.</summary>
+    /// <summary>The encoding of the keys that order the items, or null if items are ordered by position.</summary>
     public virtual ValueForm? Keys => null;
 
     /// <summary>The number of parts of an item whose rank is the hash of its first part, or 0 if items cannot be <see cref="PackedItems"/>.</summary>
@@ -29,14 +27,14 @@ internal abstract partial class CollectionCore
     public bool IsKeyed => Keys is not null;
 
     /// <summary>
-    /// Whether the last command did all it was for: the expected value was there, or the key to remove, or room for the element.
+    /// Whether the last command's condition held: the expected value matched, the key to remove existed, or the element could be added.
     /// </summary>
     public bool IsDone { get; private set; }
 
     /// <summary>Applies a command.</summary>
-    /// <param name="command">The command; items may keep it.</param>
-    /// <returns>The request, if it asks for a snapshot.</returns>
-    /// <exception cref="InvalidDataException">It is no command of this kind; the state can no longer be trusted.</exception>
+    /// <param name="command">The command. Stored items may retain its memory.</param>
+    /// <returns>The snapshot request if the command is one; otherwise null.</returns>
+    /// <exception cref="InvalidDataException">The command is malformed, and the state can no longer be trusted.</exception>
     public SnapshotRequest? Apply(ReadOnlyMemory<byte> command)
     {
         var reader = new CommandReader(command);
@@ -45,7 +43,7 @@ internal abstract partial class CollectionCore
         return reader.IsGood ? request : throw new InvalidDataException($"A command of {command.Length} bytes is malformed.");
     }
 
-    /// <summary>Whether bytes are a command of this kind. Whatever follows it is ignored.</summary>
+    /// <summary>Whether the bytes are a valid command for this kind of collection. Trailing bytes are ignored.</summary>
     public bool IsWellFormed(ReadOnlySpan<byte> command)
     {
         var reader = new CommandReader(command, isCheck: true);
@@ -53,11 +51,10 @@ internal abstract partial class CollectionCore
         return reader.IsGood;
     }
 
-    /// <summary>The command that asks for a snapshot.</summary>
     public byte[] Encode(SnapshotRequest request) => CommandWriter.Encode(SnapshotVariant, request, static (ref w, r) => w.Request(r));
 
-    /// <summary>The state after everything that was applied.</summary>
-    /// <param name="revision">Its place in the log.</param>
+    /// <summary>Returns an immutable version of the current state.</summary>
+    /// <param name="revision">The log index of the state.</param>
     public virtual CollectionState Freeze(ulong revision) => new(revision, Items.Freeze(), default);
 
     /// <summary>Replaces the state by that of a snapshot, whose items are in order.</summary>
@@ -81,8 +78,8 @@ internal abstract partial class CollectionCore
         return reader.IsGood ? reader.Item(start, 1, value) : null;
     }
 
-    /// <summary>Carries out one variant.</summary>
-    /// <returns>False when there is no such variant.</returns>
+    /// <summary>Parses and applies the command with the tag <paramref name="variant"/>.</summary>
+    /// <returns>False if the tag is unknown.</returns>
     protected abstract bool Run(uint variant, ref CommandReader command);
 
     private SnapshotRequest? Run(ref CommandReader command)

@@ -7,34 +7,29 @@ internal class CollectionState(ulong revision, Tree<StoredItem> items, Tree<Stor
 {
     private object? _view;
 
-    /// <summary>Before the first entry.</summary>
+    /// <summary>The state before the first log entry.</summary>
     public static CollectionState Empty { get; } = new(0, default, default);
 
-    /// <summary>The index of the last entry it contains; 0 before the first.</summary>
+    /// <summary>The index of the last applied log entry, or 0 if there is none.</summary>
     public ulong Revision => revision;
 
-    /// <summary>
-    /// The items: in the order of their keys, by position, or the only one. Snapshots have them in this order.
-    /// </summary>
+    /// <summary>The items, in key order for a keyed collection and otherwise by position. Snapshots use the same order.</summary>
     public Tree<StoredItem> Items => items;
 
     /// <summary>Priority queues: the same items, the lowest priority first.</summary>
     public Tree<StoredItem> ByPriority => byPriority;
 
-    /// <summary>
-    /// Whether nothing was written in between: entries of the log that change nothing, such as requests of snapshots, leave the tree
-    /// as it is.
-    /// </summary>
+    /// <summary>Whether both states share the same tree. Log entries that change nothing, such as snapshot requests, keep the tree.</summary>
     public virtual bool HasItemsOf(CollectionState other) => ReferenceEquals(items.Root, other.Items.Root);
 
-    /// <summary>The state with its types, made once.</summary>
+    /// <summary>Returns the typed view of this state, which is created once and cached.</summary>
     public TView View<TView, TCodec>(TCodec values, Func<CollectionState, TCodec, TView> make)
         where TView : class
     {
         if (_view is TView known)
             return known;
         var view = make(this, values);
-        if (this != Empty) // all collections share it, whatever their codecs
+        if (this != Empty) // Empty is shared by collections with different codecs
             _view = view;
         return view;
     }

@@ -7,12 +7,12 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>
-/// Reads a command, or the items of a snapshot. Keys come out canonical, and values as they were written. After the first failure
-/// everything reads as empty, and <see cref="Applies"/> is false.
+/// Reads a command or the items of a snapshot. Keys are canonicalized, and values are returned as written. After the first error, all reads
+/// return empty results and <see cref="Applies"/> is false.
 /// </summary>
 internal ref struct CommandReader
 {
-    /// <summary>Where an item begins that is not in one piece.</summary>
+    /// <summary>The start position to pass for an item whose parts are not contiguous in the command.</summary>
     public const int Nowhere = int.MaxValue;
 
     /// <summary>An item shares its command's array if the array's other bytes are at most this fraction of the item.</summary>
@@ -24,14 +24,14 @@ internal ref struct CommandReader
     private PostcardReader _reader;
     private bool _isRewritten;
 
-    /// <summary>Reads a command to carry it out.</summary>
+    /// <summary>Creates a reader for applying a command.</summary>
     /// <param name="command">The command. Items may keep its memory, so that must never change.</param>
     public CommandReader(ReadOnlyMemory<byte> command)
         : this(command.Span, isCheck: false) => _ = MemoryMarshal.TryGetArray(command, out _command);
 
-    /// <summary>Reads bytes of which everything that is kept is copied.</summary>
+    /// <summary>Creates a reader whose items copy their bytes.</summary>
     /// <param name="bytes">A command, or items.</param>
-    /// <param name="isCheck">Whether they are only looked at: nothing may be changed.</param>
+    /// <param name="isCheck">Whether the command is only validated, and must not change the state.</param>
     public CommandReader(ReadOnlySpan<byte> bytes, bool isCheck)
     {
         _bytes = bytes;
@@ -39,32 +39,30 @@ internal ref struct CommandReader
         _reader = new PostcardReader(bytes);
     }
 
-    /// <summary>Whether to do what was read.</summary>
+    /// <summary>Whether to apply the fields that were read.</summary>
     public readonly bool Applies => !_isCheck && IsGood;
 
-    /// <summary>Whether everything was readable so far.</summary>
     public readonly bool IsGood => _reader.Error == PostcardError.None;
 
-    /// <summary>Whether something was not as the command needed it.</summary>
+    /// <summary>Whether a condition of the command did not hold.</summary>
     public bool HasMissed { get; private set; }
 
-    /// <summary>How many bytes were read.</summary>
     public readonly int Position => _reader.Position;
 
-    /// <summary>Says that this is no command.</summary>
+    /// <summary>Marks the command as malformed.</summary>
     public void Fail() => _reader.Fail(PostcardError.InvalidValue);
 
-    /// <summary>Says that something was not as the command needed it, and that it did nothing there.</summary>
+    /// <summary>Records that a condition did not hold, so that part of the command had no effect.</summary>
     public void Miss() => HasMissed = true;
 
     /// <summary>Whether the command ends with <see cref="ValueComparison.CompleteMark"/> at this position.</summary>
     public readonly bool HasCompleteMark => _bytes[Position..] is [ValueComparison.CompleteMark, ..];
 
-    /// <summary>A value with its length in front. It is not decoded: another release may have written it.</summary>
+    /// <summary>Reads a length-prefixed value without decoding it, because another release may have written it.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public ReadOnlySpan<byte> Value() => IsGood && _reader.TryReadBytes(out var value) ? value : default;
 
-    /// <summary>A key, a set element or a priority with its length in front.</summary>
+    /// <summary>Reads a length-prefixed key, set element or priority.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public ReadOnlySpan<byte> Key(ValueForm form)
     {
@@ -91,7 +89,7 @@ internal ref struct CommandReader
     /// <summary>How many values or entries follow.</summary>
     public int Count() => IsGood && _reader.TryReadCount(1, out var count) ? count : 0;
 
-    /// <summary>Who asks for a snapshot, and when.</summary>
+    /// <summary>Reads the requester and time of a snapshot request.</summary>
     public SnapshotRequest? Request()
     {
         if (!IsGood || !_reader.TryReadRaw(PeerId.Length, out var peer))
@@ -119,11 +117,11 @@ internal ref struct CommandReader
         return length <= SmallItem.MaxCopiedLength && IsInOnePiece(start, length) ? _bytes.Slice(start, length) : default;
     }
 
-    /// <summary>An item of one part or two, to be kept.</summary>
-    /// <param name="start">Where its first part began.</param>
-    /// <param name="parts">How many parts it has.</param>
-    /// <param name="first">A part.</param>
-    /// <param name="second">A part.</param>
+    /// <summary>Creates a stored item of one or two parts.</summary>
+    /// <param name="start">The position of the first part.</param>
+    /// <param name="parts">The number of parts.</param>
+    /// <param name="first">The first part.</param>
+    /// <param name="second">The second part, if any.</param>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public readonly StoredItem Item(int start, int parts, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second = default)
     {
@@ -135,14 +133,14 @@ internal ref struct CommandReader
     }
 
     /// <summary>
-    /// The bytes of an item to keep. Where it is all there is to the command these are the command's own, else a copy: an
-    /// item must not hold on to all that came with it.
+    /// Returns the bytes to store for an item. They share the command's array if the item fills most of it. Otherwise they are copied, so
+    /// that a small item does not keep a large array alive.
     /// </summary>
-    /// <param name="start">Where its first part began.</param>
-    /// <param name="parts">How many parts it has.</param>
-    /// <param name="first">A part.</param>
-    /// <param name="second">A part.</param>
-    /// <param name="third">A part.</param>
+    /// <param name="start">The position of the first part.</param>
+    /// <param name="parts">The number of parts.</param>
+    /// <param name="first">The first part.</param>
+    /// <param name="second">The second part, if any.</param>
+    /// <param name="third">The third part, if any.</param>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public readonly ArraySegment<byte> Keep(
         int start, int parts, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second = default, ReadOnlySpan<byte> third = default)
@@ -152,7 +150,7 @@ internal ref struct CommandReader
             return CanShare(length) ? _command.Slice(start, length) : _bytes.Slice(start, length).ToArray();
 
         var copy = new byte[length];
-        var writer = new PostcardWriter(copy); // has room for everything, so it stays in the array
+        var writer = new PostcardWriter(copy); // the array is large enough, so the writer never replaces it
         writer.WriteBytes(first);
         if (parts > 1)
             writer.WriteBytes(second);

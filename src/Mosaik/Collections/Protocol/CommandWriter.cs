@@ -13,13 +13,12 @@ internal ref struct CommandWriter : IDisposable
 
     private CommandWriter(Span<byte> buffer) => _writer = new PostcardWriter(buffer);
 
-    /// <summary>Encodes a command without fields.</summary>
     public static byte[] Encode(uint variant) => Encode(variant, 0, static (ref _, _) => { });
 
     /// <summary>Encodes a command.</summary>
-    /// <param name="variant">Which it is.</param>
-    /// <param name="arguments">What the caller gave.</param>
-    /// <param name="writeFields">Writes it.</param>
+    /// <param name="variant">The command's tag.</param>
+    /// <param name="arguments">The caller's arguments.</param>
+    /// <param name="writeFields">Writes the arguments.</param>
     [SkipLocalsInit]
     public static byte[] Encode<T>(uint variant, T arguments, FieldWriter<T> writeFields)
     {
@@ -37,9 +36,9 @@ internal ref struct CommandWriter : IDisposable
     }
 
     /// <summary>Encodes a command with a list.</summary>
-    /// <param name="variant">Which it is.</param>
-    /// <param name="items">What the caller gave.</param>
-    /// <param name="writeItem">Writes one of them.</param>
+    /// <param name="variant">The command's tag.</param>
+    /// <param name="items">The items.</param>
+    /// <param name="writeItem">Writes one item.</param>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public static byte[] EncodeMany<T>(uint variant, IReadOnlyList<T> items, FieldWriter<T> writeItem) =>
         Encode(variant, (items, writeItem), static (ref writer, list) =>
@@ -50,8 +49,8 @@ internal ref struct CommandWriter : IDisposable
         });
 
     /// <summary>Encodes a command with a list whose items contain values.</summary>
-    /// <param name="variant">Which it is.</param>
-    /// <param name="items">What the caller gave.</param>
+    /// <param name="variant">The command's tag.</param>
+    /// <param name="items">The items.</param>
     /// <param name="codec">The codec of the values.</param>
     /// <param name="writeItem">Writes one of the items.</param>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
@@ -64,10 +63,9 @@ internal ref struct CommandWriter : IDisposable
                 list.writeItem(ref writer, (item, list.codec));
         });
 
-    /// <summary>Gives memory back.</summary>
     public void Dispose() => _writer.Dispose();
 
-    /// <summary>A key, a priority or a value in postcard.</summary>
+    /// <summary>Writes a key, a priority or a value in postcard.</summary>
     [SkipLocalsInit]
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public void Value<T>(T value)
@@ -77,7 +75,7 @@ internal ref struct CommandWriter : IDisposable
         {
             ValueForm<T>.Instance.Converter.Write(ref scratch, in value);
             if (!ValueForm<T>.IsPlain)
-                ValueForm<T>.Instance.Decode(scratch.Written); // its constructor may refuse it, and then on every member
+                ValueForm<T>.Instance.Decode(scratch.Written); // if a constructor rejects the value, fail here and not on every member
             _writer.WriteBytes(scratch.Written);
         }
         finally
@@ -86,17 +84,17 @@ internal ref struct CommandWriter : IDisposable
         }
     }
 
-    /// <summary>A value in the format of its collection; without a codec, in postcard.</summary>
+    /// <summary>Writes a value in its collection's format, or in postcard if there is no codec.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public void Value<T>(T value, ValueCodec<T>? codec)
     {
         if (codec is null || codec.Format.IsPostcard)
-            Value(value); // needs no array
+            Value(value); // avoids allocating an array
         else
             _writer.WriteBytes(codec.Encode(value));
     }
 
-    /// <summary>A value that is encoded already.</summary>
+    /// <summary>Writes an already encoded value.</summary>
     public void Bytes(byte[] value) => _writer.WriteBytes(value);
 
     /// <summary>Ends a compare-exchange with <see cref="ValueComparison.CompleteMark"/>, where replicas look for it.</summary>
@@ -106,10 +104,10 @@ internal ref struct CommandWriter : IDisposable
             _writer.WriteRaw([ValueComparison.CompleteMark]);
     }
 
-    /// <summary>A part of an item, as it is.</summary>
+    /// <summary>Writes a part of an item unchanged.</summary>
     public void Part(StoredItem item, int part) => _writer.WriteBytes(item.Part(part));
 
-    /// <summary>The same, or none where there is no item.</summary>
+    /// <summary>Writes a part of an item as an option, which is empty if the item is null.</summary>
     public void OptionalPart(StoredItem? item, int part)
     {
         _writer.WriteOption(item is not null);
@@ -117,7 +115,7 @@ internal ref struct CommandWriter : IDisposable
             Part(item, part);
     }
 
-    /// <summary>A value that is encoded already, or none.</summary>
+    /// <summary>Writes an already encoded value as an option.</summary>
     public void OptionalBytes(byte[]? value)
     {
         _writer.WriteOption(value is not null);
@@ -125,7 +123,7 @@ internal ref struct CommandWriter : IDisposable
             _writer.WriteBytes(value);
     }
 
-    /// <summary>Who asks for a snapshot, and when: to the millisecond.</summary>
+    /// <summary>Writes the requester and time of a snapshot request, truncated to milliseconds.</summary>
     public void Request(SnapshotRequest request)
     {
         _writer.WriteRaw(request.Requester.AsSpan());
@@ -139,7 +137,7 @@ internal ref struct CommandWriter : IDisposable
 }
 
 /// <summary>Writes fields of a command.</summary>
-/// <typeparam name="T">What they are made from.</typeparam>
-/// <param name="writer">Where to.</param>
-/// <param name="arguments">What they are made from.</param>
+/// <typeparam name="T">The type of the arguments.</typeparam>
+/// <param name="writer">The destination.</param>
+/// <param name="arguments">The arguments to write.</param>
 internal delegate void FieldWriter<T>(ref CommandWriter writer, T arguments);

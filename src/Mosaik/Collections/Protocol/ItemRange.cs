@@ -5,7 +5,7 @@ using Mosaik.Collections.Persistent;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>
-/// Consecutive items of a snapshot, for one message or one piece of a file. It has at least one item, whatever its size limit.
+/// Consecutive items of a snapshot, for one message or one file chunk. It has at least one item, even if that exceeds the size limit.
 /// </summary>
 /// <remarks>One instance is refilled for all chunks, because garbage collections are slow on a node with a large state.</remarks>
 internal sealed class ItemRange

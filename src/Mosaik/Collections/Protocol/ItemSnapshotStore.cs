@@ -8,8 +8,8 @@ using Mosaik.Groups.Protocol.Sync;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>
-/// A collection on a disk (docs/protocol/storage.md#snapshots): what it has come from, then its items in the order of the tree, with the bytes
-/// that they have in snapshots.
+/// Persists a collection (docs/protocol/storage.md#snapshots): first its causal history, then its items in tree order, encoded as in
+/// snapshot transfers.
 /// </summary>
 internal sealed class ItemSnapshotStore(Replica replica) : ISnapshotStore
 {
@@ -66,7 +66,7 @@ internal sealed class ItemSnapshotStore(Replica replica) : ISnapshotStore
 
         public void Dispose()
         {
-            // The tree is immutable, and goes with this object.
+            // The tree is immutable and holds no resources.
         }
     }
 }

@@ -1,6 +1,6 @@
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>Compares encoded keys. The hash has a seed of the process, so that whoever chooses keys cannot make them collide.</summary>
+/// <summary>Compares encoded keys. The hash has a random per-process seed, which prevents hash flooding.</summary>
 internal sealed class KeyBytes : IEqualityComparer<byte[]>, IAlternateEqualityComparer<ReadOnlySpan<byte>, byte[]>
 {
     public static KeyBytes Comparer { get; } = new();

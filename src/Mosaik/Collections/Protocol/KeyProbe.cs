@@ -5,8 +5,8 @@ using Mosaik.Collections.Persistent;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>
-/// Looks for an item by its key. Keys are ordered by the XXH3 of their encoding, then by the encoding itself: an order that
-/// depends on nothing but the keys, so that all members have the same.
+/// A tree probe that finds an item by its key. Keys are ordered by the XXH3 hash of their encoding and then by the encoding itself, so all
+/// members have the same order.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly ref struct KeyProbe(ReadOnlySpan<byte> key) : ITreeProbe<StoredItem>
@@ -16,7 +16,6 @@ internal readonly ref struct KeyProbe(ReadOnlySpan<byte> key) : ITreeProbe<Store
     /// <inheritdoc/>
     public ulong Rank { get; } = RankOf(key);
 
-    /// <summary>The rank of a key.</summary>
     public static ulong RankOf(ReadOnlySpan<byte> key) => XxHash3.HashToUInt64(key);
 
     /// <inheritdoc/>

@@ -8,25 +8,23 @@ using PolyType.Abstractions;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>
-/// Which types can be keys: those with one encoding for each value, because members compare encodings.
-/// </summary>
+/// <summary>Validates key types. Each key must have exactly one encoding, because members compare encoded keys.</summary>
 internal static class KeyRules
 {
-    /// <summary>Why a type cannot be a key; null = it can.</summary>
+    /// <summary>Returns why a type cannot be a key, or null if it can.</summary>
     /// <typeparam name="T">The type.</typeparam>
     public static string? WhyNot<T>()
     {
         if (WhyNot(typeof(T)) is { } reason)
             return reason;
 
-        // Plain types need no shape, which programs without dynamic code have for their own types only.
+        // Built-in types need no type shape. Under Native AOT, only the application's own types have one.
         return PostcardSerializer.NeedsNoShape<T>() || typeof(T).Namespace == typeof(Primitives.PeerId).Namespace
             ? typeof(T).GenericTypeArguments.Select(WhyNot).FirstOrDefault(static r => r is not null)
             : WhyNot(PostcardSerializer.ShapeOf<T>(), []);
     }
 
-    /// <summary>A part of a key that whoever reads the key can change; null = none.</summary>
+    /// <summary>Returns the name of a key's publicly settable property or field, or null if there is none.</summary>
     /// <typeparam name="T">The type, which can be a key.</typeparam>
     public static string? MutablePart<T>() =>
         typeof(T).IsValueType || PostcardSerializer.NeedsNoShape<T>() || PostcardSerializer.ShapeOf<T>() is not IObjectTypeShape shape
@@ -37,11 +35,13 @@ internal static class KeyRules
     /// <typeparam name="T">The type.</typeparam>
     public static bool IsComparable<T>() => typeof(T).IsAssignableTo(typeof(IComparable<T>)) || typeof(T).IsAssignableTo(typeof(IComparable));
 
-    /// <summary>Whether the comparer of a type is that of text, or asks that: it depends on the culture of the process.</summary>
+    /// <summary>Whether the type's default comparer compares strings, and therefore depends on the current culture.</summary>
     public static bool ComparesByCulture(Type type) =>
         type == typeof(string) || (type.IsAssignableTo(typeof(ITuple)) && type.GenericTypeArguments.Any(ComparesByCulture));
 
-    /// <summary>A type of the program that has a comparer: the type itself, or one of what is sent of it; null = none.</summary>
+    /// <summary>
+    /// Returns an application type that implements <c>IComparable</c>, among the type and its serialized members, or null if there is none.
+    /// </summary>
     /// <typeparam name="T">The type.</typeparam>
     public static Type? ComparablePart<T>() =>
         typeof(T).IsPrimitive || typeof(T) == typeof(string) || (IsBuiltIn(typeof(T)) && !typeof(T).IsGenericType && !typeof(T).IsArray)

@@ -1,19 +1,18 @@
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>What maps and sets have in common: items that are found by their keys.</summary>
+/// <summary>The base class of the state machines of maps and sets, whose items are found by key.</summary>
 internal abstract class KeyedCore(ValueForm keys) : CollectionCore
 {
     /// <inheritdoc/>
     public override ValueForm Keys => keys;
 
-    /// <summary>Removes everything.</summary>
     protected void Clear(ref readonly CommandReader command)
     {
         if (command.Applies)
             Items.Clear();
     }
 
-    /// <summary>Removes the items of keys, as far as they are there.</summary>
+    /// <summary>Removes the listed keys that exist.</summary>
     protected void RemoveKeys(ref CommandReader command)
     {
         for (var left = command.Count(); left > 0 && command.IsGood; left--)

@@ -8,25 +8,25 @@ namespace Mosaik.Collections.Protocol;
 /// </summary>
 internal sealed class MapCore(ValueForm keys, ValueForm? comparedValues) : KeyedCore(keys)
 {
-    /// <summary>The commands.</summary>
+    /// <summary>The command tags, which are part of the wire format.</summary>
     internal enum Command : uint
     {
         /// <summary>Removes everything.</summary>
         Clear = 0,
 
-        /// <summary>A key and its new value.</summary>
+        /// <summary>Sets the value of a key.</summary>
         Set = 1,
 
-        /// <summary>A key, the value it must have or none, and the value it gets or none.</summary>
+        /// <summary>Compare-and-swap. Fields: the key, the optional expected value, and the optional new value.</summary>
         CompareExchange = 2,
 
-        /// <summary>Keys.</summary>
+        /// <summary>Removes a list of keys.</summary>
         Remove = 3,
 
-        /// <summary>Keys and their new values.</summary>
+        /// <summary>Sets the values of several keys.</summary>
         SetMany = 4,
 
-        /// <summary>Who asks, and when.</summary>
+        /// <summary>Carries a <see cref="SnapshotRequest"/>.</summary>
         TakeSnapshot = 5,
     }
 
@@ -40,7 +40,7 @@ internal sealed class MapCore(ValueForm keys, ValueForm? comparedValues) : Keyed
     public override byte[] Exchange(StoredItem? expected, StoredItem? replacement) =>
         CommandWriter.Encode((uint)Command.CompareExchange, (expected, replacement), static (ref w, a) =>
         {
-            w.Part((a.expected ?? a.replacement)!, 0); // one is an item
+            w.Part((a.expected ?? a.replacement)!, 0); // at most one is null
             w.OptionalPart(a.expected, 1);
             w.OptionalPart(a.replacement, 1);
         });

@@ -3,7 +3,7 @@ using static Mosaik.Collections.Protocol.OnceCore.Command;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>The command of a value that is written once.</summary>
+/// <summary>Encodes the command of a write-once value.</summary>
 internal static class OnceCommands<T>
 {
     public static byte[] Put(T value, ValueCodec<T>? codec = null) =>

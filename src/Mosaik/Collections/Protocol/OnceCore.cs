@@ -1,15 +1,15 @@
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>One value, the first that was written.</summary>
+/// <summary>The deterministic state machine of a write-once value. The first write wins.</summary>
 internal sealed class OnceCore : CollectionCore
 {
-    /// <summary>The commands.</summary>
+    /// <summary>The command tags, which are part of the wire format.</summary>
     internal enum Command : uint
     {
-        /// <summary>A value, which counts if there is none.</summary>
+        /// <summary>Stores a value unless one exists.</summary>
         Write = 0,
 
-        /// <summary>Who asks, and when.</summary>
+        /// <summary>Carries a <see cref="SnapshotRequest"/>.</summary>
         TakeSnapshot = 1,
     }
 
@@ -24,7 +24,7 @@ internal sealed class OnceCore : CollectionCore
 
     /// <inheritdoc/>
     public override byte[] Exchange(StoredItem? expected, StoredItem? replacement) =>
-        CommandWriter.Encode((uint)Command.Write, (replacement ?? expected)!, static (ref w, item) => w.Part(item, 0)); // one is an item
+        CommandWriter.Encode((uint)Command.Write, (replacement ?? expected)!, static (ref w, item) => w.Part(item, 0)); // at most one is null
 
     /// <inheritdoc/>
     protected override bool Run(uint variant, ref CommandReader command)
@@ -34,6 +34,6 @@ internal sealed class OnceCore : CollectionCore
             Items.Add(0, item);
         else
             command.Miss();
-        return true; // the other variant is that of snapshots
+        return true; // the base class handles the only other command
     }
 }

@@ -1,27 +1,27 @@
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>The order of priorities: by their ranks, and where these are equal by the rest of their orders.</summary>
+/// <summary>Orders encoded priorities: first by a 64-bit rank, and then by a tie-breaker.</summary>
 internal abstract class PriorityForm
 {
     /// <summary>How priorities are encoded.</summary>
     public abstract ValueForm Values { get; }
 
-    /// <summary>Compares what <see cref="PlaceOf"/> has returned for two priorities of one rank.</summary>
+    /// <summary>Compares the tie-breakers that <see cref="PlaceOf"/> returned for two priorities of equal rank.</summary>
     public static int Compare(object? one, object? other) => one switch
     {
         null => 0,
-        byte[] bytes => bytes.AsSpan().SequenceCompareTo((byte[])other!), // of the same form
-        _ => ((ComparedPlace)one).Compare((ComparedPlace)other!), // as above
+        byte[] bytes => bytes.AsSpan().SequenceCompareTo((byte[])other!), // both have the same type
+        _ => ((ComparedPlace)one).Compare((ComparedPlace)other!), // both have the same type
     };
 
-    /// <summary>Where a priority is in the order.</summary>
+    /// <summary>Computes the sort key of a priority.</summary>
     /// <param name="priority">Its canonical encoding.</param>
     /// <param name="rank">A number that decides nearly all comparisons.</param>
-    /// <returns>What decides the others; null when the rank says everything.</returns>
+    /// <returns>The tie-breaker for equal ranks, or null if the rank alone determines the order.</returns>
     public abstract object? PlaceOf(ReadOnlySpan<byte> priority, out ulong rank);
 }
 
-/// <summary>Priorities in the order of their own comparer.</summary>
+/// <summary>Orders priorities by their <c>IComparable</c> implementation.</summary>
 /// <typeparam name="T">The priorities.</typeparam>
 internal sealed class ComparedPriorityForm<T> : PriorityForm
 {
@@ -39,13 +39,13 @@ internal sealed class ComparedPriorityForm<T> : PriorityForm
     {
         private T Value => value;
 
-        public override int Compare(ComparedPlace other) => Comparer<T>.Default.Compare(value, ((Place)other).Value); // of the same form
+        public override int Compare(ComparedPlace other) => Comparer<T>.Default.Compare(value, ((Place)other).Value); // both have the same type
     }
 }
 
-/// <summary>A priority that is compared by its own comparer.</summary>
+/// <summary>A tie-breaker that holds a decoded priority and uses its comparer.</summary>
 internal abstract class ComparedPlace
 {
-    /// <summary>Compares it with another one of its form.</summary>
+    /// <summary>Compares this priority with another of the same type.</summary>
     public abstract int Compare(ComparedPlace other);
 }

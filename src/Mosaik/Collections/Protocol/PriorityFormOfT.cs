@@ -3,7 +3,7 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>The order of priorities as bytes: one priority is lower than another if its bytes are, compared one after the other.</summary>
+/// <summary>Orders priorities lexicographically by their order-preserving encoding.</summary>
 /// <typeparam name="T">The priorities.</typeparam>
 internal sealed class PriorityForm<T> : PriorityForm
 {
@@ -11,18 +11,18 @@ internal sealed class PriorityForm<T> : PriorityForm
 
     private readonly ByteOrder<T> _order = ByteOrders.Of<T>();
 
-    /// <summary>The form of a type.</summary>
+    /// <summary>The shared instance.</summary>
     /// <exception cref="NotSupportedException">The type has no order that all members agree on.</exception>
     public static PriorityForm<T> Instance { get; } = new();
 
     /// <inheritdoc/>
     public override ValueForm Values => ValueForm<T>.Instance;
 
-    /// <summary>Whether orders all have the same length, and no more than eight bytes: then ranks say everything.</summary>
+    /// <summary>Whether all encodings have the same length of at most eight bytes, so that the rank alone determines the order.</summary>
     public bool IsShort => _order.IsShort;
 
     /// <inheritdoc/>
-    /// <remarks>The rank is the first eight bytes; the result has all of them.</remarks>
+    /// <remarks>The rank is the first eight bytes of the encoding, and the tie-breaker is the whole encoding.</remarks>
     public override byte[]? PlaceOf(ReadOnlySpan<byte> priority, out ulong rank)
     {
         var writer = new PostcardWriter(stackalloc byte[256]);

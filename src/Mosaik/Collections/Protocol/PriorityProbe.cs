@@ -2,16 +2,15 @@ using Mosaik.Collections.Persistent;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>Looks for an entry among those in the order of priorities; entries of one priority are ordered by key.</summary>
+/// <summary>A tree probe that finds an entry in priority order. Entries of equal priority are ordered by key.</summary>
 internal readonly struct PriorityProbe(QueueItem entry) : ITreeProbe<StoredItem>
 {
     /// <inheritdoc/>
     public ulong Rank => entry.Rank;
 
-    /// <summary>The order of two entries.</summary>
     public static int Compare(StoredItem one, StoredItem other)
     {
-        var (a, b) = ((QueueItem)one, (QueueItem)other); // queues have nothing else
+        var (a, b) = ((QueueItem)one, (QueueItem)other); // a queue holds only QueueItems
         var order = a.PriorityPrefix.CompareTo(b.PriorityPrefix);
         if (order == 0)
             order = PriorityForm.Compare(a.PriorityOrder, b.PriorityOrder);
@@ -24,10 +23,10 @@ internal readonly struct PriorityProbe(QueueItem entry) : ITreeProbe<StoredItem>
     public int CompareTo(StoredItem item) => Compare(entry, item);
 }
 
-/// <summary>A place between the entries of two priorities; it finds no entry, but where one would be.</summary>
+/// <summary>A tree probe for the boundary before or after all entries of one priority. It never matches an entry.</summary>
 /// <param name="rank">The rank of the priority.</param>
-/// <param name="order">The rest of its order.</param>
-/// <param name="isBehind">Whether the place is behind the entries of this priority.</param>
+/// <param name="order">The tie-breaker of the priority.</param>
+/// <param name="isBehind">Whether the boundary is after the entries of this priority.</param>
 internal readonly struct PriorityBound(ulong rank, object? order, bool isBehind) : ITreeProbe<StoredItem>
 {
     /// <inheritdoc/>
@@ -36,7 +35,7 @@ internal readonly struct PriorityBound(ulong rank, object? order, bool isBehind)
     /// <inheritdoc/>
     public int CompareTo(StoredItem item)
     {
-        var entry = (QueueItem)item; // queues have nothing else
+        var entry = (QueueItem)item; // a queue holds only QueueItems
         var comparison = rank.CompareTo(entry.PriorityPrefix);
         if (comparison == 0)
             comparison = PriorityForm.Compare(order, entry.PriorityOrder);

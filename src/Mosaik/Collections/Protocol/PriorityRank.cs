@@ -1,22 +1,22 @@
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>
-/// A priority and a key as one number that is in the order of both, as far as they fit. For small priorities, signed or not,
-/// the key's part tells thousands of entries of one priority apart, so that finding one of them looks at no other.
+/// Packs a priority and a key's rank into one order-preserving 64-bit rank. For small priorities, signed or unsigned, the key bits
+/// distinguish thousands of entries with equal priority, so a search need not compare other entries.
 /// </summary>
 internal static class PriorityRank
 {
     private const int KeyBits = 22;
     private const int NumberBits = sizeof(ulong) * 8 - KeyBits - 2;
 
-    /// <summary>How many priorities have room for the key: the lowest ones, and as many around the zero of signed numbers.</summary>
+    /// <summary>The size of the two priority ranges that leave bits for the key: the lowest values, and the values around signed zero.</summary>
     private const ulong Near = 1UL << NumberBits;
 
     private const ulong LowestSigned = (1UL << 63) - (Near / 2);
 
     /// <summary>The rank of an entry.</summary>
-    /// <param name="priority">The order of its priority, which has no more than this.</param>
-    /// <param name="key">The rank of its key.</param>
+    /// <param name="priority">The priority's complete order-preserving encoding.</param>
+    /// <param name="key">The rank of the entry's key.</param>
     public static ulong Of(ulong priority, ulong key) => priority switch
     {
         < Near => Exact(0, priority, key),

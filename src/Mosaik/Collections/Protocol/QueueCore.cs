@@ -4,54 +4,51 @@ using Mosaik.Collections.Protocol.Values;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>
-/// Entries with a key, a value and a priority, in the order of their keys and in that of their priorities. Above its
-/// capacity a queue loses its lowest entry.
+/// The deterministic state machine of a priority queue. It indexes entries by key and by priority, and evicts the lowest entry when the
+/// capacity is exceeded.
 /// </summary>
 internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueForm? comparedValues, ulong capacity) : CollectionCore
 {
     private readonly TreeEditor<StoredItem> _byPriority = new();
 
-    /// <summary>The commands.</summary>
+    /// <summary>The command tags, which are part of the wire format.</summary>
     internal enum Command : uint
     {
         /// <summary>Removes everything.</summary>
         Clear = 0,
 
-        /// <summary>Priority, key and value.</summary>
+        /// <summary>Adds or replaces an entry. Fields: priority, key and value.</summary>
         Set = 1,
 
-        /// <summary>Priorities, keys and values.</summary>
+        /// <summary>Adds or replaces several entries.</summary>
         SetMany = 2,
 
-        /// <summary>A key and its new priority.</summary>
+        /// <summary>Changes the priority of an existing key.</summary>
         UpdatePriority = 3,
 
-        /// <summary>A key and its new value.</summary>
+        /// <summary>Changes the value of an existing key.</summary>
         UpdateValue = 4,
 
-        /// <summary>A key, the value it must have, and the value it gets or none.</summary>
+        /// <summary>Compare-and-swap. Fields: the key, the expected value, and the optional new value.</summary>
         CompareExchangeValue = 5,
 
-        /// <summary>Keys.</summary>
+        /// <summary>Removes a list of keys.</summary>
         Remove = 6,
 
-        /// <summary>The lowest and the highest priority to remove.</summary>
+        /// <summary>Removes the entries between a lower and an upper priority bound.</summary>
         RemoveRange = 7,
 
-        /// <summary>Who asks, and when.</summary>
+        /// <summary>Carries a <see cref="SnapshotRequest"/>.</summary>
         TakeSnapshot = 8,
     }
 
-    /// <summary>The ends of a range.</summary>
+    /// <summary>The kind of a range bound on the wire.</summary>
     internal enum Bound : uint
     {
-        /// <summary>A priority that is in the range.</summary>
         Included = 0,
 
-        /// <summary>A priority that is not.</summary>
         Excluded = 1,
 
-        /// <summary>There is no end.</summary>
         Unbounded = 2,
     }
 
@@ -70,7 +67,7 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
         base.Load(items);
         _byPriority.Clear();
         foreach (var item in items)
-            AddByPriority((QueueItem)item); // made by ReadItem
+            AddByPriority((QueueItem)item); // ReadItem creates only QueueItems
     }
 
     /// <inheritdoc/>
@@ -117,8 +114,8 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
             });
         }
 
-        // No command compares priorities, or asks that a key is new.
-        return CommandWriter.Encode((uint)Command.Set, replacement!, static (ref w, item) => // one is an item
+        // The write is unconditional, because no command compares priorities or requires a key to be absent.
+        return CommandWriter.Encode((uint)Command.Set, replacement!, static (ref w, item) => // removals returned above
         {
             w.Part(item, 0);
             w.Part(item, 1);
@@ -186,7 +183,7 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
     private QueueItem? Find(ReadOnlySpan<byte> key)
     {
         Items.TryFind(new KeyProbe(key), out _, out var item);
-        return (QueueItem?)item; // queues have nothing else
+        return (QueueItem?)item; // a queue holds only QueueItems
     }
 
     private void Clear(ref CommandReader command)
@@ -217,7 +214,7 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
 
         AddByPriority(item);
         while ((ulong)Items.Count > capacity)
-            Remove((QueueItem)_byPriority[0]); // as above
+            Remove((QueueItem)_byPriority[0]); // evict the lowest priority
     }
 
     private void Remove(QueueItem item)

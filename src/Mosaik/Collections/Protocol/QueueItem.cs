@@ -1,19 +1,18 @@
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>An entry of a priority queue: priority, key and value, and where it is in both orders.</summary>
+/// <summary>An entry of a priority queue: its priority, key and value, with its sort keys for both indexes.</summary>
 internal sealed class QueueItem(ArraySegment<byte> bytes, ulong keyRank, ulong priorityPrefix, object? priorityOrder)
     : ArrayItem(bytes)
 {
-    /// <summary>The rank of the key.</summary>
     public ulong KeyRank => keyRank;
 
-    /// <summary>The first eight bytes of the priority's order.</summary>
+    /// <summary>The first eight bytes of the priority's order-preserving encoding.</summary>
     public ulong PriorityPrefix => priorityPrefix;
 
-    /// <summary>The rank among all entries in the order of their priorities.</summary>
+    /// <summary>The rank in the index by priority.</summary>
     public ulong Rank => priorityOrder is null ? PriorityRank.Of(priorityPrefix, keyRank) : priorityPrefix;
 
-    /// <summary>The rest of the priority's order; null where the rank says everything.</summary>
+    /// <summary>The priority's tie-breaker, or null if the prefix alone determines the order.</summary>
     public object? PriorityOrder => priorityOrder;
 
     /// <inheritdoc/>

@@ -2,22 +2,22 @@ using Mosaik.Collections.Protocol.Values;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>One value or none; the last written one.</summary>
+/// <summary>The deterministic state machine of a register, which holds at most one value. The last write wins.</summary>
 internal sealed class RegisterCore(ValueForm? comparedValues) : CollectionCore
 {
-    /// <summary>The commands.</summary>
+    /// <summary>The command tags, which are part of the wire format.</summary>
     internal enum Command : uint
     {
-        /// <summary>The new value.</summary>
+        /// <summary>Replaces the value.</summary>
         Write = 0,
 
-        /// <summary>The value there must be or none, and the new one or none.</summary>
+        /// <summary>Compare-and-swap. Fields: the optional expected value and the optional new value.</summary>
         CompareExchange = 1,
 
         /// <summary>Removes the value.</summary>
         Clear = 2,
 
-        /// <summary>Who asks, and when.</summary>
+        /// <summary>Carries a <see cref="SnapshotRequest"/>.</summary>
         TakeSnapshot = 3,
     }
 

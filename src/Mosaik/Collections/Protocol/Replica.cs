@@ -49,7 +49,7 @@ internal sealed class Replica(CollectionCore core, PeerId self, Func<DateTimeOff
         Publish?.Invoke(state);
     }
 
-    /// <summary>The snapshots since the last call.</summary>
+    /// <summary>Removes and returns the snapshots taken since the last call.</summary>
     public List<TakenSnapshot> TakeSnapshots()
     {
         if (_taken.Count == 0)

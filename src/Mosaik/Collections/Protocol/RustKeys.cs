@@ -8,14 +8,14 @@ using PolyType.Abstractions;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>Writes the bytes that Rust hashes of a value.</summary>
+/// <summary>Converts an encoded value to the bytes that Rust's <c>Hash</c> trait feeds to a hasher.</summary>
 /// <param name="value">The value's encoding.</param>
-/// <param name="hashed">What is hashed.</param>
+/// <param name="hashed">Receives the hash input.</param>
 internal delegate void HashedBytes(ref PostcardReader value, ref PostcardWriter hashed);
 
 /// <summary>
-/// What Rust members hash of their keys: numbers in their full width, text with an end mark, lists with their length, records field by
-/// field, variants by their number.
+/// Reproduces the hash input of keys on Rust members: integers at full width, strings with a terminator, lists with their length, records
+/// field by field, and enum variants by their discriminant.
 /// </summary>
 internal static class RustKeys
 {
@@ -60,7 +60,7 @@ internal static class RustKeys
         [typeof(Tag)] = Id,
     };
 
-    /// <summary>What is hashed of a type's values; null when that is not known.</summary>
+    /// <summary>Returns the hash input writer for a type, or null if Rust's hash input for it is unknown.</summary>
     /// <typeparam name="T">The type.</typeparam>
     public static HashedBytes? Of<T>() => Simple.GetValueOrDefault(typeof(T))
         ?? (!RuntimeFeature.IsDynamicCodeSupported && PostcardSerializer.NeedsNoShape<T>() ? null : Of(PostcardSerializer.ShapeOf<T>(), []));
@@ -71,7 +71,7 @@ internal static class RustKeys
             return simple;
         var hasConverter = shape.AttributeProvider.GetCustomAttribute<PostcardConverterAttribute>(inherit: false) is not null;
         if (hasConverter || !open.Add(shape))
-            return null; // it writes what it wants, or contains itself
+            return null; // a custom encoding or a recursive type
         var hashed = shape switch
         {
             IEnumTypeShape => Variant,
@@ -91,11 +91,11 @@ internal static class RustKeys
         if (shape.Type.IsGenericType && shape.Type.GetGenericTypeDefinition() == typeof(Optional<>))
             return Option(Of(shape.Properties.First(static p => p.Name == nameof(Optional<int>.Value)).PropertyType, open));
 
-        // Dates and such have encodings of their own, and their Rust counterparts hashes.
+        // Types such as dates have special encodings, and their Rust counterparts have their own hash implementations.
         if (!shape.IsTupleType && $"{shape.Type.Namespace}.".StartsWith("System.", StringComparison.Ordinal))
             return null;
 
-        // A member that may be null is an option on the wire, and may be none in Rust.
+        // A nullable member is an option on the wire, but may not be an option in Rust.
         var members = PostcardSerializer.MembersOf(shape);
         return members.All(p => p.PropertyType.Type.IsValueType || p.IsGetterNonNullable || shape.IsTupleType)
             ? All([.. members.Select(p => Of(p.PropertyType, open))])
@@ -110,14 +110,14 @@ internal static class RustKeys
             if (!v.TryReadUInt32(out var variant) || !cases.TryGetValue(variant, out var fields))
                 return;
             Write(ref h, variant, sizeof(long));
-            fields!(ref v, ref h); // see above
+            fields!(ref v, ref h); // checked for null above
         };
     }
 
     private static HashedBytes? All(HashedBytes?[] parts) => parts.Contains(null) ? null : (ref v, ref h) =>
     {
         foreach (var part in parts)
-            part!(ref v, ref h); // see above
+            part!(ref v, ref h); // checked for null above
     };
 
     private static HashedBytes? Many(HashedBytes? element) => element is null ? null : (ref v, ref h) =>

@@ -6,10 +6,10 @@ using Org.BouncyCastle.Crypto.Parameters;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>
-/// The order in which Rust members have the items of a map, a set or a queue: that of a trie over the hashes of their keys. Whoever
-/// gets a snapshot from members of both kinds at once would lack items otherwise.
+/// Sorts the items of a map, set or queue as Rust members do: in the order of a trie over their key hashes. Otherwise a member that fetches
+/// ranges of one snapshot from both Rust and .NET members would miss items.
 /// </summary>
-/// <param name="hashed">What is hashed of a key.</param>
+/// <param name="hashed">Produces the hash input of a key.</param>
 internal sealed class RustOrder(HashedBytes hashed)
 {
     private const int Levels = 6;
@@ -18,9 +18,9 @@ internal sealed class RustOrder(HashedBytes hashed)
 
     private readonly SipHash _hash = NewHash();
 
-    /// <summary>The items in that order; those that are at one place in it keep theirs.</summary>
+    /// <summary>Returns the items in Rust's order. The sort is stable.</summary>
     /// <param name="items">The items.</param>
-    /// <param name="places">Their places in the order.</param>
+    /// <param name="places">The trie position of each returned item.</param>
     public StoredItem[] Sort(Tree<StoredItem> items, out uint[] places)
     {
         var (sorted, keys) = (new StoredItem[items.Count], new ulong[items.Count]);
@@ -37,7 +37,7 @@ internal sealed class RustOrder(HashedBytes hashed)
         return sorted;
     }
 
-    /// <summary>SipHash-1-3 without a secret.</summary>
+    /// <summary>Computes SipHash-1-3 with an all-zero hash key.</summary>
     /// <param name="key">A key's encoding.</param>
     public ulong HashOf(ReadOnlySpan<byte> key)
     {
@@ -55,7 +55,7 @@ internal sealed class RustOrder(HashedBytes hashed)
         }
     }
 
-    // The trie branches by five bits of the lower half, the lowest ones first.
+    // Each trie level consumes five of the hash's low 32 bits, least significant first.
     private static uint PlaceOf(ulong hash)
     {
         var (rest, place) = ((uint)hash, 0u);

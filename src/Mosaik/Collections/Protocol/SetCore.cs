@@ -1,24 +1,24 @@
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>A set: elements that are there once.</summary>
+/// <summary>The deterministic state machine of a replicated set.</summary>
 internal sealed class SetCore(ValueForm elements) : KeyedCore(elements)
 {
-    /// <summary>The commands.</summary>
+    /// <summary>The command tags, which are part of the wire format.</summary>
     internal enum Command : uint
     {
         /// <summary>Removes everything.</summary>
         Clear = 0,
 
-        /// <summary>An element.</summary>
+        /// <summary>Adds an element.</summary>
         Add = 1,
 
-        /// <summary>Elements.</summary>
+        /// <summary>Removes a list of elements.</summary>
         Remove = 2,
 
-        /// <summary>Elements.</summary>
+        /// <summary>Adds a list of elements.</summary>
         AddMany = 3,
 
-        /// <summary>Who asks, and when.</summary>
+        /// <summary>Carries a <see cref="SnapshotRequest"/>.</summary>
         TakeSnapshot = 4,
     }
 
@@ -30,7 +30,7 @@ internal sealed class SetCore(ValueForm elements) : KeyedCore(elements)
 
     /// <inheritdoc/>
     public override byte[] Exchange(StoredItem? expected, StoredItem? replacement) => replacement is null
-        ? CommandWriter.EncodeMany<StoredItem>((uint)Command.Remove, [expected!], static (ref w, item) => w.Part(item, 0)) // one is an item
+        ? CommandWriter.EncodeMany<StoredItem>((uint)Command.Remove, [expected!], static (ref w, item) => w.Part(item, 0)) // at most one is null
         : CommandWriter.Encode((uint)Command.Add, replacement, static (ref w, item) => w.Part(item, 0));
 
     /// <inheritdoc/>

@@ -6,10 +6,10 @@ namespace Mosaik.Collections.Protocol;
 /// <summary>Creates items that store their bytes inline, which saves an array allocation and a pointer dereference.</summary>
 internal static class SmallItem
 {
-    /// <summary>More bytes stay in their command, if that has nothing else.</summary>
+    /// <summary>The largest item that is stored inline even if it could share its command's array.</summary>
     public const int MaxLength = 63;
 
-    /// <summary>More bytes are in an array in any case. Up to here the room that is left over is less than what an array costs.</summary>
+    /// <summary>The largest item that is ever stored inline. Up to this size, the padding costs less than an array.</summary>
     public const int MaxCopiedLength = 255;
 
     /// <summary>An item with a copy of these bytes.</summary>
@@ -50,7 +50,7 @@ internal sealed class SmallItem<TBytes> : StoredItem
         get
         {
             ref var length = ref Unsafe.As<TBytes, byte>(ref _bytes);
-            return MemoryMarshal.CreateReadOnlySpan(ref Unsafe.Add(ref length, 1), length); // checked when it was made
+            return MemoryMarshal.CreateReadOnlySpan(ref Unsafe.Add(ref length, 1), length); // the constructor checked the length
         }
     }
 }

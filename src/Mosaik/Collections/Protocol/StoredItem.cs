@@ -3,34 +3,33 @@ using Mosaik.Postcard;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>
-/// An element, or an entry with its key, as it was in its command: a canonical key and the value as it was written, each with its
-/// length in front. The same bytes travel in snapshots.
+/// An element or a key-value entry, encoded as in its command and in snapshots. It consists of length-prefixed parts: a canonical key, and
+/// the value as it was written.
 /// </summary>
-/// <remarks>Immutable but for what was decoded from it, which is kept where that costs more than a look.</remarks>
+/// <remarks>The bytes are immutable. The decoded key and value are cached if decoding them allocates.</remarks>
 internal abstract class StoredItem
 {
     private const int LongLength = 0x80;
 
-    /// <summary>The first part's value, if somebody has decoded and kept it.</summary>
+    /// <summary>The cached decoded key, if any.</summary>
     public object? Key { get; set; }
 
-    /// <summary>The last part's value, likewise.</summary>
+    /// <summary>The cached decoded value, if any.</summary>
     public object? Value { get; set; }
 
-    /// <summary>All of it.</summary>
+    /// <summary>All parts, with their length prefixes.</summary>
     public abstract ReadOnlySpan<byte> Bytes { get; }
 
-    /// <summary>What it is found by.</summary>
     public virtual ReadOnlySpan<byte> KeyBytes => Part(0);
 
     /// <summary>The order of items whose keys have the same rank.</summary>
     public static int CompareKeys(StoredItem one, StoredItem other) => one.KeyBytes.SequenceCompareTo(other.KeyBytes);
 
-    /// <summary>Whether two have the same bytes, or both are nothing.</summary>
+    /// <summary>Whether two items have the same bytes, or both are null.</summary>
     public static bool AreSame(StoredItem? one, StoredItem? other) =>
         ReferenceEquals(one, other) || (one is not null && other is not null && one.Bytes.SequenceEqual(other.Bytes));
 
-    /// <summary>A part without its length.</summary>
+    /// <summary>Returns a part without its length prefix.</summary>
     public ReadOnlySpan<byte> Part(int index)
     {
         var rest = Bytes;
@@ -49,7 +48,7 @@ internal abstract class StoredItem
     private static int ReadLength(ReadOnlySpan<byte> bytes, out int end)
     {
         var reader = new PostcardReader(bytes);
-        _ = reader.TryReadUInt32(out var length); // was written by this program
+        _ = reader.TryReadUInt32(out var length); // validated when the item was created
         end = reader.Position;
         return (int)length;
     }

@@ -5,18 +5,18 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>Validates and canonicalizes the postcard encoding of a key, priority or value, so that members can compare its bytes.</summary>
-/// <param name="bits">Of a whole number; <see cref="ByteArray"/>; 0 = any other type.</param>
+/// <param name="bits">The bit width of an integer type, <see cref="ByteArray"/> for a byte array, or 0 for any other type.</param>
 internal abstract class ValueForm(int bits)
 {
-    /// <summary>In place of the bits of a number: a length, and so many bytes.</summary>
+    /// <summary>The value of <c>bits</c> for a length-prefixed byte array.</summary>
     protected const int ByteArray = -1;
 
     private const int LongestVarint = 10;
     private const byte More = 0x80;
 
     /// <summary>
-    /// Whether bytes are those of a number or of a byte array as they have to be; false = <see cref="TryCanonicalize"/> has to tell. It is
-    /// not generic, so that a process that has just started runs it optimized.
+    /// A fast check for canonical integers and byte arrays. If it returns false, call <see cref="TryCanonicalize"/>. It is not generic, so
+    /// that it runs optimized right after process start.
     /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public bool IsCanonical(ReadOnlySpan<byte> bytes)
@@ -40,12 +40,12 @@ internal abstract class ValueForm(int bits)
     }
 
     /// <summary>
-    /// A received key as every member keeps it: numbers in their shortest form, nothing behind the value. Members
-    /// compare and order encodings, so one value must have one.
+    /// Converts a received key to its canonical form: shortest varints, and no trailing bytes. Members compare and sort encoded keys, so
+    /// each key must have exactly one encoding.
     /// </summary>
-    /// <param name="bytes">What a command or a snapshot has.</param>
-    /// <param name="canonical">The same bytes if they are canonical already, else new ones.</param>
-    /// <returns>False when it is no value of the type.</returns>
+    /// <param name="bytes">The bytes from a command or a snapshot.</param>
+    /// <param name="canonical">The same bytes if they are already canonical, or else a canonical copy.</param>
+    /// <returns>False if the bytes are not a valid value of the type.</returns>
     public abstract bool TryCanonicalize(ReadOnlySpan<byte> bytes, out ReadOnlySpan<byte> canonical);
 
     /// <summary>
@@ -54,7 +54,7 @@ internal abstract class ValueForm(int bits)
     /// </summary>
     public abstract ReadOnlySpan<byte> Normalize(ReadOnlySpan<byte> value);
 
-    /// <summary>What Rust members hash of a value; null when that is not known.</summary>
+    /// <summary>Produces the hash input that Rust members use for a value; null if it is unknown.</summary>
     public abstract HashedBytes? InRust { get; }
 }
 
@@ -62,14 +62,14 @@ internal abstract class ValueForm(int bits)
 /// <typeparam name="T">The type of the values.</typeparam>
 internal sealed class ValueForm<T>() : ValueForm(BitsOf())
 {
-    /// <summary>The form of a type.</summary>
     public static ValueForm<T> Instance { get; } = new();
 
-    /// <summary>Whether everything that is written can be read: numbers, text, bytes and ids, which run no code of the user.</summary>
+    /// <summary>
+    /// Whether every encoded value can be decoded. This holds for numbers, strings, bytes and ids, which run no application code.
+    /// </summary>
     public static bool IsPlain { get; } = typeof(T).IsPrimitive || typeof(T) == typeof(string) || typeof(T) == typeof(byte[])
         || (typeof(T).IsValueType && typeof(T).Namespace == typeof(PeerId).Namespace);
 
-    /// <summary>Its converter.</summary>
     public PostcardConverter<T> Converter { get; } = PostcardSerializer.Default.GetConverter<T>();
 
     /// <inheritdoc/>
@@ -81,14 +81,14 @@ internal sealed class ValueForm<T>() : ValueForm(BitsOf())
         canonical = bytes;
         if (typeof(T) == typeof(string))
         {
-            // Checked without making the string.
+            // Validate without allocating the string.
             var reader = new PostcardReader(bytes, PostcardForm.Canonical);
             if (reader.TryReadUtf8(out _) && reader.IsAtEnd)
                 return true;
         }
         else if (typeof(T) == typeof(byte[]))
         {
-            // Likewise.
+            // Validate without allocating the array.
             var reader = new PostcardReader(bytes, PostcardForm.Canonical);
             if (reader.TryReadBytes(out _) && reader.IsAtEnd)
                 return true;
@@ -118,10 +118,9 @@ internal sealed class ValueForm<T>() : ValueForm(BitsOf())
             ? (byte[])[.. canonical, .. value[known..]]
             : value;
 
-    /// <summary>The value of canonical bytes.</summary>
     public T Decode(ReadOnlySpan<byte> bytes) => Converter.Decode(bytes);
 
-    /// <summary>The bytes of a value that can be read again: its constructor may refuse it, and then on every node.</summary>
+    /// <summary>Encodes a value and verifies that it decodes, because a constructor that rejects it would fail on every node.</summary>
     public byte[] Encode(T value)
     {
         var bytes = Converter.Encode(in value);

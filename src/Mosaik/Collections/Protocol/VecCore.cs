@@ -2,26 +2,26 @@ using Mosaik.Collections.Persistent;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>A sequence. What does not fit its length has no effect.</summary>
-/// <remarks>The rank of an element is the XXH3 of its encoding: by it elements are looked for.</remarks>
+/// <summary>The deterministic state machine of a replicated list. A command with an out-of-range index has no effect.</summary>
+/// <remarks>The rank of an element is the XXH3 hash of its encoding, which speeds up searches by value.</remarks>
 internal sealed class VecCore : CollectionCore
 {
-    /// <summary>The commands.</summary>
+    /// <summary>The command tags, which are part of the wire format.</summary>
     internal enum Command : uint
     {
         /// <summary>Removes everything.</summary>
         Clear = 0,
 
-        /// <summary>Two positions.</summary>
+        /// <summary>Swaps the elements at two indexes.</summary>
         Swap = 1,
 
-        /// <summary>A position, at most the length, and an element.</summary>
+        /// <summary>Inserts an element at an index, which may equal the length.</summary>
         Insert = 2,
 
-        /// <summary>An element.</summary>
+        /// <summary>Appends an element.</summary>
         PushBack = 3,
 
-        /// <summary>An element.</summary>
+        /// <summary>Prepends an element.</summary>
         PushFront = 4,
 
         /// <summary>Removes the last element.</summary>
@@ -30,16 +30,16 @@ internal sealed class VecCore : CollectionCore
         /// <summary>Removes the first element.</summary>
         PopFront = 6,
 
-        /// <summary>A position.</summary>
+        /// <summary>Removes the element at an index.</summary>
         RemoveAt = 7,
 
-        /// <summary>How many elements stay.</summary>
+        /// <summary>Shortens the list to a given length.</summary>
         Truncate = 8,
 
-        /// <summary>Elements.</summary>
+        /// <summary>Appends several elements.</summary>
         PushBackMany = 9,
 
-        /// <summary>Who asks, and when.</summary>
+        /// <summary>Carries a <see cref="SnapshotRequest"/>.</summary>
         TakeSnapshot = 10,
     }
 
@@ -81,7 +81,7 @@ internal sealed class VecCore : CollectionCore
                 Insert(0, ref command);
                 return true;
             case Command.PopBack:
-                RemoveAt((ulong)Items.Count - 1, ref command); // of none a position that no sequence has
+                RemoveAt((ulong)Items.Count - 1, ref command); // wraps to an out-of-range index if the list is empty
                 return true;
             case Command.PopFront:
                 RemoveAt(0, ref command);

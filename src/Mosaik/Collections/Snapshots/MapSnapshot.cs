@@ -76,7 +76,7 @@ public sealed class MapSnapshot<TKey, TValue> : IReadOnlyDictionary<TKey, TValue
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-    /// <summary>The value of a key that is no string yet.</summary>
+    /// <summary>Looks up a string key without allocating the string.</summary>
     internal bool TryGetValue(ReadOnlySpan<char> key, [MaybeNullWhen(false)] out TValue value)
     {
         var isThere = Stored.TryFind(_state.Items, key, out var item);
@@ -84,20 +84,20 @@ public sealed class MapSnapshot<TKey, TValue> : IReadOnlyDictionary<TKey, TValue
         return isThere;
     }
 
-    /// <summary>What differs from an earlier state, or from nothing.</summary>
+    /// <summary>Returns the changes since <paramref name="before"/>, or all entries if it is null.</summary>
     internal IReadOnlyList<EntryChange<TKey, TValue>> ChangesSince(MapSnapshot<TKey, TValue>? before) =>
         ChangesOf(TreeDifference.Between(before?._state.Items ?? default, _state.Items, StoredItem.CompareKeys), _values);
 
-    /// <summary>Differences with their types.</summary>
+    /// <summary>Decodes tree differences into typed changes.</summary>
     internal static IReadOnlyList<EntryChange<TKey, TValue>> ChangesOf(IEnumerable<TreeChange<StoredItem>> differences, ValueCodec<TValue> values)
     {
         var changes = new List<EntryChange<TKey, TValue>>();
         foreach (var (old, now) in differences)
         {
             if (old is not null && now is not null && old.Part(1).SequenceEqual(now.Part(1)))
-                continue; // written again
+                continue; // rewritten with the same value
             changes.Add(new EntryChange<TKey, TValue>(
-                KeyOf(now ?? old!), // one of them is there
+                KeyOf(now ?? old!), // at most one is null
                 old is null ? default(Optional<TValue>) : ValueOf(old, values),
                 now is null ? default(Optional<TValue>) : ValueOf(now, values)));
         }

@@ -83,12 +83,12 @@ public sealed class PriorityQueueSnapshot<TPriority, TKey, TValue> : IReadOnlyCo
     /// <summary>The priority of an item, which can be read even if its value cannot.</summary>
     internal static TPriority PriorityOf(StoredItem item) => ValueForm<TPriority>.Instance.Decode(item.Part(0));
 
-    /// <summary>What differs from an earlier state, or from nothing.</summary>
+    /// <summary>Returns the changes since <paramref name="before"/>, or all entries if it is null.</summary>
     internal IReadOnlyList<PriorityChange<TPriority, TKey, TValue>> ChangesSince(
         PriorityQueueSnapshot<TPriority, TKey, TValue>? before) =>
         ChangesOf(TreeDifference.Between(before?._state.Items ?? default, _state.Items, StoredItem.CompareKeys), _values);
 
-    /// <summary>Differences with their types.</summary>
+    /// <summary>Decodes tree differences into typed changes.</summary>
     internal static IReadOnlyList<PriorityChange<TPriority, TKey, TValue>> ChangesOf(
         IEnumerable<TreeChange<StoredItem>> differences, ValueCodec<TValue> values)
     {
@@ -96,9 +96,9 @@ public sealed class PriorityQueueSnapshot<TPriority, TKey, TValue> : IReadOnlyCo
         foreach (var (old, now) in differences)
         {
             if (old is not null && now is not null && old.Bytes.SequenceEqual(now.Bytes))
-                continue; // written again
+                continue; // rewritten with the same content
             changes.Add(new PriorityChange<TPriority, TKey, TValue>(
-                Stored.Key<TKey>(now ?? old!, 1), // one of them is there
+                Stored.Key<TKey>(now ?? old!, 1), // at most one is null
                 old is null ? default(Optional<PriorityEntry<TPriority, TKey, TValue>>) : EntryOf(old, values),
                 now is null ? default(Optional<PriorityEntry<TPriority, TKey, TValue>>) : EntryOf(now, values)));
         }

@@ -56,12 +56,12 @@ public sealed class SetSnapshot<T> : IReadOnlySet<T>
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-    /// <summary>What differs from an earlier state, or from nothing.</summary>
+    /// <summary>Returns the changes since <paramref name="before"/>, or all elements if it is null.</summary>
     internal IReadOnlyList<SetChange<T>> ChangesSince(SetSnapshot<T>? before) =>
     [
         .. TreeDifference.Between(before?._state.Items ?? default, _state.Items, StoredItem.CompareKeys)
-            .Where(static c => c.Before is null || c.After is null) // removed and added again
-            .Select(static c => new SetChange<T>(ElementOf(c.After ?? c.Before!), c.After is not null)), // one is there
+            .Where(static c => c.Before is null || c.After is null) // skip elements that were removed and added again
+            .Select(static c => new SetChange<T>(ElementOf(c.After ?? c.Before!), c.After is not null)), // at most one is null
     ];
 
     private static T ElementOf(StoredItem item) => Stored.Key<T>(item, 0);
@@ -73,8 +73,8 @@ public sealed class SetSnapshot<T> : IReadOnlySet<T>
     }
 
     /// <summary>
-    /// How many elements are among others, and whether there are others besides. Elements are the same if their encodings are: others
-    /// are looked up here, as their own rules may be different ones.
+    /// Counts this set's elements that occur in <paramref name="other"/>, and reports whether it has further elements. Lookups use this
+    /// set, which compares encodings, because the other collection may define equality differently.
     /// </summary>
     private (int Common, bool HasMore) Compare(IEnumerable<T> other)
     {

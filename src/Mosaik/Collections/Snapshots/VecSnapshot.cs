@@ -68,7 +68,7 @@ public sealed class VecSnapshot<T> : IReadOnlyList<T>
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-    /// <summary>The first position at which it differs from an earlier state, or from nothing.</summary>
+    /// <summary>Returns the first index that differs from <paramref name="before"/>, which counts as empty if it is null.</summary>
     internal int? FirstChangeSince(VecSnapshot<T>? before) => TreeDifference.FirstBetween(
         before?._state.Items ?? default, _state.Items, static (a, b) => a.Bytes.SequenceEqual(b.Bytes));
 

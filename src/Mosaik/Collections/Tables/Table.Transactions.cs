@@ -119,7 +119,9 @@ public sealed partial class Table<TKey, TValue>
     }
 
     /// <summary>A read of a current state needs no log entry, unless the leader has to decide whether one of its rows has expired.</summary>
-    /// <remarks>It has decided that for the keys of a rejected attempt. Asking again would never end while rows keep expiring.</remarks>
+    /// <remarks>
+    /// The leader has already decided this for the keys of a rejected attempt. Asking again could repeat forever while rows keep expiring.
+    /// </remarks>
     private bool NeedsLog(TableState state, Proposal proposal, Proposal? rejected) => proposal.Writes.Length > 0 || Array.Exists(proposal.Conditions, read =>
         state.Items.Overdue(read, WallTime).Any(row => rejected is not { } earlier || !Array.Exists(earlier.Conditions, decided => decided.Covers(row.SortKey))));
 

@@ -30,7 +30,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
         : base(handle)
     {
         const int BatchHeaderBytes = 64;
-        _driver = Instance.TableDriver!; // the instance is that of a table
+        _driver = Instance.TableDriver!; // always set for a table
         (_context, _timeout) = (handle.Collections.Context, handle.Options.WriteTimeout);
         _maxBytes = Math.Min(handle.Options.MaxCommandBytes, RaftWire.MaxCommand - BatchHeaderBytes);
         Codec = new RowCodec<TKey, TValue>(StoreId, ValuesOf<TValue>());

@@ -8,7 +8,7 @@ internal static class JobBaggage
 {
     private const string Member = "mosaik-baggage=";
 
-    /// <summary>Together with the longest state, this fits into a header.</summary>
+    /// <summary>The limit on the baggage, chosen so that it fits into a job header together with the longest trace state.</summary>
     private const int MaxLength = 1000;
 
     /// <summary>Returns the header for a job. It omits a state or an item that does not fit.</summary>
@@ -18,7 +18,7 @@ internal static class JobBaggage
         var items = "";
         foreach (var (key, value) in span.Baggage.DistinctBy(static item => item.Key, StringComparer.Ordinal))
         {
-            if (key?.Length + value?.Length < MaxLength && $"{items}{Uri.EscapeDataString(key!)}:{Uri.EscapeDataString(value!)};" is { Length: <= MaxLength } longer) // both have a length
+            if (key?.Length + value?.Length < MaxLength && $"{items}{Uri.EscapeDataString(key!)}:{Uri.EscapeDataString(value!)};" is { Length: <= MaxLength } longer) // a null length fails the comparison
                 items = longer;
         }
 

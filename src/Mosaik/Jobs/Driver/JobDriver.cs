@@ -9,7 +9,10 @@ using Mosaik.Waiting;
 namespace Mosaik.Jobs.Driver;
 
 /// <summary>Owns the session and the replica of one work queue on this node.</summary>
-/// <remarks>Callers, the group's loop and this loop share one lock. This loop waits for no call, so that a lost lease is noticed in time.</remarks>
+/// <remarks>
+/// Callers, the group's loop and the driver's loop share one lock. The driver's loop never waits for a group call, so that it notices a
+/// lost lease in time.
+/// </remarks>
 internal sealed partial class JobDriver : IAsyncDisposable
 {
     private static readonly CallOptions UntilApplied = new() { Retry = RetryPolicy.Idempotent, Timeout = Timeout.InfiniteTimeSpan };

@@ -26,7 +26,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
     public static JobExecution Start(JobDriver driver, LocalAttempt attempt)
     {
         var execution = new JobExecution(driver, attempt, (JobWorker)attempt.Worker!); // a started attempt has a worker
-        _ = driver.Context.Scheduler.StartForApplication(execution.RunAsync); // it reports its end to the driver
+        _ = driver.Context.Scheduler.StartForApplication(execution.RunAsync); // RunAsync reports its completion to the driver
         return execution;
     }
 
@@ -42,7 +42,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         return settled;
     }
 
-    /// <summary>Is called under the driver's lock.</summary>
+    /// <summary>Cancels the handler. Runs under the driver's lock.</summary>
     public void Cancel()
     {
         var isLost = attempt.IsLost;
@@ -79,7 +79,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         }
         catch (Exception error)
         {
-            // Many libraries report a cancellation with an exception of their own, so no exception counts after one.
+            // Many libraries report cancellation with their own exception types, so no exception after a cancellation fails the attempt.
             if (!attempt.IsCanceled || attempt.IsLost)
                 _failure ??= (error.GetType().FullName, error.Message);
             if (Settled is null && !attempt.IsCanceled)

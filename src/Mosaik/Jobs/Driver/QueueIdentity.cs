@@ -13,7 +13,7 @@ internal sealed record QueueIdentity(string Name, UniqueId? Secret, string Type)
 {
     public const string MachineName = "mosaik::jobs", LabelPrefix = "work-queue of ";
 
-    // The log repeats the payloads of the backlog, so little of it is retained.
+    // The log duplicates the payloads in the backlog, so little of it is retained.
     public static SnapshotSync Sync { get; } = new(typeof(Unit)) { MachineName = MachineName, RetainedCommands = 10_000, RetainedBytes = 16 * 1024 * 1024 };
 
     /// <summary>Queues and collections share their names, so a map that becomes a queue is refused like any other change of kind.</summary>

@@ -53,7 +53,7 @@ internal sealed class RecurringJob(
             return 1;
         }
 
-        // A changed schedule has missed nothing before it was deployed.
+        // A changed schedule does not catch up on occurrences from before it was deployed.
         var after = last.Definition == definition ? last.At : Math.Max(last.At, declaredAt);
         if (nextAfter(DateTimeOffset.FromUnixTimeMilliseconds(after)) is not { } next)
             return MaxSleepMs;

@@ -5,7 +5,7 @@ using PolyType;
 namespace Mosaik.Jobs.Protocol;
 
 /// <summary>The only command of a work queue: everything that one process has to submit (docs/protocol/jobs.md#commands).</summary>
-/// <remarks>Settings travel with the requests that they govern, so releases with different settings can share a queue.</remarks>
+/// <remarks>Each command carries the settings that apply to its requests, so releases with different settings can share a queue.</remarks>
 [GenerateShape]
 internal sealed partial record JobCommand(
     CommandNumber Number, Presence Presence, Admission Admission, Settlement[] Settlements, NewJob[] Jobs, Operation[] Operations, Expiration[] Expirations)

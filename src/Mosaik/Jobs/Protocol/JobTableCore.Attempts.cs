@@ -2,10 +2,13 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Protocol;
 
-// Assigning jobs to workers, and the ways in which an attempt ends.
+// Assigns jobs to workers, and handles the settlement or expiration of attempts.
 internal sealed partial class JobTableCore
 {
-    /// <summary>After this many crashes a job is a suspect. A process holds one suspect at a time, so that the others can finish.</summary>
+    /// <summary>
+    /// After this many crashes, a job is suspected of causing them. A process holds only one suspect at a time, so that harmless suspects
+    /// can finish.
+    /// </summary>
     public const int SuspectCrashes = 2;
 
     private static bool IsSuspect(StoredJob job) => job.History?.Crashes >= SuspectCrashes;

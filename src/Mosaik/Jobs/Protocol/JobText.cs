@@ -5,7 +5,7 @@ namespace Mosaik.Jobs.Protocol;
 /// <summary>Prepares the application's text for a command.</summary>
 internal static class JobText
 {
-    /// <summary>Cuts a text, and replaces unpaired surrogates, which cannot be serialized.</summary>
+    /// <summary>Truncates a string and replaces unpaired surrogates, which cannot be serialized.</summary>
     public static string Shorten(string text, int length) => Encoding.UTF8.GetString(Encoding.UTF8.GetBytes(text, 0, Math.Min(text.Length, length)));
 
     /// <summary>Whether a text is not empty, and is unchanged by <see cref="Shorten"/>.</summary>

@@ -22,7 +22,7 @@ internal sealed class RequestQueue(long maxBytes, TimeSpan timeout, List<JobRequ
     public void Add(JobRequest request, TimeSpan now)
     {
         if (_bytes == 0)
-            _probeAt = null; // the calls that found the queue full have ended
+            _probeAt = null; // no call that found the queue full is still pending
         request.Deadline = now + timeout;
         _bytes += request.Bytes;
         if (request.Operation is null ? request.Bytes > maxBytes || _bytes > Math.Max(maxBytes, 64 * BatchBytes) : _operations.Count >= 64 * JobLimits.BatchItems)

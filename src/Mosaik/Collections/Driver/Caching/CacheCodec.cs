@@ -8,7 +8,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Driver.Caching;
 
-/// <summary>The messages of a cache as datums. Values are checked here, once and outside the lock, so that no read can fail.</summary>
+/// <summary>The stream codec of cache messages. Values are validated here, once and outside the lock, so that later reads cannot fail.</summary>
 /// <param name="keys">The converter of the keys.</param>
 /// <param name="values">The codec of the values; null to treat all values as misses.</param>
 /// <param name="refused">Is called for a message with values that cannot be decoded.</param>

@@ -4,14 +4,16 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Collections.Driver.Caching;
 
-/// <content>The calls of handles, and those that wait.</content>
+/// <content>The operations that cache handles call, and the state of pending calls.</content>
 internal sealed partial class CacheDriver
 {
     private readonly Queue<(long Number, Completion Delivered, bool IsLarge)> _writes = [], _largeWrites = [];
     private readonly Dictionary<Lookup, Callers> _callers = [];
     private (int Count, PeerId Peer) _unconfirmed;
 
-    /// <summary>The value of a key, counted as a read. A node that has stopped hears of no removal, and so has nothing.</summary>
+    /// <summary>
+    /// Returns the local value of a key and records the read. A closed cache always misses, because it no longer receives removals.
+    /// </summary>
     public byte[]? Find(ReadOnlySpan<byte> key)
     {
         var now = _context.Now;
@@ -64,7 +66,7 @@ internal sealed partial class CacheDriver
     /// <summary>The entries that have a value on this node. Enumerating them does not count as reading them.</summary>
     public IEnumerable<CacheEntry> Entries() => _core.Table.Entries().Where(entry => !_isClosed && entry.IsLiveAt(_context.Now));
 
-    /// <summary>The value that another node has; null = none.</summary>
+    /// <summary>Fetches a value from the other nodes. Returns null if no node has one.</summary>
     public async ValueTask<byte[]?> FetchAsync(byte[] key, CancellationToken cancellationToken)
     {
         var callers = Join(key, makes: false);
@@ -81,7 +83,7 @@ internal sealed partial class CacheDriver
         }
     }
 
-    /// <summary>The same; if there is none, the first of this node's callers to learn that makes it.</summary>
+    /// <summary>Fetches a value from the other nodes. On a miss, the first local caller to see the miss runs the value factory.</summary>
     public async ValueTask<byte[]> FetchOrMakeAsync(byte[] key, Func<ValueTask<byte[]>> make, Expiry expiry, CancellationToken cancellationToken)
     {
         while (true)
@@ -107,7 +109,7 @@ internal sealed partial class CacheDriver
 
     private async ValueTask<byte[]> MakeAsync(Callers callers, Func<ValueTask<byte[]>> make, Expiry expiry, CancellationToken cancellationToken)
     {
-        var lookup = callers.Lookup!; // there was no entry
+        var lookup = callers.Lookup!; // a miss always has a lookup
         Metrics.Missed();
         try
         {
@@ -127,7 +129,7 @@ internal sealed partial class CacheDriver
             lock (_lock)
                 _core.Abandon(lookup);
 
-            // That one caller has given up says nothing to the others: they begin again.
+            // One caller's cancellation must not fail the other callers, so they retry.
             _ = cancellationToken.IsCancellationRequested ? callers.Made.TrySetResult(null) : callers.Made.TrySetException(e);
             throw;
         }
@@ -141,7 +143,7 @@ internal sealed partial class CacheDriver
             var now = _context.Now;
             if (_core.Table.Find(key) is { } entry && entry.IsLiveAt(now))
             {
-                // It has come since the caller looked.
+                // The entry has arrived since the caller's lock-free read.
                 var served = new Callers(null, _context.Scheduler);
                 served.Decided.TrySetResult(entry);
                 return served;
@@ -184,10 +186,10 @@ internal sealed partial class CacheDriver
             }
         }
 
-        return entry.Value!; // it lives
+        return entry.Value!; // a live entry has a value
     }
 
-    /// <summary>After each step of the core, under its lock: whoever is woken goes on elsewhere.</summary>
+    /// <summary>Runs under the lock after each call into the core. Continuations are scheduled, so they do not run under the lock.</summary>
     private void CarryOut()
     {
         while (_core.Decided.TryDequeue(out var lookup))
@@ -201,7 +203,7 @@ internal sealed partial class CacheDriver
         _toSend.SetBehind();
     }
 
-    /// <summary>A large write also waits for its chunks, in a queue of its own so that it does not delay later writes.</summary>
+    /// <summary>A large write also waits for its chunks, in a separate queue so that it does not delay later writes.</summary>
     private void CompleteWrites()
     {
         while (_writes.TryPeek(out var write) && write.Number <= _core.Delivered)
@@ -251,7 +253,7 @@ internal sealed partial class CacheDriver
             throw Closed();
     }
 
-    /// <summary>Those who wait for one lookup.</summary>
+    /// <summary>The local callers that wait for one lookup.</summary>
     private sealed class Callers(Lookup? lookup, TaskScheduler scheduler)
     {
         private int _hasMaker;
@@ -260,10 +262,10 @@ internal sealed partial class CacheDriver
 
         public int Count { get; set; }
 
-        /// <summary>The entry; null = nobody has one.</summary>
+        /// <summary>The result of the lookup, or null if no node has the entry.</summary>
         public Completion<CacheEntry?> Decided { get; } = new(scheduler);
 
-        /// <summary>What one of them has made; null = it has given up.</summary>
+        /// <summary>The result of the value factory, or null if the caller that ran it was canceled.</summary>
         public Completion<byte[]?> Made { get; } = new(scheduler);
 
         public bool TryBecomeMaker() => Interlocked.Exchange(ref _hasMaker, 1) == 0;

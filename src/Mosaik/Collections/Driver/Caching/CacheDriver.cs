@@ -16,8 +16,8 @@ namespace Mosaik.Collections.Driver.Caching;
 
 /// <summary>Owns the core of one cache, and connects it to a broadcast and a clock.</summary>
 /// <remarks>
-/// Callers enter the core under a lock, so that a write is read at once; reads that find a value take none. Lock order: that of sending, then
-/// that of the core.
+/// Callers enter the core under a lock, so that a write is immediately visible to reads. A cache hit takes no lock. Lock order: the send
+/// lock, then the core lock.
 /// </remarks>
 internal sealed partial class CacheDriver : IAsyncDisposable
 {
@@ -71,7 +71,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
 
     public string Name { get; }
 
-    /// <summary>The name of its broadcast.</summary>
+    /// <summary>The name of the cache's broadcast.</summary>
     public string Channel { get; }
 
     public CacheOptions Options { get; }
@@ -84,7 +84,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
 
     public Completion Warm { get; }
 
-    /// <summary>Counted by <see cref="NetworkCollections"/>, under its lock.</summary>
+    /// <summary>The number of open handles, maintained by <see cref="NetworkCollections"/> under its lock.</summary>
     public int Handles { get; set; }
 
     public int Count => _core.Table.Values;
@@ -103,7 +103,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     /// <summary>Whether a peer's catalog entry says that it has opened this cache.</summary>
     public bool IsOpenOn(PeerId peer) => _context.Discovery.Catalog.PeersOf(_others.StreamId).Any(p => p.Id == peer);
 
-    /// <summary>The broadcast is given up before anything is awaited. What was written goes out first, as far as its buffer takes it.</summary>
+    /// <summary>Sends as many pending writes as the broadcast can buffer, and releases the broadcast before the first await.</summary>
     public async ValueTask DisposeAsync()
     {
         _context.Discovery.Driver.Readiness.Remove(_readiness);
@@ -121,7 +121,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         await _loops.WhenEmptyAsync().ConfigureAwait(false);
     }
 
-    /// <summary>A cache that became warm while its node was isolated still has to copy the entries of the peers that it meets.</summary>
+    /// <summary>A cache that became warm while its node was isolated must still copy the entries of peers that it discovers later.</summary>
     private bool IsJoining()
     {
         var listed = _context.Discovery.Catalog.PeersOf(_others.StreamId).Select(static p => p.Id).Where(peer => peer != _context.LocalId).ToHashSet();
@@ -141,7 +141,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
             return !_isClosed && _core.HasUnsentWrites;
     }
 
-    /// <summary>With any loop the cache ends: because it was left, because the node stops, or by a fault.</summary>
+    /// <summary>Closes the cache when any loop exits: after disposal, at node shutdown, or on an error.</summary>
     private async Task RunAsync(Func<Task> loop)
     {
         try
@@ -150,7 +150,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         }
         catch (ChannelClosedException)
         {
-            // The node has failed, and says so itself.
+            // The node has failed and reports that itself.
         }
         catch (Exception e)
         {
@@ -172,7 +172,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
                 Assemble(message.From, message.Datum);
             lock (_lock)
             {
-                // A gap says that something may be lost. The numbers of writes say whether it is, and a killed node loses none as a rule.
+                // A gap only means that messages may be lost. The write numbers show whether any were; a killed node usually loses none.
                 if (message.IsGap)
                     Part(message.From);
                 else
@@ -209,7 +209,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         }
     }
 
-    /// <summary>Under the lock of sending, so that messages keep their order; false = there is none.</summary>
+    /// <summary>Requires the send lock, which keeps messages in order. Returns false if there is nothing to send.</summary>
     private bool TrySendNext(out Task sending)
     {
         CacheMessage? message;
@@ -262,7 +262,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         }
     }
 
-    /// <summary>Tells the core what the catalog knows: who has left, and whether anybody is still to be met.</summary>
+    /// <summary>Updates the core from the catalog: which members have left, and whether any listed peer has yet to connect.</summary>
     private void LookAround()
     {
         var listed = _context.Discovery.Catalog.PeersOf(_others.StreamId).Select(static p => p.Id).ToHashSet();
@@ -271,7 +271,8 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         if (_core.HasMetAll || !listed.IsSubsetOf(_core.Members))
             return;
 
-        // One node that has the cache has named all others. Without one, the configured peers or a search by name have to respond first.
+        // Any peer that has the cache has already reported all other members. Without such a peer, wait for the seed nodes or discovery to
+        // respond.
         var contacts = _context.Discovery.Driver.Contacts;
         var isSearching = contacts is { LooksForPeers: true, SinceFirstContact: null };
         if ((listed.Count > 0 ? TimeSpan.Zero : contacts.TimeLeft()) is { } left && (left == TimeSpan.Zero || !isSearching))

@@ -41,7 +41,7 @@ internal sealed class CacheMetrics
 
     public void Hit() => _reads.Add(1, _hit);
 
-    /// <summary>The value has come from another node, or from another caller that has made it.</summary>
+    /// <summary>Counts a read whose value came from another node or from another caller's value factory.</summary>
     public void Fetched() => _reads.Add(1, _fetched);
 
     public void Missed() => _reads.Add(1, _miss);
@@ -50,7 +50,7 @@ internal sealed class CacheMetrics
 
     public void Unconfirmed(int writes) => _unconfirmed.Add(writes, _labels);
 
-    /// <summary>What a beat has found; called by one at a time.</summary>
+    /// <summary>Records the statistics of one tick. Not thread-safe.</summary>
     public void Record(int values, long bytes, int members, long evictions, int forgotten)
     {
         _size.Record(values, _labels);

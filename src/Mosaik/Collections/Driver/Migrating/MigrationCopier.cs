@@ -11,7 +11,7 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
     private const int BatchItems = 4096;
     private const int BatchBytes = 1 << 20;
 
-    /// <summary>The commands for the source as it is now.</summary>
+    /// <summary>Converts the current items of the source into commands for the target.</summary>
     /// <exception cref="MigrationFailure">The conversion has failed.</exception>
     public List<byte[]> Convert(CollectionReader source)
     {

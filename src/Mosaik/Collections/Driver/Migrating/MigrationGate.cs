@@ -5,10 +5,12 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Collections.Driver.Migrating;
 
-/// <summary>Keeps the application away from a collection until its migration is complete. Once open, it stays open. Thread-safe.</summary>
+/// <summary>
+/// Blocks the application's calls to a collection until its migration is complete. Once open, the gate stays open. Thread-safe.
+/// </summary>
 internal sealed class MigrationGate(StoreId store, GroupsContext context)
 {
-    /// <summary>Further calls fail at once.</summary>
+    /// <summary>Calls beyond this limit fail immediately.</summary>
     private const int MaxWaiting = 65_536;
 
     private readonly Lock _lock = new();
@@ -23,7 +25,7 @@ internal sealed class MigrationGate(StoreId store, GroupsContext context)
 
     public CollectionOfflineException<T> Refusal<T>(T arguments) => new(store, arguments, OfflineReason.MigrationPending, Reason);
 
-    /// <summary>Sets the reason. If it is lasting, waiting is in vain, so calls fail at once.</summary>
+    /// <summary>Sets why the gate is closed. With <paramref name="isLasting"/>, calls fail immediately instead of waiting.</summary>
     public void Hold(string reason, bool isLasting)
     {
         lock (_lock)
@@ -45,7 +47,7 @@ internal sealed class MigrationGate(StoreId store, GroupsContext context)
     }
 
     /// <summary>Starts a call when the gate opens.</summary>
-    /// <param name="arguments">What the caller gave, for exceptions.</param>
+    /// <param name="arguments">The caller's arguments, for exceptions.</param>
     /// <param name="start">Submits the call, without blocking.</param>
     /// <param name="timeout">How long the call waits for the gate.</param>
     /// <param name="cancellationToken">Withdraws a call that is still waiting.</param>

@@ -7,7 +7,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Driver.Migrating;
 
-/// <summary>The handles of the source and of the record that a migration keeps open beside its target.</summary>
+/// <summary>The handles of the source and of the progress record, which a migration keeps open along with its target.</summary>
 /// <param name="Source">The old collection.</param>
 /// <param name="Record">The register with the <see cref="MigrationRecord"/>; it is a <see cref="Register{T}"/> on a writer.</param>
 internal sealed record MigrationParts(CollectionReader Source, RegisterReader<string> Record) : IAsyncDisposable
@@ -18,7 +18,9 @@ internal sealed record MigrationParts(CollectionReader Source, RegisterReader<st
     /// <summary>The peers that can write to a collection and do not declare the migration, which they would show by opening the record.</summary>
     /// <param name="collection">The source or the target.</param>
     /// <param name="context">The node.</param>
-    /// <param name="includesUnbonded">Whether peers count that list the collection but have no bond yet. They may have crashed long ago.</param>
+    /// <param name="includesUnbonded">
+    /// Whether to include peers that list the collection but have no bond yet. They may have crashed long ago.
+    /// </param>
     public List<PeerId> FindStrangers(CollectionInstance collection, GroupsContext context, bool includesUnbonded)
     {
         var peers = context.Definitions.Peers;

@@ -5,8 +5,8 @@ using Mosaik.Discovery.Protocol.Readiness;
 namespace Mosaik.Collections.Driver.Migrating;
 
 /// <summary>
-/// The readiness of a migration. It stands for the source and the record until both have been ready once; after that they may lose their
-/// quorum, as they do while the release without the declaration is rolled out.
+/// The readiness of a migration. It includes the source and the progress record until both have been ready once. After that they may lose
+/// their quorum, which happens during the rollout of the release that removes the migration.
 /// </summary>
 internal sealed class MigrationReadiness(CollectionInstance target, MigrationParts parts, MigrationGate gate) : IReadinessPart
 {

@@ -53,7 +53,9 @@ internal sealed class Migrator : IAsyncDisposable
 
     private StoreId Source => _parts.Source.StoreId;
 
-    /// <summary>Takes the handles of a writer if it has only those of a reader. Under the lock of the network's collections.</summary>
+    /// <summary>
+    /// Switches to writer handles if the migrator has only reader handles. Requires the lock of <see cref="NetworkCollections"/>.
+    /// </summary>
     public bool TryAdopt(MigrationParts parts)
     {
         if (_parts.Record is Register<string> || parts.Record is not Register<string>)

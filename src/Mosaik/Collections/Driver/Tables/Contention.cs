@@ -7,8 +7,9 @@ namespace Mosaik.Collections.Driver.Tables;
 
 /// <summary>Keeps optimistic transactions on a hot key from wasting work and from starving. It affects only their timing, never their outcome.</summary>
 /// <remarks>
-/// On one node, the transactions that have conflicted on a key take turns. Between nodes, the leader would always win, because it sees each
-/// commit first. But every node sees the rejections in the log, and pauses its own transactions for one that has lost more often.
+/// On one node, transactions that have conflicted on a key take turns. Across nodes, the leader would always win, because it sees each
+/// commit first. Every node therefore watches the rejections in the log, and pauses its own transactions in favor of a transaction with
+/// more conflicts.
 /// </remarks>
 internal sealed class Contention(GroupsContext context)
 {
@@ -81,6 +82,6 @@ internal sealed class Contention(GroupsContext context)
         }
     }
 
-    /// <summary>A place in the queue of a key, which completes when it is the first.</summary>
+    /// <summary>A position in the queue of a key. It completes when it reaches the front.</summary>
     internal sealed record Turn(byte[] Key, LinkedListNode<Completion> Place);
 }

@@ -43,7 +43,9 @@ internal sealed class TableDriver
 
     public TableLimits Limits => _instance.Options.TableLimits;
 
-    /// <summary>Is canceled when the present history yields to another one, in which the same revisions stand for other values.</summary>
+    /// <summary>
+    /// Canceled when the current history is discarded in favor of another, in which the same revisions stand for other values.
+    /// </summary>
     public CancellationToken Discarded => Volatile.Read(ref _discarded).Token;
 
     /// <summary>Completes after the group has stopped.</summary>

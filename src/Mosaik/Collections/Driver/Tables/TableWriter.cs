@@ -82,8 +82,8 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
             var (deadline, isSent) = (batch.Max(DeadlineOf), false);
             try
             {
-                // A command that is harmless waits for the leader instead of the batch. The batch is then numbered from a current session
-                // table, and omits the calls that were canceled meanwhile.
+                // Wait for a leader with a harmless command first. The batch is then numbered from a current session table, and omits the
+                // calls that were canceled during the wait.
                 if (!Group.IsOnline)
                     await ExecuteAsync(new TableCommand.Expire(), deadline, CancellationToken.None).ConfigureAwait(false);
                 batch.RemoveAll(call => call.Token.IsCancellationRequested

@@ -2,10 +2,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol.Caching;
 
-/// <content>What others say.</content>
+/// <content>Handling of incoming messages.</content>
 internal sealed partial class CacheCore
 {
-    /// <summary>Takes a message of another node.</summary>
+    /// <summary>Processes a message from another node.</summary>
     public void Receive(PeerId node, CacheMessage message, TimeSpan now)
     {
         if (message.From == _id || (message.To != 0 && message.To != _id))
@@ -35,12 +35,12 @@ internal sealed partial class CacheCore
         Advance();
     }
 
-    /// <summary>Somebody says that a writer has made so many writes.</summary>
+    /// <summary>Records that a writer has made the given writes, and adds the writer if it is new.</summary>
     private Writer Learn(ulong id, WriteMark writes)
     {
         if (_writers.Find(id) is not { } writer)
         {
-            // What was written before all that this node has need not be heard.
+            // Writes that are older than all local values cannot affect them, and need not be requested.
             writer = _writers.Add(id);
             if (writes.Number > 0 && writes.Stamp < Table.EarliestStamp)
                 Skip(writer, writes);
@@ -51,24 +51,24 @@ internal sealed partial class CacheCore
         return writer;
     }
 
-    /// <summary>The same, unless it is this node, or one that has ended so long ago that this node may have forgotten it.</summary>
+    /// <summary>Records the writes of a third writer. Ignores this node, and an unknown writer that is old enough to have been pruned.</summary>
     private void LearnOfOther(ulong id, WriteMark writes, long writtenAt, TimeSpan now)
     {
         if (id != _id && writes.Number > 0 && (_writers.Find(id) is not null || WriterSet.IsRecent(writtenAt, _clock.Read(now))))
             Learn(id, writes);
     }
 
-    /// <summary>Notes what a message says of its sender.</summary>
-    /// <returns>Whether that has become a member.</returns>
+    /// <summary>Updates the sender's state from a message.</summary>
+    /// <returns>Whether the sender has just become a member.</returns>
     private bool Meet(Writer sender, PeerId node, CacheMessage message)
     {
         var wasMember = sender.IsMember;
         if (sender.Node is null)
-            _writers.Part(other => other == node, hasLeft: true); // it has started again
+            _writers.Part(other => other == node, hasLeft: true); // a new writer id on a known node means a restart
         var us = message.KnownOf(_id);
         _isDue |= sender.HeardAt is null;
 
-        // After a long partition, its resent values may be rejected for being older than tombstones that have expired here.
+        // After a long partition, the sender's resent values may be rejected for being older than tombstones that have expired here.
         if (message.Clock - sender.Clock > TraceKeptFor)
             sender.IsCompared = false;
         (sender.Node, sender.HeardAt, sender.HasLeft, sender.Values) = (node, _beat, false, message.Values);
@@ -90,7 +90,7 @@ internal sealed partial class CacheCore
         return sender.IsMember && !wasMember;
     }
 
-    /// <summary>Counts the writes of a message as known, if none is missing before them.</summary>
+    /// <summary>Marks the writes of a message as known, or requests a resend if earlier writes are missing.</summary>
     private void Follow(Writer sender, CacheMessage message)
     {
         Learn(sender.Id, message.After);
@@ -105,7 +105,7 @@ internal sealed partial class CacheCore
         if (Table.Find(renewal.Key) is not { } entry || entry.Version != renewal.Version || entry.UsedAt >= arrival.SentAt)
             return;
         entry.UsedAt = entry.ToldUsedAt = arrival.SentAt;
-        _lookups.OnEntry(entry, arrival.Now); // it may have seemed to be expired
+        _lookups.OnEntry(entry, arrival.Now); // the renewal may revive an entry that seemed expired
     }
 
     private void TakeAnswers(Writer sender, Arrival arrival)
@@ -152,7 +152,7 @@ internal sealed partial class CacheCore
         }
     }
 
-    /// <summary>The later write wins. Of the same write, the entry that has its value.</summary>
+    /// <summary>Last write wins. A record with the same version only supplies a value that the local entry lacks.</summary>
     private void Merge(CacheRecord record, Arrival arrival)
     {
         var (version, now) = (record.Version, arrival.Now);
@@ -160,7 +160,7 @@ internal sealed partial class CacheCore
             LearnOfOther(version.Writer, new WriteMark(version.Number, arrival.Message.Clock), version.Stamp, now);
         var current = Table.Find(record.Key);
         var isLater = current is null || version.IsAfter(current.Version);
-        if (!isLater && (version != current!.Version || Table.IsSound(current, now))) // there is one
+        if (!isLater && (version != current!.Version || Table.IsSound(current, now))) // not null, or isLater would be true
             return;
 
         var key = current?.Key ?? record.Key;
@@ -172,7 +172,7 @@ internal sealed partial class CacheCore
             UsedAt = usedAt,
             ToldUsedAt = usedAt,
         };
-        if (entry.IsLiveAt(now) && key.Length + record.Value!.Length <= _settings.MaxEntryBytes // it lives
+        if (entry.IsLiveAt(now) && key.Length + record.Value!.Length <= _settings.MaxEntryBytes // a live entry has a value
             && (version.Stamp > _writers.Floor || IsVouchedFor(arrival)))
         {
             Put(entry, current, now);
@@ -185,6 +185,6 @@ internal sealed partial class CacheCore
 
     private bool IsVouchedFor(Arrival arrival) => _writers.IsVouchedFor(arrival.Message, _clock.Read(arrival.Now));
 
-    /// <summary>A message, and when it was sent and has come by this node's time.</summary>
+    /// <summary>A received message, with its send and arrival times on this node's clock.</summary>
     private readonly record struct Arrival(CacheMessage Message, TimeSpan SentAt, TimeSpan Now);
 }

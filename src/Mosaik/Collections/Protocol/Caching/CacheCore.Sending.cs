@@ -1,12 +1,14 @@
 namespace Mosaik.Collections.Protocol.Caching;
 
-/// <content>What this node says. Nothing is encoded in advance: a message is made from the table at the moment when it can be sent.</content>
+/// <content>Outgoing messages. Nothing is encoded in advance: a message is built from the table when it can be sent.</content>
 internal sealed partial class CacheCore
 {
-    /// <summary>Of writes that are repeated only the last ones bring their values; the others say which keys have changed.</summary>
+    /// <summary>The number of most recent writes that are resent with their values. Older writes only invalidate their keys.</summary>
     private const int RepeatedWithValues = 1024;
 
-    /// <summary>An older value may be behind writes that the receiver has dropped, which then needs the sender's marks to accept it.</summary>
+    /// <summary>
+    /// An older value may predate writes that the receiver has dropped, so the receiver needs the sender's marks to accept it.
+    /// </summary>
     private const long MaxBriefAge = 100 * TimeSpan.TicksPerMillisecond;
 
     private readonly Queue<Writer> _addressed = [];
@@ -18,10 +20,9 @@ internal sealed partial class CacheCore
     private long _sentAt;
     private int _messages;
 
-    /// <summary>Whether <see cref="TakeMessage"/> has one.</summary>
     public bool HasMessage => HasBroadcast || HasAddressed;
 
-    /// <summary>Whether there are writes that the others have not been told of.</summary>
+    /// <summary>Whether any local write has never been sent.</summary>
     public bool HasUnsentWrites => _log.Furthest < _log.Written.Number;
 
     /// <summary>Whether this node has written or removed any entry.</summary>
@@ -31,7 +32,7 @@ internal sealed partial class CacheCore
 
     private bool HasAddressed => _addressed.Count > 0 || _transfers.HasDue || _copies.Recipient is not null;
 
-    /// <summary>A sliding entry was read, and <see cref="CacheEntry.Use"/> says that the others are to be told.</summary>
+    /// <summary>Queues a renewal for a sliding entry, after <see cref="CacheEntry.Use"/> has returned true.</summary>
     public void OnUsed(CacheEntry entry, TimeSpan now)
     {
         if (entry.ToldUsedAt >= now || _renewals.Count >= CacheSettings.MaxPending)
@@ -121,7 +122,7 @@ internal sealed partial class CacheCore
         _lookups.TakeDue(message.Questions);
         AddRequests(message);
 
-        // Not with every message: two nodes that wait for a third one would answer each other without end.
+        // Asking in every message would make two nodes that wait for a third acknowledge each other endlessly.
         message.WantsReceipt = _asksForReceipts || (_receipts.AreAwaited && message.After != message.Before);
         (_isDue, _asksForReceipts) = (false, false);
     }
@@ -139,7 +140,7 @@ internal sealed partial class CacheCore
         }
     }
 
-    /// <summary>For each write what its key has now, which may be a later one.</summary>
+    /// <summary>Adds the current entry for the key of each unsent write. The entry may come from a later write.</summary>
     private void AddWrites(CacheMessage message, TimeSpan now)
     {
         _messages = _messages == int.MaxValue ? 1 : _messages + 1;

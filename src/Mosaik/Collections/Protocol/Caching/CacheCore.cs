@@ -3,16 +3,14 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Collections.Protocol.Caching;
 
-/// <summary>
-/// One node's part of a cache (docs/protocol/cache.md). It takes messages that are lost, late, repeated or out of order.
-/// </summary>
+/// <summary>The cache protocol on one node (docs/protocol/cache.md). It tolerates lost, delayed, duplicated and reordered messages.</summary>
 /// <remarks>
-/// All rules keep one promise: a value that is not doubted is no older than any write of its key that the node counts as known. So a node
-/// can tell from what another one knows whether that one's values can be trusted.
+/// Invariant: a value that is not marked as possibly stale is at least as new as every write of its key that the node reports as known. A
+/// receiver can therefore decide from the sender's known writes whether to trust the sender's values.
 /// </remarks>
 internal sealed partial class CacheCore
 {
-    /// <summary>An entry without a value stays so long if there is room: by then the others know its write, as a rule.</summary>
+    /// <summary>How long a tombstone is kept unless it is evicted. By then the other nodes have usually received its write.</summary>
     private const long TraceKeptFor = 10 * TimeSpan.TicksPerSecond;
 
     private readonly ulong _id;
@@ -27,10 +25,10 @@ internal sealed partial class CacheCore
     private readonly Transfers _transfers;
     private long _beat;
 
-    /// <summary>Makes an empty one.</summary>
-    /// <param name="id">A random number, another one each time.</param>
-    /// <param name="settings">Its limits.</param>
-    /// <param name="epoch">The wall clock's ticks when the time that the methods are given is zero.</param>
+    /// <summary>Creates an empty cache.</summary>
+    /// <param name="id">A new random writer id.</param>
+    /// <param name="settings">The limits and timeouts.</param>
+    /// <param name="epoch">The wall-clock ticks at monotonic time zero.</param>
     public CacheCore(ulong id, CacheSettings settings, long epoch)
     {
         (_id, _settings, _clock, _writers) = (id, settings, new CacheClock(epoch), new WriterSet(id));
@@ -51,7 +49,7 @@ internal sealed partial class CacheCore
     /// <inheritdoc cref="Transfers.OldestWrite"/>
     public long OldestTransfer => _transfers.OldestWrite;
 
-    /// <summary>Lookups that have an outcome, for the driver to take.</summary>
+    /// <summary>Lookups that have a result. The driver drains this queue.</summary>
     public Queue<Lookup> Decided => _lookups.Decided;
 
     /// <inheritdoc cref="Receipts.Delivered"/>
@@ -60,16 +58,15 @@ internal sealed partial class CacheCore
     /// <inheritdoc cref="LookupSet.IsSettled"/>
     public bool IsSettled => _lookups.IsSettled;
 
-    /// <summary>Whether nobody else is likely to turn up.</summary>
+    /// <summary>Whether no further members are expected to appear.</summary>
     public bool HasMetAll { get; private set; }
 
-    /// <summary>Whether it has met all and has copied what the others had. It stays so.</summary>
+    /// <summary>Whether this node has found all members and copied their entries, or has timed out. Once true, it stays true.</summary>
     public bool IsWarm { get; private set; }
 
-    /// <summary>Whether it is copying entries from another node.</summary>
     public bool IsRefilling => !_refill.IsIdle;
 
-    /// <summary>The nodes that this one hears, and that hear it.</summary>
+    /// <summary>The nodes that exchange messages with this node in both directions.</summary>
     public IEnumerable<PeerId> Members => _writers.All.Where(static w => w.IsMember).Select(static w => w.Node.GetValueOrDefault());
 
     /// <summary>The members that are silent for longer than a heartbeat allows, or that make no progress while a call waits.</summary>
@@ -79,7 +76,7 @@ internal sealed partial class CacheCore
 
     private bool IsWaiting => _receipts.AreAwaited || _lookups.IsAsking || !_transfers.IsIdle;
 
-    /// <summary>Bulk data is moving to or from a node, so its messages are late and not lost.</summary>
+    /// <summary>Reports a bulk transfer to or from a node, whose messages are therefore delayed and not lost.</summary>
     public void OnTransferring(PeerId node)
     {
         foreach (var writer in _writers.All)
@@ -89,7 +86,7 @@ internal sealed partial class CacheCore
         }
     }
 
-    /// <summary>Gives a key a value, or (null) removes it.</summary>
+    /// <summary>Sets the value of a key, or removes the key if the value is null.</summary>
     /// <returns>The number of the write.</returns>
     /// <remarks>If <paramref name="isAwaited"/> is true, the caller waits until <see cref="Delivered"/> reaches that number.</remarks>
     public long Write(byte[] key, byte[]? value, Expiry expiry, TimeSpan now, bool isAwaited = false) =>
@@ -109,13 +106,13 @@ internal sealed partial class CacheCore
     /// <summary>Returns a node that may be running and has not acknowledged a delivered write, or null if all have.</summary>
     public PeerId? FindUnconfirmed(long number) => _receipts.FindUnconfirmed(number)?.Node;
 
-    /// <summary>Asks the others for a key that has no value here.</summary>
+    /// <summary>Starts a lookup on the other nodes after a local miss.</summary>
     /// <param name="key">The key.</param>
-    /// <param name="makes">Whether this node makes the value if nobody has it.</param>
+    /// <param name="makes">Whether this node runs a value factory if no node has the value.</param>
     /// <param name="now">The time.</param>
     public Lookup Ask(byte[] key, bool makes, TimeSpan now) => _lookups.Begin(key, makes, _beat, now);
 
-    /// <summary>The value of a lookup is made. It is kept unless the key was written meanwhile.</summary>
+    /// <summary>Stores the result of a value factory, unless the key was written in the meantime.</summary>
     public void OnMade(Lookup lookup, byte[] value, Expiry expiry, TimeSpan now)
     {
         _lookups.End(lookup);
@@ -123,11 +120,11 @@ internal sealed partial class CacheCore
             Write(lookup.Key, value, expiry, lookup.MakingSince, now, isAwaited: false);
     }
 
-    /// <summary>Nobody waits for a lookup any more, or its value could not be made.</summary>
+    /// <summary>Drops a lookup that has no more waiters, or whose value factory has failed.</summary>
     public void Abandon(Lookup lookup) => _lookups.End(lookup);
 
-    /// <summary>The node has met all that it knows of, so calls need not wait for more.</summary>
-    /// <param name="hasMetAll">Whether it expects no strangers either.</param>
+    /// <summary>Records that all known peers are members, so that calls stop waiting for more.</summary>
+    /// <param name="hasMetAll">Whether no unknown peers are expected either.</param>
     /// <param name="now">The time.</param>
     public void Settle(bool hasMetAll, TimeSpan now)
     {
@@ -141,7 +138,7 @@ internal sealed partial class CacheCore
         Advance();
     }
 
-    /// <summary>Nodes that have said goodbye, or whose connection has ended, are not waited for until they say something.</summary>
+    /// <summary>Stops waiting for nodes that have left or disconnected, until their next message.</summary>
     public void Part(Func<PeerId, bool> isGone, bool hasLeft, TimeSpan now)
     {
         if (!_writers.Part(isGone, hasLeft))
@@ -150,8 +147,8 @@ internal sealed partial class CacheCore
         Advance();
     }
 
-    /// <summary>To be called once in each <see cref="CacheSettings.Beat"/>.</summary>
-    /// <returns>How many values are going to be forgotten because writes were missed.</returns>
+    /// <summary>The timer tick. Call it once per <see cref="CacheSettings.Beat"/>.</summary>
+    /// <returns>The number of values that were scheduled for invalidation because of missed writes.</returns>
     public int OnBeat(TimeSpan now)
     {
         var clock = _clock.Read(now);
@@ -219,7 +216,7 @@ internal sealed partial class CacheCore
         _lookups.OnEntry(entry, now);
     }
 
-    /// <summary>Notices silence, asks for writes that stay away, and in the end gives up on them.</summary>
+    /// <summary>Detects that a writer is silent, requests its missing writes, and eventually gives up on them.</summary>
     private void Watch(Writer writer, long clock)
     {
         if (_beat - writer.HeardAt > _settings.SilenceBeats)
@@ -246,7 +243,7 @@ internal sealed partial class CacheCore
             AskForWrites(writer);
     }
 
-    /// <summary>Does without writes: whatever is not later than they are may be out of date.</summary>
+    /// <summary>Gives up on missing writes. Every value that is not newer than they are may be stale.</summary>
     private void Skip(Writer writer, WriteMark writes)
     {
         Know(writer, writes);

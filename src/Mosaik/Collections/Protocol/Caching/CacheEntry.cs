@@ -3,12 +3,13 @@ using Mosaik.Waiting;
 namespace Mosaik.Collections.Protocol.Caching;
 
 /// <summary>
-/// What a node has for a key. One without a value stands for a removal, or for a value that is not here: it keeps older ones out.
+/// The local entry of a key. An entry without a value is a tombstone, which rejects older writes. It stands for a removal, or for a value
+/// that this node does not have.
 /// </summary>
-/// <remarks>Readers call <see cref="IsLiveAt"/> and <see cref="Use"/> without a lock. Where they race, a use is counted once less.</remarks>
+/// <remarks>Readers call <see cref="IsLiveAt"/> and <see cref="Use"/> without a lock. A race only undercounts the reads.</remarks>
 internal sealed class CacheEntry(byte[] key, CacheVersion version, byte[]? value) : IChained<CacheEntry>
 {
-    /// <summary>The entry, its arrays' headers, and its place in the table.</summary>
+    /// <summary>The bytes used by the entry object, its array headers and its dictionary node.</summary>
     public const int Overhead = 224;
 
     private const int MostUses = 3;
@@ -19,25 +20,25 @@ internal sealed class CacheEntry(byte[] key, CacheVersion version, byte[]? value
 
     public byte[]? Value => value;
 
-    /// <summary>When it ends, read or not.</summary>
+    /// <summary>The absolute expiration time.</summary>
     public TimeSpan EndsAt { get; set; }
 
-    /// <summary>How long it stays without being read; zero = until it ends.</summary>
+    /// <summary>The sliding expiration, or zero for none.</summary>
     public TimeSpan Sliding { get; init; }
 
-    /// <summary>When it was last written or read, here or elsewhere. Kept only if it is sliding.</summary>
+    /// <summary>The time of the last write or read on any node. Maintained only with a sliding expiration.</summary>
     public TimeSpan UsedAt { get; set; }
 
-    /// <summary>The last use that the others know of.</summary>
+    /// <summary>The last use that the other nodes know of.</summary>
     public TimeSpan ToldUsedAt { get; set; }
 
-    /// <summary>A write that was missed may have changed it.</summary>
+    /// <summary>Whether a missed write may have changed the key.</summary>
     public bool IsDoubted { get; set; }
 
-    /// <summary>How often it is spared when room is needed.</summary>
+    /// <summary>The CLOCK counter: how many more eviction passes the entry survives.</summary>
     public byte Uses { get; set; }
 
-    /// <summary>The last message that it was in as a write.</summary>
+    /// <summary>The number of the last message that included this entry as a write.</summary>
     public int SentIn { get; set; }
 
     public CacheEntry? Previous { get; set; }
@@ -49,7 +50,7 @@ internal sealed class CacheEntry(byte[] key, CacheVersion version, byte[]? value
     public bool IsLiveAt(TimeSpan now) => value is not null && now < EndsAt && (Sliding == TimeSpan.Zero || now - UsedAt < Sliding);
 
     /// <summary>Counts a read.</summary>
-    /// <returns>Whether the others are to be told: four times within the sliding lifetime at most.</returns>
+    /// <returns>Whether to send a renewal, which is due at most four times per sliding lifetime.</returns>
     public bool Use(TimeSpan now)
     {
         if (Uses < MostUses)

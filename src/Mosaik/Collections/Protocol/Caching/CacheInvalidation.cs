@@ -30,7 +30,7 @@ internal readonly record struct CacheInvalidation(KeyMatch Match, byte[] Pattern
 
     public static byte[] DigestOf(ReadOnlySpan<byte> key) => SHA256.HashData(key)[..DigestBytes];
 
-    /// <summary>Returns a test for the entries that any of some invalidations removes.</summary>
+    /// <summary>Returns a predicate for the entries that any of the invalidations removes.</summary>
     public static Predicate<CacheEntry> MatcherOf(List<CacheInvalidation> invalidations)
     {
         var prefixes = invalidations.FindAll(static i => i.Match == KeyMatch.Prefix);

@@ -4,38 +4,38 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Caching;
 
 /// <summary>
-/// The only message of a cache, for all other nodes or for one. Its values and the marks of the writes that its sender knows are of the same
-/// moment.
+/// The single message type of the cache protocol, sent to all nodes or to one. Its values and its write marks describe the sender at the
+/// same instant.
 /// </summary>
 internal sealed class CacheMessage
 {
-    /// <summary>The sender as a writer.</summary>
+    /// <summary>The sender's writer id.</summary>
     public ulong From { get; init; }
 
-    /// <summary>Its <see cref="CacheClock"/>; no stamp in the message is later.</summary>
+    /// <summary>The sender's <see cref="CacheClock"/>. No stamp in the message is later.</summary>
     public long Clock { get; init; }
 
-    /// <summary>How many values it has.</summary>
+    /// <summary>The number of valid values that the sender has.</summary>
     public int Values { get; init; }
 
-    /// <summary>It waits to hear that its writes have arrived.</summary>
+    /// <summary>Whether the sender requests an acknowledgement.</summary>
     public bool WantsReceipt { get; set; }
 
-    /// <summary>Its writes that it cannot repeat.</summary>
+    /// <summary>The sender's writes that it can no longer resend.</summary>
     public WriteMark Lost { get; set; }
 
-    /// <summary>Its writes before those of this message.</summary>
+    /// <summary>The sender's writes before this message.</summary>
     public WriteMark Before { get; set; }
 
-    /// <summary>Its writes with those of this message.</summary>
+    /// <summary>The sender's writes up to and including this message.</summary>
     public WriteMark After { get; set; }
 
     public List<WriterNews> Writers { get; } = [];
 
-    /// <summary>What it has for the keys of these writes.</summary>
+    /// <summary>The sender's current entries for the keys that were written.</summary>
     public List<CacheRecord> Writes { get; } = [];
 
-    /// <summary>Sliding entries that it has read.</summary>
+    /// <summary>The entries with a sliding expiration that the sender has read.</summary>
     public List<CacheRenewal> Renewals { get; } = [];
 
     public List<CacheQuestion> Questions { get; } = [];
@@ -64,7 +64,7 @@ internal sealed class CacheMessage
     /// <summary>Whether the sender has large values to send.</summary>
     public bool IsTransferring { get; set; }
 
-    /// <summary>Writes that name no whole key. A message has either these or <see cref="Writes"/>.</summary>
+    /// <summary>Writes that match keys by digest or prefix. A message has either these or <see cref="Writes"/>.</summary>
     public List<CacheInvalidation> Invalidations { get; } = [];
 
     public CacheChunk? Chunk { get; set; }
@@ -75,7 +75,7 @@ internal sealed class CacheMessage
     /// <summary>Whether it is more than a heartbeat or an acknowledgement.</summary>
     public bool HasData => After != Before || Chunk is not null || Page is not null || Answers.Count > 0;
 
-    /// <summary>What the sender says of a writer; the default if nothing.</summary>
+    /// <summary>Returns the status that the message reports for a writer, or the default if it reports none.</summary>
     public WriterNews KnownOf(ulong writer)
     {
         foreach (var news in Writers)
@@ -88,30 +88,30 @@ internal sealed class CacheMessage
     }
 }
 
-/// <summary>The writes of another writer that the sender has taken into account, and whether it hears that one.</summary>
+/// <summary>The sender's view of another writer: which of its writes the sender knows, and whether the sender receives its messages.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct WriterNews(ulong Id, WriteMark Known, bool IsHeard);
 
-/// <summary>An entry as it travels. Its times count from the clock of the message.</summary>
+/// <summary>A cache entry in a message. Its times are relative to the message's clock.</summary>
 /// <param name="Key">The key.</param>
-/// <param name="Version">Its last write.</param>
-/// <param name="Value">Null = removed, or not sent.</param>
-/// <param name="Lifetime">What is left of it.</param>
-/// <param name="Sliding">How long it stays without being read; zero = as long as it lives.</param>
-/// <param name="Idle">How long it has not been read, if it is sliding.</param>
+/// <param name="Version">The key's last write.</param>
+/// <param name="Value">The value, or null if it was removed or is not included.</param>
+/// <param name="Lifetime">The remaining time to live.</param>
+/// <param name="Sliding">The sliding expiration, or zero for none.</param>
+/// <param name="Idle">The time since the last read, if the expiration is sliding.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct CacheRecord(
     byte[] Key, CacheVersion Version, byte[]? Value = null, TimeSpan Lifetime = default, TimeSpan Sliding = default, TimeSpan Idle = default)
 {
-    /// <summary>About what its numbers take on the wire.</summary>
+    /// <summary>The approximate encoded size without the key and the value.</summary>
     public const int Overhead = 32;
 
     public int Bytes => Overhead + Key.Length + (Value?.Length ?? 0);
 
-    /// <summary>An entry that lives, with its value.</summary>
+    /// <summary>Creates the record of a live entry, including its value.</summary>
     public static CacheRecord Of(CacheEntry entry, TimeSpan now)
     {
-        // A reader on another thread may be ahead of this moment.
+        // A reader on another thread may have set UsedAt to a later time than now.
         var idle = entry.Sliding == TimeSpan.Zero ? 0 : Math.Max(0, (now - entry.UsedAt).Ticks);
         return new CacheRecord(entry.Key, entry.Version, entry.Value, entry.EndsAt - now, entry.Sliding, TimeSpan.FromTicks(idle));
     }
@@ -120,21 +120,21 @@ internal readonly record struct CacheRecord(
 /// <summary>A record whose value is the part at <paramref name="Offset"/> of a value of <paramref name="Length"/> bytes.</summary>
 internal sealed record CacheChunk(CacheRecord Record, int Offset, int Length);
 
-/// <summary>A read of a sliding entry. It is no write: it cannot bring back what was removed.</summary>
+/// <summary>Extends the sliding expiration of an entry. It is not a write, so it cannot restore a removed entry.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct CacheRenewal(byte[] Key, CacheVersion Version);
 
-/// <summary>A <see cref="Lookup"/> as it travels.</summary>
+/// <summary>The wire form of a <see cref="Lookup"/>.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct CacheQuestion(long Id, byte[] Key, long Claim);
 
-/// <summary>The value that was asked for; or none, and whether the sender comes first in making it.</summary>
+/// <summary>The reply to a question: the value if the sender has it, and whether the sender has priority to compute it.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct CacheAnswer(ulong To, long Id, bool IsBusy, CacheRecord? Record);
 
-/// <summary>Asks one writer for the page of a copy with a number, or else to repeat its writes behind that number.</summary>
+/// <summary>Asks one writer for refill page <c>Number</c>, or to resend its writes after write <c>Number</c>.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct CacheRequest(ulong To, bool IsForPage, long Number);
 
-/// <summary>A part of all values of the sender; page 0 begins anew.</summary>
+/// <summary>One page of the sender's values for a <see cref="Refill"/>. Page 0 starts a new copy.</summary>
 internal sealed record CachePage(ulong To, long Number, bool IsLast, List<CacheRecord> Records);

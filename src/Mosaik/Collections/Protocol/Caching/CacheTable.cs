@@ -4,11 +4,11 @@ using Mosaik.Waiting;
 namespace Mosaik.Collections.Protocol.Caching;
 
 /// <summary>
-/// The entries of one node within their bound. They stand in a line; when room is needed the oldest goes, unless it was read: then it goes
-/// to the back, with one use less (generalized CLOCK). So a read changes no structure. Tombstones have their own queue, and displace values only
-/// up to a small share of the bound.
+/// The size-limited entries of one node, with generalized CLOCK eviction: the oldest entry in the queue is evicted unless it was read, in
+/// which case its use count is decremented and it moves to the back. A read therefore changes no data structure. Tombstones have their own
+/// queue, and displace values only up to a small share of the limit.
 /// </summary>
-/// <remarks><see cref="Find"/> may be called by any thread at any time; all else by one at a time.</remarks>
+/// <remarks><see cref="Find"/> and <see cref="Entries"/> are thread-safe. Calls to other methods must be serialized.</remarks>
 internal sealed class CacheTable
 {
     private const int BeatsPerSweep = 40, LeastSwept = 1024, TombstoneShare = 64;
@@ -22,32 +22,32 @@ internal sealed class CacheTable
     private long _tombstoneBytes;
     private long _doubtedUpTo = -1;
 
-    /// <summary>Makes an empty one.</summary>
-    /// <param name="maxBytes">The bound.</param>
-    /// <param name="dropped">Told of each entry that leaves no trace.</param>
+    /// <summary>Creates an empty table.</summary>
+    /// <param name="maxBytes">The memory limit.</param>
+    /// <param name="dropped">Called for each entry that is removed without a tombstone.</param>
     public CacheTable(long maxBytes, Action<CacheVersion> dropped) =>
         (_bySpan, _maxBytes, _dropped) = (_entries.GetAlternateLookup<ReadOnlySpan<byte>>(), maxBytes, dropped);
 
     public long Bytes { get; private set; }
 
-    /// <summary>Entries with a value; those that have expired count until they are swept.</summary>
+    /// <summary>The number of entries with a value, including expired entries that are not swept yet.</summary>
     public int Values { get; private set; }
 
-    /// <summary>The values that are not doubted, which a copy from this node would contain.</summary>
+    /// <summary>The number of values that are not marked as possibly stale. A copy from this node would contain these.</summary>
     public int ValidValues { get; private set; }
 
-    /// <summary>Values that have had to make room, ever.</summary>
+    /// <summary>The total number of live values evicted.</summary>
     public long Evictions { get; private set; }
 
-    /// <summary>No value has an earlier stamp, but those that are doubted.</summary>
+    /// <summary>A lower bound on the stamps of the values that are not marked as possibly stale.</summary>
     public long EarliestStamp { get; private set; } = long.MaxValue;
 
     public CacheEntry? Find(ReadOnlySpan<byte> key) => _bySpan.TryGetValue(key, out var entry) ? entry : null;
 
-    /// <summary>Whether an entry has a value that others may be given.</summary>
+    /// <summary>Whether an entry has a live, trusted value that may be sent to other nodes.</summary>
     public bool IsSound(CacheEntry entry, TimeSpan now) => entry.IsLiveAt(now) && !entry.IsDoubted && entry.Version.Stamp > _doubtedUpTo;
 
-    /// <summary>Adds an entry, in place of the one that its key has.</summary>
+    /// <summary>Adds or replaces the entry of a key, and evicts other entries as needed.</summary>
     public void Put(CacheEntry entry, CacheEntry? replaced, TimeSpan now)
     {
         if (replaced is not null)
@@ -79,15 +79,19 @@ internal sealed class CacheTable
             EarliestStamp = Math.Min(EarliestStamp, entry.Version.Stamp);
     }
 
-    /// <summary>Writes up to a stamp were missed. Costs nothing, for it may come with each message: <see cref="Forget"/> does the work.</summary>
+    /// <summary>
+    /// Records that writes up to a stamp were missed. Any message can cause this, so the scan is deferred to <see cref="Forget"/>.
+    /// </summary>
     public void Doubt(long stamp)
     {
         if (stamp >= EarliestStamp)
             _doubtedUpTo = Math.Max(_doubtedUpTo, stamp);
     }
 
-    /// <summary>Gives each value that was doubted since the last call an end within some time, evenly spread.</summary>
-    /// <returns>How many.</returns>
+    /// <summary>
+    /// Marks the values that newly missed writes may have changed, and spreads their expiration evenly over <paramref name="within"/>.
+    /// </summary>
+    /// <returns>The number of values marked.</returns>
     public int Forget(TimeSpan now, TimeSpan within)
     {
         const double GoldenRatio = 0.6180339887498949;
@@ -107,7 +111,7 @@ internal sealed class CacheTable
         return count;
     }
 
-    /// <summary>Looks at the next part of the line: frees what has expired, and drops entries without a value from before a stamp.</summary>
+    /// <summary>Frees the expired values in the next part of the queue, and drops tombstones older than <paramref name="keptFrom"/>.</summary>
     public void Sweep(TimeSpan now, long keptFrom)
     {
         while (_tombstones.First is { } tombstone && tombstone.Version.Stamp < keptFrom)
@@ -125,7 +129,7 @@ internal sealed class CacheTable
         }
     }
 
-    /// <summary>The keys that have a value, the next to go first.</summary>
+    /// <summary>Returns the keys that have a value, in eviction order.</summary>
     public Queue<byte[]> Keys()
     {
         var keys = new Queue<byte[]>(Values);

@@ -6,10 +6,10 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Collections.Protocol.Caching;
 
-/// <summary>The bytes of a <see cref="CacheMessage"/> (docs/protocol/cache.md).</summary>
+/// <summary>Encodes and decodes a <see cref="CacheMessage"/> (docs/protocol/cache.md).</summary>
 internal static class CacheWire
 {
-    /// <summary>Of one kind in one message; a sender ends it long before.</summary>
+    /// <summary>The limit on the length of one list in a message. Senders stay far below it.</summary>
     private const int MaxItems = 65_536;
 
     private delegate void ItemWriter<T>(ref Output output, T item);
@@ -27,7 +27,7 @@ internal static class CacheWire
             output.Number(message.Values);
             output.Flag(message.WantsReceipt);
 
-            // A node that cannot read invalidations is told that these writes are lost, so that it doubts the entries that they may cover.
+            // A node that cannot read invalidations sees these writes as lost, so it treats the entries that they may cover as stale.
             var hasInvalidations = message.Invalidations.Count > 0;
             output.Mark(hasInvalidations ? message.After : message.Lost);
             output.Mark(hasInvalidations ? message.After : message.Before);
@@ -84,11 +84,11 @@ internal static class CacheWire
         }
     }
 
-    /// <summary>Reads a message. What follows it is for later versions.</summary>
-    /// <param name="bytes">What has arrived.</param>
+    /// <summary>Decodes a message. Trailing bytes are ignored, for forward compatibility.</summary>
+    /// <param name="bytes">The received bytes.</param>
     /// <param name="values">The codec of the values. A record is read without its value if the codec rejects that value, or is null.</param>
     /// <param name="message">The message.</param>
-    /// <param name="refused">How many such records it had.</param>
+    /// <param name="refused">The number of records that were read without their value for that reason.</param>
     public static bool TryDecode(ReadOnlySpan<byte> bytes, ValueCodec? values, [NotNullWhen(true)] out CacheMessage? message, out int refused)
     {
         var input = new Input(bytes, values);
@@ -171,7 +171,9 @@ internal static class CacheWire
         input.Check(chunk.Offset + (chunk.Record.Value?.Length ?? 0) <= chunk.Length);
     }
 
-    /// <summary>Stamps are written as their age, which is short, and cannot be later than the clock.</summary>
+    /// <summary>
+    /// Writes the fields of a message. A stamp is encoded as its age, which is compact and cannot express a time after the message's clock.
+    /// </summary>
     private ref struct Output(long clock) : IDisposable
     {
         private PostcardWriter _writer = new([]);
@@ -226,7 +228,7 @@ internal static class CacheWire
         }
     }
 
-    /// <summary>After the first fault it gives defaults, and lists end.</summary>
+    /// <summary>Reads the fields of a message. After the first error, reads return defaults and lists stop.</summary>
     private ref struct Input(ReadOnlySpan<byte> bytes, ValueCodec? values)
     {
         private PostcardReader _reader = new(bytes);

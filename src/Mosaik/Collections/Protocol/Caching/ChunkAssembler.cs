@@ -12,7 +12,7 @@ internal sealed class ChunkAssembler(ulong self, int maxValueBytes)
 {
     private readonly Dictionary<PeerId, (CacheVersion Version, byte[] Value, int Filled)> _partial = [];
 
-    /// <summary>Takes the chunk of a message.</summary>
+    /// <summary>Adds the chunk of a message, if it has one.</summary>
     /// <returns>The whole record if this was its last chunk.</returns>
     public CacheRecord? Add(PeerId from, CacheMessage message)
     {

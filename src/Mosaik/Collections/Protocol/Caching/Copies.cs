@@ -1,9 +1,11 @@
 namespace Mosaik.Collections.Protocol.Caching;
 
-/// <summary>The other side of <see cref="Refill"/>: the copies that this node gives. Each has the keys of its first moment.</summary>
+/// <summary>
+/// Serves the pages that other nodes request for their <see cref="Refill"/>. Each copy covers the keys that existed at its first page.
+/// </summary>
 internal sealed class Copies(CacheSettings settings, CacheTable table, Transfers transfers)
 {
-    /// <summary>Further nodes ask again.</summary>
+    /// <summary>Requests beyond this limit are ignored, and their senders retry.</summary>
     private const int MaxCopies = 16;
 
     private const int MessagesPerPage = 8;
@@ -53,7 +55,7 @@ internal sealed class Copies(CacheSettings settings, CacheTable table, Transfers
             bytes += record.Bytes;
         }
 
-        // To the back, so that several take turns.
+        // Move the copy to the back, so that recipients are served round-robin.
         copy.IsDue = false;
         _copies.Remove(copy);
         var isLast = keys.Count == 0 && to.Transfers == 0;

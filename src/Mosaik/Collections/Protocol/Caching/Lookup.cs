@@ -1,10 +1,10 @@
 namespace Mosaik.Collections.Protocol.Caching;
 
-/// <summary>The question to the other nodes for a key that has no value here. All callers that want it meanwhile share it.</summary>
-/// <param name="id">What answers name.</param>
+/// <summary>A query to the other nodes after a local miss. Concurrent callers for the same key share it.</summary>
+/// <param name="id">The id that answers refer to.</param>
 /// <param name="key">The key.</param>
-/// <param name="claim">When this node began to want to make the value if nobody has it; 0 = it does not.</param>
-/// <param name="beat">When it was first asked.</param>
+/// <param name="claim">The stamp of this node's request to compute the value if no node has it, or 0 for a plain read.</param>
+/// <param name="beat">The timer tick at which the lookup started.</param>
 internal sealed class Lookup(long id, byte[] key, long claim, long beat)
 {
     public long Id => id;
@@ -20,37 +20,37 @@ internal sealed class Lookup(long id, byte[] key, long claim, long beat)
     /// <summary>The entry, once it is <see cref="LookupState.Found"/>.</summary>
     public CacheEntry? Entry { get; set; }
 
-    /// <summary>The stamp of the moment when making began, which the value gets: what was written since then wins.</summary>
+    /// <summary>The stamp at which the value factory started. The value gets this stamp, so that later writes win.</summary>
     public long MakingSince { get; set; }
 
-    /// <summary>Who has said that it neither has the value nor is going to make it.</summary>
+    /// <summary>The members that replied that they neither have the value nor will compute it.</summary>
     public List<ulong> Declined { get; } = [];
 
-    /// <summary>Who has said in this round that it makes the value, or comes first.</summary>
+    /// <summary>The members that replied in this round that they are computing the value or have an earlier claim.</summary>
     public List<ulong> Busy { get; } = [];
 
-    /// <summary>The beat at which this round began.</summary>
+    /// <summary>The timer tick at which this round started.</summary>
     public long RoundAt { get; set; } = beat;
 
     /// <summary>Whether the question waits to be sent.</summary>
     public bool IsDue { get; set; }
 }
 
-/// <summary>Where a <see cref="Lookup"/> stands.</summary>
+/// <summary>The state of a <see cref="Lookup"/>.</summary>
 internal enum LookupState
 {
     /// <summary>Answers are awaited.</summary>
     Asking,
 
-    /// <summary>There is a value.</summary>
+    /// <summary>A value was found.</summary>
     Found,
 
-    /// <summary>Nobody has one.</summary>
+    /// <summary>No node has a value.</summary>
     Missing,
 
-    /// <summary>Nobody has one, and this node is to make it.</summary>
+    /// <summary>No node has a value, and this node computes it.</summary>
     Making,
 
-    /// <summary>The key was written while its value was being made, which may therefore be out of date and is not kept.</summary>
+    /// <summary>The key was written during the computation, so the result may be stale and is not cached.</summary>
     Overtaken,
 }

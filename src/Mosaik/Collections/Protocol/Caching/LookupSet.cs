@@ -1,10 +1,10 @@
 namespace Mosaik.Collections.Protocol.Caching;
 
 /// <summary>
-/// This node's questions for keys. Who is to make a value is decided as by Ricart and Agrawala: the node that all members have declined
-/// to, while a member does not decline if it makes the value itself or has the earlier claim.
+/// This node's pending lookups. The Ricart-Agrawala algorithm selects the node that runs the value factory: a node proceeds once all
+/// members have declined, and a member does not decline while it is computing the value or has an earlier claim.
 /// </summary>
-/// <remarks>Its dictionaries are enumerated in the order of their slots, in which hashes have no part.</remarks>
+/// <remarks>Enumeration is deterministic, because dictionaries enumerate in slot order, which does not depend on hash codes.</remarks>
 internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet writers, CacheClock clock)
 {
     private readonly Dictionary<long, Lookup> _asking = [];
@@ -13,17 +13,19 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
     private readonly Queue<Lookup> _due = [];
     private long _lastId;
 
-    /// <summary>Those that have left <see cref="LookupState.Asking"/>, for the driver to take.</summary>
+    /// <summary>The lookups that have left <see cref="LookupState.Asking"/>. The driver drains this queue.</summary>
     public Queue<Lookup> Decided { get; } = [];
 
-    /// <summary>Whether the node has met those that it expects. Before that it is too early to say that nobody has a value.</summary>
+    /// <summary>
+    /// Whether this node has connected to the members that it expects. Until then, a lookup cannot conclude that no node has the value.
+    /// </summary>
     public bool IsSettled { get; set; }
 
     public bool IsAsking => _asking.Count > 0;
 
     public bool HasDue => _due.Count > 0;
 
-    /// <summary>Begins a lookup, or gives the one that is under way.</summary>
+    /// <summary>Starts a lookup, or returns the pending lookup for the key.</summary>
     public Lookup Begin(byte[] key, bool makes, long beat, TimeSpan now)
     {
         var table = makes ? _claims : _reads;
@@ -39,7 +41,7 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
         return lookup;
     }
 
-    /// <summary>Nobody waits for it any more, or its value is made.</summary>
+    /// <summary>Removes a lookup that has finished or has no more waiters.</summary>
     public void End(Lookup lookup)
     {
         _asking.Remove(lookup.Id);
@@ -48,12 +50,12 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
             table.Remove(lookup.Key);
     }
 
-    /// <summary>Whether another node's claim has to wait for this one.</summary>
+    /// <summary>Whether this node's claim on a key has priority over another node's claim.</summary>
     public bool ComesFirst(byte[] key, long claim, ulong claimant) =>
         claim != 0 && _claims.TryGetValue(key, out var own)
         && (own.State == LookupState.Making || (own.Claim != claim ? own.Claim < claim : self < claimant));
 
-    /// <summary>The table has a new entry.</summary>
+    /// <summary>Completes or supersedes the lookups for the key of a new entry.</summary>
     public void OnEntry(CacheEntry entry, TimeSpan now)
     {
         if (_reads.Count > 0 && _reads.TryGetValue(entry.Key, out var read) && entry.IsLiveAt(now))
@@ -66,7 +68,7 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
             Find(claim, entry);
     }
 
-    /// <summary>Writes up to a stamp were missed, of whatever keys.</summary>
+    /// <summary>Supersedes the computations that missed writes up to <paramref name="stamp"/> may affect, whatever their keys.</summary>
     public void OnMissed(long stamp)
     {
         foreach (var claim in _claims.Values)
@@ -76,7 +78,7 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
         }
     }
 
-    /// <summary>An answer that has not brought a value.</summary>
+    /// <summary>Records an answer that did not supply a value.</summary>
     public void OnAnswer(ulong from, long id, bool isBusy, TimeSpan now)
     {
         if (!_asking.TryGetValue(id, out var lookup) || lookup.Declined.Contains(from))
@@ -87,7 +89,10 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
         TryConclude(lookup, now);
     }
 
-    /// <summary>Members have come or gone: those that are left may have answered, and new ones have not heard the questions.</summary>
+    /// <summary>
+    /// Re-evaluates all lookups after a membership change: the remaining members may all have answered, and new members have not received
+    /// the questions.
+    /// </summary>
     public void Review(TimeSpan now)
     {
         foreach (var lookup in _asking.Values)
@@ -97,7 +102,7 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
         }
     }
 
-    /// <summary>Asks again, and gives up on members that do not answer and on makers that do not end.</summary>
+    /// <summary>Resends questions, and times out unresponsive members and remote value factories.</summary>
     public void OnBeat(long beat, TimeSpan now)
     {
         foreach (var lookup in _asking.Values)
@@ -113,7 +118,7 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
         }
     }
 
-    /// <summary>The questions of the next message.</summary>
+    /// <summary>Adds the queued questions to the next message.</summary>
     public void TakeDue(List<CacheQuestion> questions)
     {
         for (var bytes = 0; bytes < settings.MessageBytes && _due.TryDequeue(out var lookup);)
@@ -182,6 +187,6 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
         if (stamp < making.MakingSince)
             return;
         making.State = LookupState.Overtaken;
-        End(making); // who asks from now on must not be given that value
+        End(making); // later callers must not receive the possibly stale value
     }
 }

@@ -1,12 +1,12 @@
 namespace Mosaik.Collections.Protocol.Caching;
 
-/// <summary>How far all members have this node's writes, for callers that wait for that.</summary>
+/// <summary>Tracks the members' acknowledgements of this node's writes, for callers that await them.</summary>
 internal sealed class Receipts(CacheSettings settings, WriterSet writers)
 {
-    private readonly Queue<(long Number, long Beat)> _waits = [];
+    private readonly Queue<(long Number, long Tick)> _waits = [];
     private long _wanted;
 
-    /// <summary>So many writes are with all members, or were waited for long enough.</summary>
+    /// <summary>The number of writes that all members have acknowledged. Members that have timed out are not waited for.</summary>
     public long Delivered { get; private set; }
 
     public bool AreAwaited => Delivered < _wanted;
@@ -25,7 +25,7 @@ internal sealed class Receipts(CacheSettings settings, WriterSet writers)
         return null;
     }
 
-    /// <summary>Looks at what the members have confirmed.</summary>
+    /// <summary>Recomputes <see cref="Delivered"/> from the members' acknowledgements.</summary>
     public void Advance()
     {
         var least = _wanted;
@@ -43,7 +43,7 @@ internal sealed class Receipts(CacheSettings settings, WriterSet writers)
     {
         if (AreAwaited)
             _waits.Enqueue((_wanted, beat));
-        while (_waits.TryPeek(out var wait) && beat - wait.Beat >= settings.AnswerBeats)
+        while (_waits.TryPeek(out var wait) && beat - wait.Tick >= settings.AnswerBeats)
         {
             _waits.Dequeue();
             foreach (var writer in writers.All)

@@ -1,8 +1,8 @@
 namespace Mosaik.Collections.Protocol.Caching;
 
 /// <summary>
-/// Getting all values of the fullest member, page by page: when a node is new, and when it has had to forget. Without it entries that
-/// nobody reads would be gone once each node has been restarted.
+/// Copies all values, page by page, from the member that has the most. It runs when a node starts and after it has invalidated values.
+/// Without it, a rolling restart would lose the entries that are not read.
 /// </summary>
 internal sealed class Refill(CacheSettings settings, WriterSet writers, CacheTable table)
 {
@@ -16,15 +16,15 @@ internal sealed class Refill(CacheSettings settings, WriterSet writers, CacheTab
     private long _page;
     private long _askedAt;
 
-    /// <summary>What waits to be sent.</summary>
+    /// <summary>The request to send with the next message.</summary>
     public CacheRequest? Request { get; set; }
 
     public bool IsIdle => !_isWanted && _source is null;
 
-    /// <summary>Asks for a copy; after the one that is under way, if there is one.</summary>
+    /// <summary>Schedules a copy, which starts after any copy in progress.</summary>
     public void Want() => (_isWanted, _extraCopies) = (true, 0);
 
-    /// <summary>Begins a copy that is wanted, and again one whose source has failed.</summary>
+    /// <summary>Starts a scheduled copy, or restarts a copy whose source has failed.</summary>
     public void Advance(long beat)
     {
         if (_source is { IsTransferring: true })
@@ -34,7 +34,7 @@ internal sealed class Refill(CacheSettings settings, WriterSet writers, CacheTab
         if (_source is not null || !(_isWanted || _hasSourceShrunk))
             return;
 
-        // Nodes that miss the same writes begin to doubt at the same time, and may choose each other by counts that are already stale.
+        // Nodes that miss the same writes invalidate their values at the same time, and may choose each other by outdated counts.
         var least = _isWanted ? 0 : table.ValidValues;
         (_isWanted, _hasSourceShrunk, _page) = (false, false, 0);
         _source = writers.All.Where(w => w.IsMember && w.Values > least).MaxBy(static w => w.Values);
@@ -42,8 +42,8 @@ internal sealed class Refill(CacheSettings settings, WriterSet writers, CacheTab
         Ask(beat);
     }
 
-    /// <summary>A page has come. One that cannot be trusted is as good as lost: the copy begins again when its time is up.</summary>
-    /// <returns>Whether its records are to be taken.</returns>
+    /// <summary>Handles a received page. An untrusted page is treated as lost, so the copy restarts after the timeout.</summary>
+    /// <returns>Whether to apply the page's records.</returns>
     public bool OnPage(Writer from, CachePage page, bool isVouchedFor, long beat)
     {
         if (from != _source || page.Number != _page || !isVouchedFor)

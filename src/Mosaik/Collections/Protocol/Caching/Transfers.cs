@@ -11,7 +11,7 @@ internal sealed class Transfers(CacheSettings settings, CacheTable table, Writer
     private readonly Queue<Transfer> _queue = [];
     private readonly HashSet<(Writer? To, CacheVersion Version)> _queued = [];
     private readonly Queue<long> _writes = [];
-    private readonly Queue<(Writer? To, long Clock, long Beat)> _inFlight = [];
+    private readonly Queue<(Writer? To, long Clock, long Tick)> _inFlight = [];
     private int _offset;
 
     public bool IsIdle => _queue.Count == 0;
@@ -53,7 +53,7 @@ internal sealed class Transfers(CacheSettings settings, CacheTable table, Writer
         if (table.Find(transfer.Key) is { } entry && entry.Version == transfer.Version && table.IsSound(entry, now) && transfer.To?.IsMember != false)
         {
             var length = Math.Min(settings.ChunkBytes, transfer.Length - _offset);
-            message.Chunk = new CacheChunk(CacheRecord.Of(entry, now) with { Value = entry.Value![_offset..(_offset + length)] }, _offset, transfer.Length); // it is sound
+            message.Chunk = new CacheChunk(CacheRecord.Of(entry, now) with { Value = entry.Value![_offset..(_offset + length)] }, _offset, transfer.Length); // CanServe implies a value
             _offset += length;
         }
         else
@@ -86,7 +86,7 @@ internal sealed class Transfers(CacheSettings settings, CacheTable table, Writer
     /// <summary>Suspects the members that have stopped acknowledging chunks.</summary>
     public void OnBeat(long beat)
     {
-        if (!_inFlight.TryPeek(out var chunk) || beat - chunk.Beat <= settings.AnswerBeats)
+        if (!_inFlight.TryPeek(out var chunk) || beat - chunk.Tick <= settings.AnswerBeats)
             return;
         foreach (var writer in Lagging(chunk.To, chunk.Clock))
             writer.SuspectIfStalled(beat, settings.AnswerBeats);

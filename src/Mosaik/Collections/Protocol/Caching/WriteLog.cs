@@ -52,7 +52,7 @@ internal sealed class WriteLog(int maxWrites)
         Trim();
     }
 
-    /// <summary>The callers of the writes up to a number no longer wait.</summary>
+    /// <summary>Records that callers no longer await the writes up to <paramref name="number"/>.</summary>
     public void Release(long number)
     {
         if (number <= _released)
@@ -71,7 +71,7 @@ internal sealed class WriteLog(int maxWrites)
         return (item.Key, item.Stamp, Sent.Number);
     }
 
-    /// <summary>Resends the writes after a number, as far as they are kept.</summary>
+    /// <summary>Resends the writes after <paramref name="number"/> that are still kept.</summary>
     public void Rewind(long number)
     {
         if (number < Sent.Number)

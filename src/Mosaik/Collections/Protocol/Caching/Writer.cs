@@ -2,57 +2,60 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol.Caching;
 
-/// <summary>A cache on one node, from its opening to its end, as this node knows it. A node that starts again is another writer.</summary>
+/// <summary>
+/// The local state of a remote writer: one instance of the cache on another node, from open to close. A restarted node is a new writer.
+/// </summary>
 internal sealed class Writer(ulong id)
 {
     public ulong Id => id;
 
-    /// <summary>Its node; null while only others have told of it.</summary>
+    /// <summary>The writer's node, or null if the writer is known only from other nodes' reports.</summary>
     public PeerId? Node { get; set; }
 
-    /// <summary>Its writes that this node has taken into account: by hearing them, or by doubting what they may have changed.</summary>
+    /// <summary>The writes that this node has applied, or has skipped by marking older values as possibly stale.</summary>
     public WriteMark Known { get; set; }
 
-    /// <summary>Its writes that anybody has told of.</summary>
+    /// <summary>The writes that any node has reported for this writer.</summary>
     public WriteMark Announced { get; set; }
 
-    /// <summary>Its last write of which this node has kept no trace.</summary>
+    /// <summary>The number of the writer's last write for which this node keeps neither an entry nor a tombstone.</summary>
     public long Dropped { get; set; }
 
-    /// <summary>For how many beats announced writes have been missing, apart from <see cref="ReconnectingFor"/>.</summary>
+    /// <summary>The timer ticks for which announced writes have been missing, excluding <see cref="ReconnectingFor"/>.</summary>
     public int StalledFor { get; set; }
 
-    /// <summary>For how many beats announced writes have been missing while requests for them could not reach it.</summary>
+    /// <summary>The timer ticks for which announced writes have been missing while requests could not reach the writer.</summary>
     public int ReconnectingFor { get; set; }
 
-    /// <summary>It is to be asked for the writes behind <see cref="Known"/>.</summary>
+    /// <summary>Whether the next broadcast requests the writes after <see cref="Known"/>.</summary>
     public bool OwesWrites { get; set; }
 
-    /// <summary>It was asked for them in this beat.</summary>
+    /// <summary>Whether a resend was already requested in this timer tick.</summary>
     public bool WasAsked { get; set; }
 
-    /// <summary>The beat of its last message; null = it has fallen silent.</summary>
+    /// <summary>The timer tick of the writer's last message, or null if it has timed out or disconnected.</summary>
     public long? HeardAt { get; set; }
 
-    /// <summary>Whether it says that it hears this node.</summary>
+    /// <summary>Whether the writer reports that it receives this node's messages.</summary>
     public bool HearsUs { get; set; }
 
-    /// <summary>How many of this node's writes it knows.</summary>
+    /// <summary>How many of this node's writes the writer has acknowledged.</summary>
     public long Confirmed { get; set; }
 
-    /// <summary>How many valid values it has.</summary>
+    /// <summary>The number of valid values that the writer has.</summary>
     public int Values { get; set; }
 
-    /// <summary>Whether it has ever been a member.</summary>
     public bool WasMember { get; set; }
 
-    /// <summary>Whether it can answer, and is waited for.</summary>
+    /// <summary>Whether messages flow in both directions, so that calls wait for this writer.</summary>
     public bool IsMember => HeardAt is not null && HearsUs;
 
-    /// <summary>Whether this node has decided whether to copy its values, since it first appeared or returned from a long silence.</summary>
+    /// <summary>
+    /// Whether this node has considered copying the writer's values since the writer appeared or returned from a long silence.
+    /// </summary>
     public bool IsCompared { get; set; }
 
-    /// <summary>Whether it is known to have closed, so that it serves no stale values.</summary>
+    /// <summary>Whether the writer is known to have closed, so that it serves no stale values.</summary>
     public bool HasLeft { get; set; }
 
     /// <summary>Whether it reads <see cref="CacheMessage.IsExtended">extended</see> messages.</summary>
@@ -61,16 +64,18 @@ internal sealed class Writer(ulong id)
     /// <summary>The clock of its latest message.</summary>
     public long Clock { get; set; }
 
-    /// <summary>The clock of the latest message of this node that it has received.</summary>
+    /// <summary>The clock of this node's latest message that the writer has received.</summary>
     public long Echo { get; set; }
 
-    /// <summary>The beat at which <see cref="Echo"/> or <see cref="Confirmed"/> last advanced, or its data last arrived.</summary>
+    /// <summary>
+    /// The timer tick at which <see cref="Echo"/> or <see cref="Confirmed"/> last advanced, or the writer's data last arrived.
+    /// </summary>
     public long ProgressAt { get; set; }
 
-    /// <summary>Whether it has sent writes since this node's last message to it.</summary>
+    /// <summary>Whether the writer has sent writes since this node's last message to it.</summary>
     public bool HasUnacknowledged { get; set; }
 
-    /// <summary>Whether a message to it is queued.</summary>
+    /// <summary>Whether a message to the writer is queued.</summary>
     public bool IsDue { get; set; }
 
     /// <summary>Its questions that await an answer.</summary>
@@ -82,7 +87,7 @@ internal sealed class Writer(ulong id)
     /// <summary>Whether it has large values to send, which may delay the pages of a copy.</summary>
     public bool IsTransferring { get; set; }
 
-    /// <summary>Stops waiting for it until its next message, unless it is merely busy and still works through this node's messages.</summary>
+    /// <summary>Stops waiting for the writer until its next message, unless it has made progress within the timeout.</summary>
     public void SuspectIfStalled(long beat, int timeoutBeats)
     {
         if (beat - ProgressAt > timeoutBeats)

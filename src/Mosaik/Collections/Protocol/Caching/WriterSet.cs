@@ -3,15 +3,17 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Caching;
 
 /// <summary>
-/// The other writers, and which of their writes have left no trace here. That decides whether an old value may be taken from another node: a
-/// removal that is no longer in the table must not be undone by one that has not heard it.
+/// The remote writers, and the writes that this node has dropped without a tombstone. Those writes determine whether an old value is
+/// accepted: a node that has missed a removal must not undo it after the tombstone is gone.
 /// </summary>
 /// <param name="self">This node's id as a writer.</param>
 internal sealed class WriterSet(ulong self)
 {
     public const int MaxWriters = 1024;
 
-    /// <summary>For so long after its last write a writer that has ended is told of. By then all have heard of it, or are cut off.</summary>
+    /// <summary>
+    /// How long messages report a closed writer after its last write. By then every node that is not partitioned knows its writes.
+    /// </summary>
     private const long ToldFor = TimeSpan.TicksPerHour;
 
     private readonly List<Writer> _all = [];
@@ -20,7 +22,7 @@ internal sealed class WriterSet(ulong self)
 
     public IReadOnlyList<Writer> All => _all;
 
-    /// <summary>No write that has left no trace is later.</summary>
+    /// <summary>The latest stamp of any dropped write.</summary>
     public long Floor { get; private set; }
 
     public static bool IsRecent(long stamp, long clock) => clock - stamp < ToldFor;
@@ -30,7 +32,7 @@ internal sealed class WriterSet(ulong self)
     public Writer Add(ulong id)
     {
         if (_all.Count == MaxWriters)
-            Remove(_all.MinBy(static w => (w.HeardAt ?? -1, w.Announced.Stamp))!); // there are some
+            Remove(_all.MinBy(static w => (w.HeardAt ?? -1, w.Announced.Stamp))!); // the list is not empty
         var writer = new Writer(id);
         _all.Add(writer);
         _byId.Add(id, writer);
@@ -58,7 +60,7 @@ internal sealed class WriterSet(ulong self)
         return any;
     }
 
-    /// <summary>Forgets those of which nobody tells any more.</summary>
+    /// <summary>Removes the writers that no node reports any more.</summary>
     public void Prune(long clock)
     {
         for (var i = _all.Count - 1; i >= 0; i--)
@@ -69,7 +71,7 @@ internal sealed class WriterSet(ulong self)
         }
     }
 
-    /// <summary>A write has left no trace, and perhaps those of its writer before it.</summary>
+    /// <summary>Records that a write, and possibly earlier writes of its writer, was dropped without a tombstone.</summary>
     public void OnDropped(CacheVersion version)
     {
         Floor = Math.Max(Floor, version.Stamp);
@@ -79,7 +81,7 @@ internal sealed class WriterSet(ulong self)
             writer.Dropped = Math.Max(writer.Dropped, version.Number);
     }
 
-    /// <summary>Whether the sender of a message knew all writes that have left no trace here, so that its values are not older than these.</summary>
+    /// <summary>Whether the sender knew all writes that this node has dropped, so that none of them supersedes the sender's values.</summary>
     public bool IsVouchedFor(CacheMessage message, long clock)
     {
         if (message.KnownOf(self).Known.Number < _ownDropped)
@@ -94,7 +96,7 @@ internal sealed class WriterSet(ulong self)
         return true;
     }
 
-    /// <summary>What each message says of them.</summary>
+    /// <summary>Adds the status of every connected or recently active writer to a message.</summary>
     public void Tell(List<WriterNews> news, long clock)
     {
         foreach (var writer in _all)

@@ -22,7 +22,7 @@ internal sealed class CausalHistory(TermHistory terms)
     /// <summary>The index of the last merge marker in the log, or 0.</summary>
     public ulong LastMarker { get; private set; }
 
-    /// <summary>The history of a log of which nothing is known before an entry.</summary>
+    /// <summary>Creates the history of a log that is unknown before <paramref name="first"/>.</summary>
     public static CausalHistory Since(LogCursor first) => new(TermHistory.Since(first));
 
     /// <summary>Reads what <see cref="Encode"/> wrote; null if it is malformed.</summary>
@@ -47,7 +47,9 @@ internal sealed class CausalHistory(TermHistory terms)
     /// <summary>A copy that is advanced to an entry.</summary>
     public CausalHistory At(LogCursor last) => With(terms.At(last));
 
-    /// <summary>The history of another log, of which one entry is known. It includes the local merges if they all precede the fork point.</summary>
+    /// <summary>
+    /// Infers the history of another log from one of its entries. It includes the local merges if they all precede the fork point.
+    /// </summary>
     public CausalHistory Towards(LogCursor entry) =>
         terms.Towards(entry) is var other && LastMarker <= terms.LastShared(other)?.Index.Value ? With(other) : new(other);
 

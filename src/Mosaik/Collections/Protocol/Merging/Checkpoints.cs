@@ -72,7 +72,7 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
         var (shared, following) = remote ?? new LogSuffix(0, []);
         _all.RemoveAll(c => remote is null || c.Index > shared);
 
-        // Further sides may follow, whose members this node has never met.
+        // More sides of the partition may reconnect later, with members that this node does not know.
         _all.LastOrDefault()?.Pin(default, now + GracePeriod);
         List<Checkpoint> kept = [];
         foreach (var checkpoint in _all.Where(c => c.PinnedUntil > now))
@@ -94,14 +94,17 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
         Expire(now);
     }
 
-    /// <summary>Pins the checkpoint that this node has received on joining. It does not know which members are unreachable, or when they return.</summary>
+    /// <summary>
+    /// Pins the checkpoint that this node received on joining, because the node does not know which members are unreachable or when they
+    /// return.
+    /// </summary>
     public void Inherit(CollectionState state, LogSuffix following, PeerId self, TimeSpan now)
     {
         _all = [new(state, TimeSpan.MinValue) { Saved = following.Entries }];
         _all[0].Pin(self, now + LongestPartition);
     }
 
-    /// <summary>The states that are pinned for other members than a given one, the oldest first.</summary>
+    /// <summary>Returns the states that are pinned for any member except <paramref name="peer"/>, oldest first.</summary>
     public IEnumerable<CollectionState> PinnedForOthers(PeerId peer, TimeSpan now) =>
         _all.Where(c => c.Pins.Any(pin => pin.Key != peer && pin.Value > now)).Select(static c => c.State);
 

@@ -51,7 +51,10 @@ internal sealed class ForkEstimator
     public bool AreUnique(ISyncHost host, CausalHistory local, LogIndex from) =>
         !host.IsMixed || local.Terms.All.All(end => end.Index < from || end.Term.IsZero || IsUnique(end.Term));
 
-    /// <summary>Combines what the term histories have <paramref name="found"/>, the leader's <paramref name="bound"/> and the local bounds.</summary>
+    /// <summary>
+    /// Estimates the fork point from the result of the term histories (<paramref name="found"/>), the leader's upper
+    /// <paramref name="bound"/>, and the local bounds.
+    /// </summary>
     public (LogCursor? Fork, bool IsExact) Estimate(ISyncHost host, CausalHistory local, CausalHistory? remote, LogCursor? found, LogCursor? bound)
     {
         // A remote history without a common term starts with a snapshot from Rust members.
@@ -83,7 +86,10 @@ internal sealed class ForkEstimator
             AddUnique(host.Term);
     }
 
-    /// <summary>Learns of .NET leaders that this node has not followed: only they keep the tags of commands, and only their terms are claimed.</summary>
+    /// <summary>
+    /// Records the terms of .NET leaders that this node did not follow. Only such leaders preserve command tags, and only their terms are
+    /// claimed.
+    /// </summary>
     public void OnFetched(SnapshotOffer offer, CausalHistory local, CollectionCore core)
     {
         var tagged = offer.Suffix?.Entries.Where(entry => MergeMarker.IsTagged(core, entry.Bytes.Span)).Select(static entry => entry.Term) ?? [];
@@ -128,7 +134,9 @@ internal sealed class ForkEstimator
         _served.Add(bond.Peer);
     }
 
-    /// <summary>Records that a snapshot replaces the log. If it is from another side, the members that this side has lost are unknown.</summary>
+    /// <summary>
+    /// Records that a snapshot replaces the log. For a snapshot from another side of a partition, the members that it lost are unknown.
+    /// </summary>
     public void OnReplaced(LogCursor anchor, bool isSameHistory)
     {
         _isolatedAt = null;

@@ -107,7 +107,9 @@ internal sealed class History(Func<CollectionCore> createCore, PeerId self, Snap
         return true;
     }
 
-    /// <summary>The last entry that the local log shares with another member's; null if their term histories do not tell.</summary>
+    /// <summary>
+    /// Returns the last entry that the local log shares with another member's log, or null if their term histories do not determine it.
+    /// </summary>
     public LogCursor? ForkWith(ISyncHost host, CausalHistory? remote, UniqueId? lineage) =>
         host.LineageToSend is { } local && lineage is not null && local != lineage ? LogCursor.Zero
         : remote is null ? null

@@ -125,7 +125,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope 
             yield return 1;
         }
 
-        // Removals come first, because they make room in a bounded queue.
+        // Removals come first, because they free capacity in a bounded queue.
         Core.Load(Committed);
         foreach (var write in writes.Where(static w => w.After is null).Concat(writes.Where(static w => w.After is not null)))
         {

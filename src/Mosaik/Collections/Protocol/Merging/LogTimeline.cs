@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol.Merging;
 
-/// <summary>Records when the local log ended where, and under which leader. It covers more time than the failure detector needs.</summary>
+/// <summary>Samples the end of the local log, and the leader, over time. The samples cover more time than failure detection takes.</summary>
 internal sealed class LogTimeline
 {
     private const int MaxCount = 256;
@@ -27,7 +27,7 @@ internal sealed class LogTimeline
         _ends.Add((now, end, leader));
     }
 
-    /// <summary>The last entry that a member had when it was last heard; null if that precedes all samples.</summary>
+    /// <summary>Returns the last entry that a member had at the time of its last message, or null if that precedes all samples.</summary>
     public LogCursor? LastReplicatedTo(PeerId member, TimeSpan heardAt)
     {
         var at = _ends.FindLastIndex(e => e.At <= heardAt - RoundTripTime || e.Leader == member);

@@ -79,7 +79,7 @@ internal sealed record MergeMarker(MergeMarkerKind Kind, PeerId Member, VersionV
 /// <summary>The hash of a key, and the writes to it that the sender has seen. The last write produced the sender's value.</summary>
 internal sealed record KeyVersion(ulong Key, EntryId[] Writes);
 
-/// <summary>The meaning of a marker. The numbers are on the wire.</summary>
+/// <summary>The meaning of a marker. The numeric values are part of the wire format.</summary>
 internal enum MergeMarkerKind
 {
     /// <summary>The sender becomes the proposer, unless there already is one.</summary>

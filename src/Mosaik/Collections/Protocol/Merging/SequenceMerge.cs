@@ -121,7 +121,9 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId self, MergeScope
         return count > 0;
     }
 
-    /// <summary>Finds an open claim in the remote log. Without it, this member would act on a claim of its own that the others ignore.</summary>
+    /// <summary>
+    /// Finds an open claim in the remote log. Otherwise this member would act on its own claim, which the other members ignore.
+    /// </summary>
     private IEnumerable<int> FindProposer()
     {
         MergeMarker? claim = null;

@@ -6,7 +6,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol.Merging;
 
-/// <summary>An immutable set of log entries, given by the last entry of each term. It keeps the 256 terms that were raised last.</summary>
+/// <summary>
+/// An immutable set of log entries, represented by the last entry of each term. It keeps the 256 most recently advanced terms.
+/// </summary>
 internal sealed class VersionVector
 {
     public const int MaxLength = 2 + (MaxTerms * EntryId.MaxLength);

@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace Mosaik.Collections.Protocol.Migrating;
 
-/// <summary>The progress of a migration, which a register of its own holds as text (docs/protocol/migrations.md).</summary>
+/// <summary>The progress of a migration, stored as text in a dedicated register (docs/protocol/migrations.md).</summary>
 /// <param name="IsComplete">Whether the target has all items.</param>
 /// <param name="Term">The term of the target's leader that wrote the record.</param>
 /// <param name="Digest">The digest of the source that the target's items come from; <see cref="NoDigest"/> before the first item.</param>
@@ -13,7 +13,7 @@ internal sealed record MigrationRecord(bool IsComplete, ulong Term, string Diges
     public const string NoDigest = "-";
 
     /// <summary>Decodes a record. Later fields are ignored.</summary>
-    /// <exception cref="InvalidDataException">The text is no record.</exception>
+    /// <exception cref="InvalidDataException">The text is not a valid record.</exception>
     public static MigrationRecord Parse(string text) =>
         text.Split(' ') is [("copying" or "complete") and var phase, var term, var digest, var source, var target, ..]
         && ulong.TryParse(term, CultureInfo.InvariantCulture, out var termValue)

@@ -15,10 +15,10 @@ internal enum MigrationStep
     /// <summary>Replicas without the declaration still use the source or the target.</summary>
     AwaitRollout,
 
-    /// <summary>The target's leader copies.</summary>
+    /// <summary>Another node leads the target and copies the items.</summary>
     AwaitLeader,
 
-    /// <summary>This node leads the target, and copies.</summary>
+    /// <summary>This node leads the target and copies the items.</summary>
     Copy,
 
     /// <summary>The source has changed since the copy.</summary>
@@ -28,7 +28,7 @@ internal enum MigrationStep
     Open,
 }
 
-/// <summary>What a node knows about a migration, and the step that follows from it.</summary>
+/// <summary>Determines the next step of a migration from the facts that a node has gathered.</summary>
 internal sealed record MigrationRule
 {
     /// <summary>The local copy of the record; null if there is none.</summary>

@@ -18,7 +18,7 @@ internal sealed class RetainedSnapshot(LogCursor anchor, Tree<StoredItem> items)
     /// <summary>When it expires. Each fetch renews it.</summary>
     public TimeSpan ExpiresAt { get; set; }
 
-    /// <summary>Whether a Rust member was offered it, which never asks for another one.</summary>
+    /// <summary>Whether the snapshot was offered to a Rust member, which never requests a second snapshot.</summary>
     public bool IsForRust { get; set; }
 
     /// <summary>

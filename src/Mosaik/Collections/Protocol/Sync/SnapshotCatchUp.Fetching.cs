@@ -20,7 +20,7 @@ internal sealed partial class SnapshotCatchUp
     private readonly RangeFetcher<ArraySegment<byte>> _ranges;
     private FetchedItems _items;
 
-    // It survives a restart of the fetch, so that large items are not over-requested again.
+    // Kept across restarts of the fetch, so that a restart does not request too many large items again.
     private long _largestAnswer;
 
     private void BeginFetching()
@@ -37,7 +37,7 @@ internal sealed partial class SnapshotCatchUp
         {
             end = start + Math.Min(end - start, (ulong)_ranges.SourceOf(peer).Batch);
             _ranges.Ask(peer, start, end, Host.Now);
-            Host.Send(peer, SnapshotMessage.FetchFrame(chosen.Anchor, (int)start, (int)end)); // within the count
+            Host.Send(peer, SnapshotMessage.FetchFrame(chosen.Anchor, (int)start, (int)end)); // bounded by the item count
         }
     }
 
@@ -89,7 +89,7 @@ internal sealed partial class SnapshotCatchUp
     {
         var range = _ranges.FindOpen(sender.Peer, p => p.Start == chunk.Offset);
         if (_chosen?.Anchor != chunk.Anchor || range is null || chunk.Count == 0 || (ulong)chunk.Count > range.End - range.Start)
-            return true; // late, or not asked for
+            return true; // late or unsolicited
         var asked = (int)(range.End - range.Start);
         range.Arrive(range.Start == _ranges.Next ? default : Copy(chunk.Items.Span), range.Start + (ulong)chunk.Count);
         _ranges.SourceOf(sender.Peer).Succeed(asked, chunk.Count, chunk.Items.Length, Host.Now - range.AskedAt, Host.Now);

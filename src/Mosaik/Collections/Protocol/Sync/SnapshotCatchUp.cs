@@ -190,7 +190,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     /// <summary>Switches to the best remaining offer, or schedules a new request.</summary>
     private void ChooseAgain()
     {
-        _offers.RemoveAll(o => o.Sources.Count == 0 || o.Count == 0 || !IsUsable(o.Anchor)); // an empty one is installed when it comes
+        _offers.RemoveAll(o => o.Sources.Count == 0 || o.Count == 0 || !IsUsable(o.Anchor)); // an empty offer is installed on arrival
         var next = _offers.MaxBy(static o => (!o.IsOfRust, o.Anchor.Index));
         if (next is null)
             _askAt = Host.Now + (_wait * (0.4 + (0.2 * Host.Random.NextDouble())));

@@ -30,7 +30,7 @@ internal abstract record SnapshotMessage
         Unavailable = 4,
     }
 
-    /// <summary>Reads a message of state sync, without the tag of the bond; null when it is malformed.</summary>
+    /// <summary>Decodes a state sync message that starts after the bond's tag. Returns null if it is malformed.</summary>
     public static SnapshotMessage? Read(ReadOnlyMemory<byte> message, bool isExtended)
     {
         var reader = new PostcardReader(message.Span);
@@ -90,7 +90,7 @@ internal abstract record SnapshotMessage
         return RaftFrames.Seal(frame, ref writer);
     }
 
-    /// <summary>Items, as they are stored.</summary>
+    /// <summary>Encodes a chunk, copying the items' stored bytes.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)] // see ItemRange.Fill
     public static SharedFrame ChunkFrame(LogCursor anchor, int offset, ItemRange items)
     {

@@ -123,7 +123,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
         if (_askedAt.TryGetValue(sender.Peer, out var at))
         {
             if (host.Now < at + AskedInterval)
-                return; // one request that is on its way is enough
+                return; // a request is already in flight
             if (host.Settings.IsMajority)
                 OfferCommitted(sender);
         }
@@ -138,7 +138,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
         var anchor = host.Committed;
         host.Repeat(requester, anchor);
         if (anchor.Index.IsZero)
-            return; // no state yet: the entries are all there is
+            return; // nothing is committed, so the log entries suffice
         Offer(requester.Peer, Retain(anchor, replica.Core.Freeze(anchor.Index.Value).Items), host.CommittedConfigEntry);
     }
 
@@ -176,7 +176,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
             _retained.Add(snapshot = new RetainedSnapshot(anchor, items));
         Renew(snapshot);
         if (_retained.Count > options.MaxRetainedSnapshots)
-            _retained.Remove(_retained.Where(s => s != snapshot).MinBy(static s => (s.IsForRust, s.ExpiresAt))!); // there is one
+            _retained.Remove(_retained.Where(s => s != snapshot).MinBy(static s => (s.IsForRust, s.ExpiresAt))!); // the list has other snapshots
         return snapshot;
     }
 

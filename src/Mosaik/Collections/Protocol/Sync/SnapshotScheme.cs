@@ -4,7 +4,7 @@ using Mosaik.Groups.Protocol.Sync;
 
 namespace Mosaik.Collections.Protocol.Sync;
 
-/// <summary>Snapshot transfer for collections: a lagging member fetches ranges of items from all members at once.</summary>
+/// <summary>Snapshot transfer for collections: a lagging member fetches ranges of items from all members in parallel.</summary>
 internal sealed class SnapshotScheme(Replica replica, SnapshotSyncOptions options) : ISyncScheme
 {
     /// <inheritdoc/>

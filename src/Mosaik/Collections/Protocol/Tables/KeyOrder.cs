@@ -7,8 +7,8 @@ namespace Mosaik.Collections.Protocol.Tables;
 
 /// <summary>Converts postcard keys to sort keys, whose bytes have the order of the keys (docs/protocol/tables.md#sort-keys).</summary>
 /// <remarks>
-/// Sort keys are stored, so they follow from the key's layout, which the members check, rather than from its .NET type as in
-/// <see cref="ByteOrders"/>. That also lets the CLI write keys of types that it does not have.
+/// Sort keys are persisted, so they are derived from the key's layout, which the members verify, and not from its .NET type as in
+/// <see cref="ByteOrders"/>. This also lets the CLI write keys whose types it does not have.
 /// </remarks>
 internal sealed class KeyOrder
 {
@@ -83,7 +83,7 @@ internal sealed class KeyOrder
         var (from, signedEnums) = order.BoundOf(ValueForm<TPrefix>.Instance.Converter.Encode(in prefix));
         from = IsText ? from[..^2] : from;
 
-        // No member starts with 0xff, and this end has the same enums as the prefix.
+        // No encoded field starts with 0xff, and this upper bound has its enums at the same offsets as the prefix.
         if (signedEnums.Length > 0)
             return (new(from, signedEnums), new([.. from, byte.MaxValue], signedEnums));
 

@@ -6,7 +6,7 @@ namespace Mosaik.Collections.Protocol.Tables;
 /// <summary>A transaction in the log. Its writes are applied together if all its conditions hold.</summary>
 /// <param name="Conditions">What the transaction has read.</param>
 /// <param name="Writes">Its writes.</param>
-/// <param name="Conflicts">How often the transaction has lost. Other transactions yield to one that has lost more often.</param>
+/// <param name="Conflicts">The number of earlier attempts that conflicted. Transactions yield to one with more conflicts.</param>
 internal sealed record Proposal(ReadCondition[] Conditions, RowWrite[] Writes, uint Conflicts = 0)
 {
     /// <summary>An upper bound of the bytes that a condition or a write needs in addition to its arrays.</summary>
@@ -38,7 +38,7 @@ internal readonly record struct ReadCondition(byte[] From, byte[]? To, uint Coun
 /// <summary>A change of one row.</summary>
 /// <param name="Kind">The operation.</param>
 /// <param name="SortKey">The row.</param>
-/// <param name="Content">For a set: the key and the value, each with its length in front.</param>
+/// <param name="Content">For a set operation, the length-prefixed key and value.</param>
 /// <param name="Lifetime">When the row expires.</param>
 /// <param name="Milliseconds">The duration or the Unix time, if the lifetime has one.</param>
 internal readonly record struct RowWrite(WriteKind Kind, byte[] SortKey, byte[] Content, LifetimeKind Lifetime = default, long Milliseconds = 0)
@@ -54,7 +54,7 @@ internal readonly record struct RowWrite(WriteKind Kind, byte[] SortKey, byte[] 
     }
 }
 
-/// <summary>The operations on a row. The numbers are stored and sent.</summary>
+/// <summary>The operations on a row. The numeric values are part of the wire and storage formats.</summary>
 internal enum WriteKind
 {
     Set = 0,
@@ -62,7 +62,7 @@ internal enum WriteKind
     Touch = 2,
 }
 
-/// <summary>The kinds of <see cref="RowLifetime"/>. The numbers are stored and sent.</summary>
+/// <summary>The kinds of <see cref="RowLifetime"/>. The numeric values are part of the wire and storage formats.</summary>
 internal enum LifetimeKind
 {
     Unlimited = 0,

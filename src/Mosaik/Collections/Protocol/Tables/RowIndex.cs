@@ -3,8 +3,8 @@ using Mosaik.Collections.Persistent;
 
 namespace Mosaik.Collections.Protocol.Tables;
 
-/// <summary>Rows in the order of a number, and then of their keys.</summary>
-/// <param name="rankOf">The number of a row, or null if the row does not belong in this index.</param>
+/// <summary>An index of table rows, ordered by a 64-bit rank and then by key.</summary>
+/// <param name="rankOf">Returns the rank of a row, or null if the row does not belong in this index.</param>
 internal sealed class RowIndex(Func<TableItem, ulong?> rankOf)
 {
     public TreeEditor<StoredItem> Tree { get; } = new();
@@ -18,7 +18,7 @@ internal sealed class RowIndex(Func<TableItem, ulong?> rankOf)
     /// <summary>Finds a row in an index that <see cref="ByKey"/> has created.</summary>
     public TableItem? Find(byte[] sortKey) => Tree.TryFind(RowProbe.Of(sortKey), out _, out var row) ? (TableItem?)row : null;
 
-    /// <summary>The first row with a number, or null.</summary>
+    /// <summary>Returns the first row with the given rank, or null.</summary>
     public TableItem? FirstOf(ulong rank) =>
         Tree.PositionOf(new RowProbe(rank, [])) is var at && at < Count && rankOf(this[at]) == rank ? this[at] : null;
 
@@ -37,7 +37,7 @@ internal sealed class RowIndex(Func<TableItem, ulong?> rankOf)
         return (TableItem?)old;
     }
 
-    /// <summary>Removes and returns the row that has the position of the given one.</summary>
+    /// <summary>Removes and returns the row with the same rank and key as <paramref name="row"/>.</summary>
     public TableItem? Remove(TableItem row)
     {
         if (rankOf(row) is not { } rank || Count == 0)
@@ -55,7 +55,7 @@ internal sealed class RowIndex(Func<TableItem, ulong?> rankOf)
 /// <summary>A position in a <see cref="RowIndex"/>.</summary>
 internal readonly record struct RowProbe(ulong Rank, byte[] SortKey) : ITreeProbe<StoredItem>
 {
-    /// <summary>The position in the order of keys, in which the rank is the first eight bytes.</summary>
+    /// <summary>Creates a probe for key order, in which the rank is the first eight bytes of the sort key.</summary>
     public static RowProbe Of(byte[] sortKey)
     {
         if (!BinaryPrimitives.TryReadUInt64BigEndian(sortKey, out var rank))

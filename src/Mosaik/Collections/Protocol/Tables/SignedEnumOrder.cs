@@ -4,8 +4,8 @@ namespace Mosaik.Collections.Protocol.Tables;
 
 /// <summary>Presents rows in the order of their keys if a key has an enum with negative members (docs/protocol/tables.md#sort-keys).</summary>
 /// <remarks>
-/// Stored sort keys have such an enum as an unsigned number. Among the rows that agree in all earlier members, the negative values are
-/// therefore stored last, and a reader rotates them to the front. An index counts in the order of keys, and a position in the stored order.
+/// Stored sort keys encode such an enum as an unsigned number. Among rows whose earlier key fields are equal, negative values are therefore
+/// stored last, and a reader rotates them to the front. Here, an index refers to key order, and a position to the stored order.
 /// </remarks>
 internal static class SignedEnumOrder
 {

@@ -4,7 +4,9 @@ using PolyType;
 
 namespace Mosaik.Collections.Protocol.Tables;
 
-/// <summary>An entry of a table's log (docs/protocol/tables.md#commands). The tags and the order of members are stored and sent.</summary>
+/// <summary>
+/// An entry of a table's log (docs/protocol/tables.md#commands). The tags and the field order are part of the wire and storage formats.
+/// </summary>
 [GenerateShape]
 [DerivedTypeShape(typeof(Batch), Tag = 0)]
 [DerivedTypeShape(typeof(Expire), Tag = 1)]

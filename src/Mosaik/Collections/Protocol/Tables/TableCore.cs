@@ -6,7 +6,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Collections.Protocol.Tables;
 
-/// <summary>The state machine of a table (docs/protocol/tables.md). Keys and values are bytes to it, so it is the same in every release.</summary>
+/// <summary>
+/// The state machine of a table (docs/protocol/tables.md). It treats keys and values as opaque bytes, so it behaves the same in every
+/// release.
+/// </summary>
 internal sealed partial class TableCore(TableLimits limits)
 {
     private readonly RowIndex _rows = RowIndex.ByKey();
@@ -137,7 +140,7 @@ internal sealed partial class TableCore(TableLimits limits)
         var old = write is { Kind: WriteKind.Set, Lifetime: not LifetimeKind.Unchanged } ? null : _rows.Find(write.SortKey);
         if (write.Kind == WriteKind.Remove)
         {
-            // A suspended row that is removed must not return with its process.
+            // A suspended row that is removed must not be restored when its process reconnects.
             old ??= _tombstones.GetValueOrDefault(write.SortKey) is { Owner: not 0 } suspended ? suspended : null;
             return old is null ? null : TombstoneOf(old, TableChangeKind.Removed);
         }

@@ -35,8 +35,8 @@ internal sealed class TableItem(SavedRow row) : StoredItem
 }
 
 /// <summary>The stored fields of a <see cref="TableItem"/>.</summary>
-/// <param name="SortKey">The key in an encoding whose bytes have the order of the keys.</param>
-/// <param name="Content">The key and the value, each with its length in front.</param>
+/// <param name="SortKey">The key in an order-preserving encoding.</param>
+/// <param name="Content">The length-prefixed key and value.</param>
 /// <param name="Revision">The revision of the last change.</param>
 /// <param name="ExpiresAt">The Unix time in milliseconds at which the row expires, or 0.</param>
 /// <param name="Owner">The session of the process that owns the row, or 0. A tombstone with an owner is a suspended row, and keeps its value.</param>

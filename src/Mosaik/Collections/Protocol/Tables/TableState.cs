@@ -8,7 +8,7 @@ namespace Mosaik.Collections.Protocol.Tables;
 /// <param name="revision">The revision of the last change.</param>
 /// <param name="rows">The rows, in the order of their keys.</param>
 /// <param name="tombstones">The recent removals, in the order of their revisions.</param>
-/// <param name="horizon">The revision of the newest removal that has been forgotten.</param>
+/// <param name="horizon">The revision of the newest removal whose tombstone was discarded.</param>
 /// <param name="epochs">The recent epochs, the current one last.</param>
 internal sealed class TableState(ulong revision, Tree<StoredItem> rows, Tree<StoredItem> tombstones, ulong horizon, ImmutableArray<Epoch> epochs)
     : CollectionState(revision, rows, default)

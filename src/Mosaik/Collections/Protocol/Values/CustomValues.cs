@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol.Values;
 
-/// <summary>Values in a format of the user. Its codec need not be canonical, or even deterministic.</summary>
+/// <summary>The value codec for a custom format, whose encoding need not be canonical or even deterministic.</summary>
 /// <param name="format">The format.</param>
 /// <param name="codec">Its codec for the type.</param>
 /// <param name="store">The collection, for error messages.</param>
@@ -55,7 +55,7 @@ internal sealed class CustomValues<T>(DatumFormat format, IDatumCodec<T> codec, 
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            value = default!; // as above
+            value = default!; // not used after a failure
             return error;
         }
     }

@@ -3,7 +3,7 @@ namespace Mosaik.Collections.Protocol.Values;
 /// <summary>Finds the stored element from which each element of an updated JSON array was made (docs/codecs.md#two-releases-in-one-collection).</summary>
 internal sealed class ElementOrigins(JsonView[] stored, JsonView[] updated)
 {
-    // Edited elements without ids are compared with each other.
+    // Limits the pairwise comparison of edited elements that have no ids.
     private const long MaxPairs = 1 << 20;
 
     private readonly JsonView?[] _origins = new JsonView?[updated.Length];

@@ -7,7 +7,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol.Values;
 
-/// <summary>JSON values. Whitespace, the order of properties, and unknown or computed properties do not affect equality.</summary>
+/// <summary>The value codec for JSON. Whitespace, property order, and unknown or computed properties do not affect equality.</summary>
 /// <param name="format">The format.</param>
 /// <param name="codec">Its codec for the type.</param>
 /// <param name="store">The collection, for error messages.</param>

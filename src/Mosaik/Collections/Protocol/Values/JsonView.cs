@@ -77,7 +77,7 @@ internal sealed class JsonView
 
     private static JsonElement[] ElementsOf(JsonElement json) => json.ValueKind == JsonValueKind.Array ? [.. json.EnumerateArray()] : [];
 
-    // A converter that encrypts a property writes other text each time.
+    // A converter that encrypts a property writes different text each time.
     private bool HasEqualScalar(string name, JsonView expected) =>
         Members[name].IsConverted && Type is { Options.ReferenceHandler: null } && Type == expected.Type && Type.Find(name)?.Get is { } get
         && _known.Deserialize(Type) is { } one && expected.Json.Deserialize(Type) is { } other && get(one) is IConvertible value && value.Equals(get(other));

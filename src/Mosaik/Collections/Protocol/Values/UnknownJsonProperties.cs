@@ -40,7 +40,10 @@ internal sealed class UnknownJsonProperties(bool entersConverters)
 
     private static IEnumerable<JsonView> All(JsonView value) => value.Children.SelectMany(All).Prepend(value);
 
-    /// <summary>The outermost objects that are the origin of nothing. Their parts, such as an amount, can equal new ones by chance.</summary>
+    /// <summary>
+    /// Returns the outermost stored objects that match nothing in the replacement. Their nested objects, such as an amount, are left out
+    /// because they can equal new ones by chance.
+    /// </summary>
     private static IEnumerable<JsonView> Removed(JsonView value, HashSet<JsonView> used) =>
         value.Type?.Kind == JsonTypeInfoKind.Object && !used.Contains(value) ? [value] : value.Children.SelectMany(child => Removed(child, used));
 

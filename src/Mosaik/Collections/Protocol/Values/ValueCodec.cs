@@ -5,14 +5,12 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol.Values;
 
-/// <summary>How the values of one collection or cache become bytes, seen without their type. Replicas store those bytes unchanged.</summary>
+/// <summary>The non-generic base of the codec for the values of one collection or cache. Replicas store the encoded bytes unchanged.</summary>
 /// <param name="format">The format.</param>
 internal abstract class ValueCodec(DatumFormat format)
 {
-    /// <summary>The format.</summary>
     public DatumFormat Format => format;
 
-    /// <summary>The type of the values.</summary>
     public abstract Type Type { get; }
 
     /// <summary>
@@ -42,7 +40,7 @@ internal abstract class ValueCodec(DatumFormat format)
     public abstract bool CanDecode(ReadOnlySpan<byte> bytes);
 }
 
-/// <summary>The same with its type.</summary>
+/// <summary>Encodes, decodes and compares the values of one collection or cache.</summary>
 /// <param name="format">The format.</param>
 /// <param name="store">The collection, for error messages.</param>
 /// <typeparam name="T">The type of the values.</typeparam>
@@ -90,7 +88,9 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
     public CollectionDecodingException Undecodable(ReadOnlySpan<byte> bytes, object? key) =>
         new(store, key, typeof(T), Format, WhyUndecodable(bytes));
 
-    /// <summary>Whether a stored value is, as far as this release can see, the value that it has encoded.</summary>
+    /// <summary>
+    /// Whether stored bytes represent the same value as <paramref name="encoded"/>, ignoring members that this release does not know.
+    /// </summary>
     /// <param name="stored">Bytes that any release may have written.</param>
     /// <param name="encoded">A result of <see cref="Encode"/>.</param>
     public bool IsEquivalent(ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded) => stored.SequenceEqual(encoded)
