@@ -42,7 +42,7 @@ public readonly record struct ApplyContext(
     internal ApplyContext After(int commands) =>
         commands == 0 ? this : this with { Committed = new LogCursor(Term, new LogIndex(Committed.Index.Value + (ulong)commands)) };
 
-    /// <summary>The one that the compiler writes would ask for a time where there is none.</summary>
+    /// <summary>Replaces the compiler-generated method, which would throw when <see cref="Time"/> is not available.</summary>
     private bool PrintMembers(StringBuilder text)
     {
         text.Append(

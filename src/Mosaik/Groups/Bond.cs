@@ -36,7 +36,6 @@ public sealed class Bond
     /// <summary>Gets a task that completes with the close code when the bond closes.</summary>
     public Task<CloseCode> Terminated => _connection.Ended.WaitAsync().AsTask();
 
-    /// <summary>What it is a handle of.</summary>
     internal BondConnection Connection => _connection;
 
     /// <summary>Closes the bond. The two nodes reconnect as long as both are members of the group.</summary>

@@ -72,10 +72,12 @@ public sealed record ConsensusOptions
     /// <summary>The election timeout of the node or the collection. Unlike an explicit one, it does not delay the bootstrap.</summary>
     internal TimeSpan? InheritedElectionTimeout { get; init; }
 
-    /// <summary>The election timeout wherever no pre-vote guards against a false alarm.</summary>
+    /// <summary>The election timeout for groups in which no pre-vote prevents unnecessary elections.</summary>
     internal TimeSpan FallbackElectionTimeout => _electionTimeout ?? InheritedElectionTimeout ?? TimeSpan.FromSeconds(2);
 
-    /// <summary>Whether nobody has said how long the first candidacy is to wait.</summary>
+    /// <summary>
+    /// Whether the first election may start early, because neither the election timeout nor the bootstrap delay is configured.
+    /// </summary>
     internal bool MayStartEarly => _electionTimeout is null && _bootstrapDelay is null;
 
     /// <summary>

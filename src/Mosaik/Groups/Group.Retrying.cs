@@ -136,7 +136,10 @@ public partial class Group<TCommand, TQuery, TResult>
         }
     }
 
-    /// <summary>While a call waits, its handle may be disposed, and a rollback may bring back a member that cannot read its commands.</summary>
+    /// <summary>
+    /// Creates the check that runs before a retry. While a call waits, its handle may be disposed, or a member may be downgraded to a
+    /// release that cannot read its commands.
+    /// </summary>
     private Func<OfflineReason?> VetoOf(TCommand[] commands) =>
         () => Volatile.Read(ref _disposed) != 0 ? OfflineReason.NoLeader : FindPendingUpgrade(commands)?.Reason;
 }

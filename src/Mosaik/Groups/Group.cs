@@ -54,10 +54,9 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// <summary>The id that is derived from this node's options.</summary>
     internal GroupId ConfiguredId => _driver.Context.Definition.Id;
 
-    /// <summary>What the application has opened.</summary>
+    /// <summary>The definition that the application has opened.</summary>
     internal Protocol.Definitions.GroupDefinition Definition => _driver.Context.Definition;
 
-    /// <summary>The group's part in the node's readiness.</summary>
     internal GroupReadiness Readiness => _instance.Readiness;
 
     /// <summary>Gets the options in effect, which are those of the first <c>Join</c> call on this node.</summary>
@@ -111,7 +110,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// </summary>
     public CancellationToken LeadershipToken => _driver.LeadershipToken;
 
-    /// <summary>That of the machine, from which the group's id follows.</summary>
+    /// <summary>The state machine's signature, which is part of the group id.</summary>
     internal UniqueId Signature => _instance.Machine.Signature;
 
     /// <inheritdoc cref="GroupEnding.Failure"/>
@@ -126,19 +125,22 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// </summary>
     public bool IsAwaitingReplicas => _instance.Readiness.IsAwaitingReplicas;
 
-    /// <summary>The loop that owns the machine.</summary>
+    /// <summary>The loop that owns the state machine.</summary>
     internal GroupLoop Loop => _driver.Loop;
 
-    /// <summary>Majority: this node votes from now on, though it joined as a learner.</summary>
+    /// <summary>Promotes this node from learner to voter, in a group with a quorum.</summary>
     internal void BecomeVoter() => _driver.BecomeVoter();
 
     /// <summary>
-    /// Executes a command that its caller has encoded, whatever the machine replies: completes when it is committed and applied here.
+    /// Executes an already encoded command and ignores the reply. The task completes when the command is committed and applied on this
+    /// node.
     /// </summary>
-    /// <param name="command">The command, as an error carries it.</param>
-    /// <param name="encoded">Its bytes, within the limits. The log keeps them; nobody copies or checks them again.</param>
-    /// <param name="retry">How long it waits for a leader, and is submitted again when it is known to be lost.</param>
-    /// <param name="cancellationToken">Stops the observation and the repetition, not the command.</param>
+    /// <param name="command">The command, for use in exceptions.</param>
+    /// <param name="encoded">
+    /// The encoded command, which must be within the size limits. The log keeps the array without copying or validating it.
+    /// </param>
+    /// <param name="retry">How long to wait for a leader, and when to resubmit the command.</param>
+    /// <param name="cancellationToken">Cancels the wait and further retries. The command may still be executed.</param>
     internal ValueTask<LogIndex> ExecuteEncodedAsync(TCommand command, byte[] encoded, RetrySettings retry, CancellationToken cancellationToken)
     {
         var call = Submit(new CommandCall([encoded], encoded.Length, SubmitMode.Execute, Scheduler), retry, cancellationToken);
@@ -275,7 +277,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
             "At least one command is required.", nameof(commands));
     }
 
-    /// <summary>Encodes and queues, and only then becomes asynchronous.</summary>
+    /// <summary>Encodes and queues the commands synchronously, and returns a task for the result.</summary>
     private ValueTask<LogRange> ObserveAsync(TCommand[] commands, SubmitMode mode, CancellationToken cancellationToken)
     {
         var call = Submit(commands, mode, cancellationToken: cancellationToken);
@@ -331,7 +333,6 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         return call;
     }
 
-    /// <summary>What waits for the end of commands.</summary>
     private protected virtual CommandCall CallOf(ReadOnlyMemory<byte>[] encoded, long bytes, SubmitMode mode) =>
         new(encoded, bytes, mode, Scheduler);
 

@@ -10,7 +10,7 @@ namespace Mosaik.Groups;
 /// The connections (bonds) between this node and the other members of a group, ordered by peer id. The collection is
 /// thread-safe, and each enumeration or count reads an immutable snapshot.
 /// </summary>
-[SuppressMessage("Naming", "CA1710", Justification = "the field's word is enough")]
+[SuppressMessage("Naming", "CA1710", Justification = "the domain term needs no suffix")]
 public sealed class GroupBonds : IReadOnlyCollection<Bond>
 {
     private readonly ObservedValue<Snapshot> _value;
@@ -62,7 +62,7 @@ public sealed class GroupBonds : IReadOnlyCollection<Bond>
     /// <inheritdoc/>
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-    /// <summary>One more; it takes the place of an earlier one with the same peer.</summary>
+    /// <summary>Adds a bond, replacing any bond with the same peer.</summary>
     internal void Add(Bond bond)
     {
         var others = _value.Current.Bonds.RemoveAll(b => b.PeerId == bond.PeerId);
@@ -74,7 +74,7 @@ public sealed class GroupBonds : IReadOnlyCollection<Bond>
 
     internal void Fail(Exception error) => _value.Fail(error);
 
-    /// <param name="Bonds">Ascending by peer.</param>
-    /// <param name="Version">How often it has changed.</param>
+    /// <param name="Bonds">The bonds, ordered by peer id.</param>
+    /// <param name="Version">The number of changes so far.</param>
     internal sealed record Snapshot(ImmutableArray<Bond> Bonds, long Version);
 }

@@ -31,7 +31,7 @@ public readonly record struct GroupCondition : IEquatable<GroupCondition>
     /// <summary>Gets whether the condition is currently met.</summary>
     public bool IsMet => _isMet is not null && _isMet() != _inverted;
 
-    /// <summary>The clock of its node.</summary>
+    /// <summary>The node's clock.</summary>
     internal TimeProvider Time => _time ?? TimeProvider.System;
 
     /// <summary>Returns the negation of this condition.</summary>
@@ -73,10 +73,10 @@ public readonly record struct GroupCondition : IEquatable<GroupCondition>
     /// <inheritdoc/>
     public override int GetHashCode() => HashCode.Combine(_isMet, _inverted);
 
-    /// <summary>A condition on a published value.</summary>
+    /// <summary>Creates a condition on an observed value.</summary>
     /// <param name="value">The value.</param>
-    /// <param name="predicate">Whether it is met.</param>
-    /// <param name="whyNever">The reason why it will not be met any more: whoever waits for it gets that.</param>
+    /// <param name="predicate">Tests whether the condition is met.</param>
+    /// <param name="whyNever">Returns the exception for waiters if the condition can no longer be met, and otherwise null.</param>
     internal static GroupCondition On<T>(ObservedValue<T> value, Func<T, bool> predicate, Func<T, Exception?>? whyNever = null)
         where T : class => new(
         () => predicate(value.Current),
@@ -85,10 +85,10 @@ public readonly record struct GroupCondition : IEquatable<GroupCondition>
         inverted: false,
         value.Time);
 
-    /// <summary>For a value that does not meet a condition: false, or the reason why none will.</summary>
+    /// <summary>Throws if an unmet condition can no longer be met, and otherwise returns false.</summary>
     internal static bool Misses<T>(Func<T, Exception?>? whyNever, T value) => whyNever?.Invoke(value) is { } error ? throw error : false;
 
-    /// <summary>Something that is counted, and met again whenever the count has grown since the last wait.</summary>
+    /// <summary>Creates a condition that is met whenever a counter has increased since the last wait.</summary>
     internal static GroupCondition EachTime<T>(ObservedValue<T> value, Func<T, long> count, bool isMetNow, Func<T, Exception?> whyNever)
         where T : class
     {

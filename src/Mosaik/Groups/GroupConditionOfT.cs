@@ -50,7 +50,7 @@ public readonly record struct GroupCondition<TValue> : IEquatable<GroupCondition
         await TimeLimit.WaitAsync(
             async token => met = await self.WaitAsync(token).ConfigureAwait(false), timeout, _time ?? TimeProvider.System, "a group",
             cancellationToken).ConfigureAwait(false);
-        return met!; // the wait has ended, so it is set
+        return met!; // the completed wait has set it
     }
 
     /// <summary>
@@ -65,11 +65,11 @@ public readonly record struct GroupCondition<TValue> : IEquatable<GroupCondition
     /// <inheritdoc/>
     public override int GetHashCode() => _isMet?.GetHashCode() ?? 0;
 
-    /// <summary>A condition on a published value.</summary>
+    /// <summary>Creates a condition on an observed value.</summary>
     /// <param name="value">The value.</param>
-    /// <param name="predicate">Whether it is met.</param>
-    /// <param name="select">What it yields.</param>
-    /// <param name="whyNever">The reason why it will not be met any more: whoever waits for it gets that.</param>
+    /// <param name="predicate">Tests whether the condition is met.</param>
+    /// <param name="select">Selects the result of the wait.</param>
+    /// <param name="whyNever">Returns the exception for waiters if the condition can no longer be met, and otherwise null.</param>
     internal static GroupCondition<TValue> On<T>(
         ObservedValue<T> value, Func<T, bool> predicate, Func<T, TValue> select, Func<T, Exception?>? whyNever = null)
         where T : class => new(

@@ -28,7 +28,7 @@ public sealed class GroupKey : IEquatable<GroupKey>
     /// <summary>The secret itself, for the proof of membership.</summary>
     internal UniqueId Secret => _secret;
 
-    /// <summary>False if the key follows from names that every node of the network may know, so that an operator need not prove it.</summary>
+    /// <summary>False if the key is derived from names that every node may know, so that an operator need not prove knowledge of it.</summary>
     internal bool IsSecret { get; private init; } = true;
 
     /// <summary>Creates a key that only identifies its group, and does not protect it.</summary>

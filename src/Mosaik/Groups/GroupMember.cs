@@ -43,7 +43,7 @@ public readonly partial record struct GroupMember(PeerId PeerId, Incarnation Inc
             return false;
         }
 
-        // Compared only, never used as a key: what is no point of the curve is a member that nobody can be bonded to.
+        // The id is only compared, never used as a public key. An invalid curve point is harmless, because no peer can have that id.
         member = new GroupMember(
             PeerId.FromRawUnchecked(bytes[..PeerId.Length]), Incarnation.FromRaw(bytes[PeerId.Length..]));
         return true;

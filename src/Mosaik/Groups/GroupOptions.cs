@@ -27,7 +27,7 @@ public sealed record GroupOptions
     [AffectsGroupId]
     public Safety Safety { get; init => (field, NamesSafety) = (value, new(true)); } = Safety.Available;
 
-    /// <summary>Whether <see cref="Safety"/> was set.</summary>
+    /// <summary>Whether <see cref="Safety"/> was set explicitly.</summary>
     internal Uncompared<bool> NamesSafety { get; private init; }
 
     /// <summary>
@@ -80,7 +80,9 @@ public sealed record GroupOptions
     /// </summary>
     public bool AllowEmptyStart { get; init; }
 
-    /// <summary>What to do if the name exists with another definition, where <see cref="AllowEmptyStart"/> is no option; null gives the usual advice.</summary>
+    /// <summary>
+    /// The advice for a definition conflict, for types that do not offer <see cref="AllowEmptyStart"/>. Null selects the default advice.
+    /// </summary>
     internal string? ConflictFix { get; init; }
 
     /// <summary>
@@ -191,7 +193,9 @@ public sealed record GroupOptions
     /// </summary>
     public string? Name { get; init; }
 
-    /// <summary>Set for a collection: its name, or null where this process knows only the id; and whether other nodes may learn it.</summary>
+    /// <summary>
+    /// Set only for a collection: its name (null if this process knows only the id), and whether the name may be shared with other nodes.
+    /// </summary>
     internal (string? Name, bool IsTold)? Collection { get; init; }
 
     /// <summary>Whether <see cref="Name"/> identifies the group within its application, as in a .NET host.</summary>
@@ -200,7 +204,7 @@ public sealed record GroupOptions
     /// <summary>Whether commands have spans. A work queue traces its jobs instead of its batches and lease renewals.</summary>
     internal bool IsTraced { get; init; } = true;
 
-    /// <summary>For the simulation: a member that neither sends nor reads extensions, as one of Rust.</summary>
+    /// <summary>For simulations: whether to act like a Rust member, which neither sends nor reads the .NET extensions.</summary>
     internal bool IsPlain { get; init; }
 
     /// <summary>
@@ -209,7 +213,7 @@ public sealed record GroupOptions
     /// </summary>
     public TimeSpan? QuorumHoldTime { get; init; }
 
-    /// <summary>What the group is, for people who look at its folder; null = the type of its machine.</summary>
+    /// <summary>A description of the group for operators who inspect its directory. If null, the state machine's type name is used.</summary>
     internal string? Label { get; init; }
 
     /// <summary>The types of a collection, whose state machine has only bytes as commands.</summary>
@@ -218,7 +222,7 @@ public sealed record GroupOptions
     /// <summary>For tests: how many calls of <see cref="RepeatableCalls"/> are remembered. All members must agree.</summary>
     internal int RememberedCalls { get; init; } = AppliedCalls.Capacity;
 
-    /// <summary>What this process says of itself; null in profiles without roles.</summary>
+    /// <summary>The role that this node announces to peers, or null if the safety mode has no roles.</summary>
     internal GroupRole? AnnouncedRole => Safety.Digest is null ? null : Role ?? GroupRole.Voter;
 
     /// <summary>Validates the options.</summary>

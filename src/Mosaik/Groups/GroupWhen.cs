@@ -15,7 +15,7 @@ public sealed class GroupWhen
 
     internal GroupWhen(GroupId group, ObservedValue<GroupStatus> status) => (_group, _status) = (group, status);
 
-    /// <summary>What the conditions look at, for those of collections.</summary>
+    /// <summary>The observed status, from which collections build their own conditions.</summary>
     internal ObservedValue<GroupStatus> Status => _status;
 
     /// <summary>Returns a condition that is met while a leader is known, and yields the leader's id.</summary>
@@ -100,7 +100,7 @@ public sealed class GroupWhen
 
     private GroupCondition OnMember(Func<GroupStatus, bool> predicate) => GroupCondition.On(_status, predicate, WhyNever);
 
-    /// <summary>Why this node does not take part any more; null = it may.</summary>
+    /// <summary>Returns the exception for waiters if this node has diverged, and otherwise null.</summary>
     private GroupDivergedException? WhyNever(GroupStatus status) =>
         status.State == GroupState.Diverged ? new GroupDivergedException(_group, status.Core.DivergedAt ?? status.Committed) : null;
 }

@@ -33,7 +33,7 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
     public new ValueTask<ReplyAt<TReply>> ExecuteAsync(TCommand command, CancellationToken cancellationToken = default)
     {
         var call = Submit(new ReadOnlySpan<TCommand>(in command), SubmitMode.Execute, cancellationToken: cancellationToken);
-        return Traced(call, FirstReplyAsync(command, (ReplyCall<TReply>)call, cancellationToken)); // as made below
+        return Traced(call, FirstReplyAsync(command, (ReplyCall<TReply>)call, cancellationToken)); // see CreateCall
     }
 
     /// <summary>
@@ -49,7 +49,7 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
         IEnumerable<TCommand> commands, CancellationToken cancellationToken = default)
     {
         var array = ToArray(commands);
-        var call = (ReplyCall<TReply>)Submit(array, SubmitMode.Execute, cancellationToken: cancellationToken); // as made below
+        var call = (ReplyCall<TReply>)Submit(array, SubmitMode.Execute, cancellationToken: cancellationToken); // see CreateCall
         return Traced(call, RepliesAsync(array, call, cancellationToken));
     }
 
@@ -94,10 +94,10 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
         return applied is null
             ? throw new GroupOfflineException<TCommand>(
                 Id, [command], OfflineOutcome.Unknown, OfflineReason.ReplyLost, new LogRange(index, index))
-            : new ReplyAt<TReply>((TReply)applied.Reply!, index); // of this machine
+            : new ReplyAt<TReply>((TReply)applied.Reply!, index); // this group's state machine has produced the reply
     }
 
-    /// <summary>As <see cref="Group{TCommand, TQuery, TResult}.ExecuteEncodedAsync"/>, and yields what the machine replied.</summary>
+    /// <summary>Like <see cref="Group{TCommand, TQuery, TResult}.ExecuteEncodedAsync"/>, but returns the state machine's reply.</summary>
     internal ValueTask<ReplyAt<TReply>> AskEncodedAsync(TCommand command, byte[] encoded, RetrySettings retry, CancellationToken cancellationToken)
     {
         var call = Submit(new ReplyCall<TReply>([encoded], encoded.Length, Scheduler), retry, cancellationToken);

@@ -21,8 +21,8 @@ public sealed record GroupsOptions
     public bool SharesTraces { get; init; } = true;
 
     /// <summary>
-    /// Whether all groups that this node has with another one use one connection; default true. Otherwise, as with Rust nodes, each has
-    /// one of its own, and two nodes have 512 groups in common at most.
+    /// Whether all groups that two nodes have in common share one connection. The default is true. Otherwise each group has its own
+    /// connection, as with Rust nodes, and two nodes can share at most 512 groups.
     /// </summary>
     internal bool SharesConnections { get; init; } = true;
 

@@ -24,12 +24,10 @@ public readonly record struct LeadershipPreference
     /// <summary>Gets whether this preference is <see cref="Observer"/>.</summary>
     public bool IsObserver { get; }
 
-    /// <summary>
-    /// An observer, unless all candidates lack what it has: then it leads, because nobody else could.
-    /// </summary>
+    /// <summary>An observer that becomes leader as a last resort, when every candidate lacks entries that it has.</summary>
     internal static LeadershipPreference StandIn => new(0, isObserver: true) { StandsIn = true };
 
-    /// <summary>Whether the node leads when nobody else could.</summary>
+    /// <summary>Whether this preference is <see cref="StandIn"/>.</summary>
     internal bool StandsIn { get; private init; }
 
     /// <summary>Gets the multiplier for the node's election timeouts, which is 1 for <see cref="Normal"/>.</summary>

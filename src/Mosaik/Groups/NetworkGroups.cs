@@ -44,10 +44,10 @@ public sealed class NetworkGroups
 
     internal GroupsContext Context { get; }
 
-    /// <summary>Happens when the node joins a group for the first time.</summary>
+    /// <summary>Completes when the node joins its first group.</summary>
     internal Completion FirstJoined { get; }
 
-    /// <summary>Those of the groups that are joined now.</summary>
+    /// <summary>The drivers of the currently joined groups.</summary>
     internal GroupDriver[] Drivers
     {
         get
@@ -153,10 +153,9 @@ public sealed class NetworkGroups
     /// <exception cref="NetworkClosedException">The node is stopping.</exception>
     public Group<Unit, Unit, Unit> Join(GroupKey key, GroupOptions? options = null) => Join(key, new NoOp(), options);
 
-    /// <summary>A group of this node, for the acceptor.</summary>
+    /// <summary>Returns the driver of a joined group, or null.</summary>
     internal GroupDriver? Find(GroupId group) => Context.Definitions.Find(group);
 
-    /// <summary>The catalog has changed.</summary>
     internal void OnCatalogUpdate(CatalogUpdate update)
     {
         Context.Cluster.Refresh();
@@ -164,14 +163,17 @@ public sealed class NetworkGroups
             driver.OnCatalogUpdate(update);
     }
 
-    /// <summary>Something has changed that all groups look at by themselves: who has answered, or whether a twin keeps this node out.</summary>
+    /// <summary>
+    /// Wakes all groups after a change of state that they poll: which seed peers have responded, or whether another process has this node's
+    /// identity.
+    /// </summary>
     internal void WakeAll()
     {
         foreach (var driver in Drivers)
             driver.Loop.Wake();
     }
 
-    /// <summary>A handle was closed; the last one takes its group with it.</summary>
+    /// <summary>Releases a handle, and leaves the group if it was the last one.</summary>
     internal async ValueTask ReleaseAsync(GroupInstance instance)
     {
         lock (_lock)
@@ -182,7 +184,7 @@ public sealed class NetworkGroups
             RemoveUnderLock(instance, isGraceful: true);
         }
 
-        await instance.Driver.StopAsync(isGraceful: true).ConfigureAwait(false); // begun above
+        await instance.Driver.StopAsync(isGraceful: true).ConfigureAwait(false); // RemoveUnderLock has started it
     }
 
     /// <summary>Hands this node's votes over before the node stops, for a host that allows more time than the node's shutdown timeout.</summary>
@@ -212,7 +214,7 @@ public sealed class NetworkGroups
     }
 
     /// <summary>
-    /// What a second call wanted otherwise; another machine object counts, because it may have a state.
+    /// Lists the arguments of a repeated join that are ignored. The state machine is listed because the new instance may have state.
     /// </summary>
     private static List<string> Differences(Type machineType, GroupOptions first, GroupOptions second)
     {
@@ -225,8 +227,8 @@ public sealed class NetworkGroups
     }
 
     /// <summary>
-    /// The definitions that compete with this one: those of a collection's name, those of a hosted group's key and signature, and for any
-    /// other group those that differ only in the safety mode, the format or the name of the state machine's class.
+    /// Returns the id shared by all definitions that conflict with this one. For a collection, they have the same name. For a hosted group,
+    /// they have the same key and signature. Otherwise they differ only in the safety mode, the format or the state machine's class name.
     /// </summary>
     private static UniqueId FamilyOf(GroupKey key, GroupId namelessId, UniqueId signature, GroupOptions options) =>
         options.Collection is not null ? GroupDefinition.FamilyOfCollection(key)
@@ -236,7 +238,7 @@ public sealed class NetworkGroups
     private static string LabelOf<TCommand, TQuery, TResult>(GroupMachine<TCommand, TQuery, TResult> adapter, GroupOptions options) =>
         options.Label ?? (adapter.Format.IsPostcard ? adapter.MachineType.Name : $"{adapter.MachineType.Name} ({adapter.Format})");
 
-    /// <summary>One handle more to a group, which is joined if it was not.</summary>
+    /// <summary>Adds a handle to a group, and joins the group if necessary.</summary>
     private GroupInstance<TCommand, TQuery, TResult> Enter<TCommand, TQuery, TResult>(
         GroupKey key,
         IStateMachine<TCommand, TQuery, TResult> machine,
@@ -296,14 +298,14 @@ public sealed class NetworkGroups
 
     private DatumFormat FormatOf(GroupOptions? options) => options?.Format ?? Context.DefaultFormat;
 
-    /// <summary>Options that name no safety get that of the node. A machine that only observes cannot vote.</summary>
+    /// <summary>Applies the node's default safety mode unless the options specify one. An observer then joins as a learner.</summary>
     private GroupOptions WithSafety(GroupOptions options, Func<LeadershipPreference> preference) => options.NamesSafety.Value ? options : options with
     {
         Safety = Context.DefaultSafety,
         Role = options.Role ?? (Context.DefaultSafety.RosterSize > 0 && preference().IsObserver ? GroupRole.Learner : null),
     };
 
-    /// <summary>The options, as far as they depend on who this node is and what it has.</summary>
+    /// <summary>Validates and adjusts the options that depend on this node's id and data directory.</summary>
     private GroupOptions ForThisNode(GroupOptions options)
     {
         if (options.IsStored == true && Context.Data is null)
@@ -318,7 +320,7 @@ public sealed class NetworkGroups
                 + "NetworkOptions.DataDirectory");
     }
 
-    /// <summary>Makes a group once it has a place in the node's entry: one that does not fit there is refused before it exists.</summary>
+    /// <summary>Adds a group to the peer entry and then creates it, so that a group that does not fit is rejected before it exists.</summary>
     private T Listed<T>(GroupDefinition definition, GroupOptions options, Func<GroupListing, T> create)
         where T : GroupInstance
     {

@@ -24,13 +24,13 @@ public abstract record Safety
     /// </summary>
     public static Safety Available { get; } = new AvailableProfile();
 
-    /// <summary>The digest that enters the group's id; null for <see cref="Available"/>.</summary>
+    /// <summary>The digest that is part of the group id; null for <see cref="Available"/>.</summary>
     internal abstract UniqueId? Digest { get; }
 
-    /// <summary>How many voters the roster has; 0 = there is none.</summary>
+    /// <summary>The number of voters, or 0 if the mode has no voter set.</summary>
     internal virtual int RosterSize => 0;
 
-    /// <summary>As it is written in settings.</summary>
+    /// <summary>The mode as it is written in the configuration.</summary>
     internal abstract string Text { get; }
 
     /// <summary>
@@ -80,13 +80,13 @@ public abstract record Safety
     /// <summary>Whether a peer may be a voter.</summary>
     internal virtual bool Admits(PeerId peer) => true;
 
-    /// <summary>Checks the profile's own values.</summary>
-    /// <exception cref="MosaikConfigurationException">A value cannot work.</exception>
+    /// <summary>Validates the mode's parameters.</summary>
+    /// <exception cref="MosaikConfigurationException">A parameter is invalid.</exception>
     internal virtual void Validate()
     {
     }
 
-    /// <summary>What members must agree on, hashed.</summary>
+    /// <summary>Hashes the parameters that all members must agree on.</summary>
     private static UniqueId DigestOf(byte profile, int size, byte preVote, IEnumerable<PeerId> voters)
     {
         var bytes = new List<byte>(DigestLabel) { profile };

@@ -3,16 +3,16 @@ namespace Mosaik.Storage;
 /// <summary>An open file of an <see cref="IDisk"/>. Calls block.</summary>
 internal interface IDiskFile : IDisposable
 {
-    /// <summary>Its size in bytes.</summary>
+    /// <summary>The file's size in bytes.</summary>
     long Length { get; }
 
-    /// <summary>Reads; what lies behind the end is zero.</summary>
+    /// <summary>Reads at an offset. Bytes beyond the end of the file read as zeros.</summary>
     void Read(long at, Span<byte> into);
 
-    /// <summary>Writes, behind the end too.</summary>
+    /// <summary>Writes at an offset, extending the file if necessary.</summary>
     void Write(long at, ReadOnlySpan<byte> bytes);
 
-    /// <summary>Puts everything that was written on the disk.</summary>
-    /// <exception cref="IOException">It is not there, and the file must not be relied on any more.</exception>
+    /// <summary>Makes all writes durable (fsync).</summary>
+    /// <exception cref="IOException">The flush has failed, and the file's content can no longer be trusted.</exception>
     void Flush();
 }

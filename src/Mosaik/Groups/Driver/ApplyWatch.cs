@@ -4,13 +4,16 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver;
 
 /// <summary>
-/// Notices commands that take too long to apply. The whole group stands still on this node meanwhile, for ever if the
-/// machine waits for its own group.
+/// Logs commands that take too long to apply. Such a command stalls the group on this node, and deadlocks if the state machine waits for
+/// its own group.
 /// </summary>
-/// <remarks>The loop says when it begins and ends; a timer looks at most every <see cref="Limit"/>.</remarks>
+/// <remarks>
+/// The group's loop calls <see cref="Begin"/> and <see cref="End"/>, and a timer checks whether <see cref="Limit"/> has passed between
+/// them.
+/// </remarks>
 internal sealed class ApplyWatch(TimeProvider time, ILogger logger, GroupId group) : IDisposable
 {
-    /// <summary>How long applying may take before it is said.</summary>
+    /// <summary>How long applying may take before it is logged.</summary>
     public static readonly TimeSpan Limit = TimeSpan.FromSeconds(5);
 
     private readonly Lock _lock = new();
@@ -20,12 +23,12 @@ internal sealed class ApplyWatch(TimeProvider time, ILogger logger, GroupId grou
     private long _begunAt;
     private bool _isArmed;
 
-    /// <summary>The type of the machine that is watched. Set when the group is joined.</summary>
+    /// <summary>The type of the state machine. It is set when the group is joined.</summary>
     public Type? Machine { get; set; }
 
-    /// <summary>Commands are about to be applied.</summary>
-    /// <param name="command">The type of the first of them.</param>
-    /// <param name="count">How many.</param>
+    /// <summary>Starts timing a batch of commands.</summary>
+    /// <param name="command">The type of the first command.</param>
+    /// <param name="count">The number of commands.</param>
     public void Begin(Type command, int count)
     {
         lock (_lock)
@@ -35,13 +38,13 @@ internal sealed class ApplyWatch(TimeProvider time, ILogger logger, GroupId grou
                 return;
             _isArmed = true;
 
-            // Made by the loop, so that it keeps nothing of whoever joined the group.
+            // The timer is created on the loop, so that it does not capture the execution context of the caller that joined the group.
             _timer ??= time.CreateTimer(static self => ((ApplyWatch)self!).Look(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
             _timer.Change(Limit, Timeout.InfiniteTimeSpan);
         }
     }
 
-    /// <summary>They were applied.</summary>
+    /// <summary>Stops timing, because the batch has been applied.</summary>
     public void End()
     {
         lock (_lock)
@@ -68,7 +71,7 @@ internal sealed class ApplyWatch(TimeProvider time, ILogger logger, GroupId grou
             if (left > TimeSpan.Zero)
             {
                 _isArmed = true;
-                _timer!.Change(left, Timeout.InfiniteTimeSpan); // it is what calls this
+                _timer!.Change(left, Timeout.InfiniteTimeSpan); // this method is the timer's callback
                 return;
             }
 

@@ -4,14 +4,14 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>Whose entries have changed since the group's loop looked last. Any thread adds; what is added twice is one change.</summary>
+/// <summary>Collects the peers whose peer entries have changed since the group's loop last checked. Thread-safe.</summary>
 internal sealed class CatalogChanges
 {
     private readonly Lock _lock = new();
     private readonly SortedSet<PeerId> _peers = [];
     private bool _hasUpdate;
 
-    /// <summary>The catalog has changed, or the own entry was published.</summary>
+    /// <summary>Records a change of the catalog, or the publication of the local peer entry.</summary>
     public void Add(CatalogUpdate update)
     {
         lock (_lock)
@@ -23,7 +23,9 @@ internal sealed class CatalogChanges
         }
     }
 
-    /// <summary>The peers, ascending; false if there was no update, though there may be one without a peer.</summary>
+    /// <summary>
+    /// Returns the changed peers in ascending order and clears the set. Returns false if there was no update; an update may have no peers.
+    /// </summary>
     public bool TryTake([NotNullWhen(true)] out PeerId[]? peers)
     {
         peers = null;

@@ -3,9 +3,9 @@ using Mosaik.Groups.Protocol.Sync;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>What the core of a group is made of.</summary>
-/// <param name="Settings">Its settings.</param>
-/// <param name="Log">Where its entries are in memory.</param>
-/// <param name="Machine">The machine.</param>
-/// <param name="Sync">How members catch up; null = log replay.</param>
+/// <summary>The components from which a group's Raft core is created.</summary>
+/// <param name="Settings">The Raft settings.</param>
+/// <param name="Log">The in-memory log store.</param>
+/// <param name="Machine">The state machine.</param>
+/// <param name="Sync">The catch-up mechanism, or null for log replay.</param>
 internal sealed record CoreParts(RaftSettings Settings, ILogStore Log, IRaftMachine Machine, ISyncScheme? Sync);

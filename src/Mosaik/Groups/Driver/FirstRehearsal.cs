@@ -4,12 +4,12 @@ using Mosaik.Networking.Driver;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>Getting ready to lead: once per process, and beside everything else.</summary>
+/// <summary>Runs the JIT warm-up of the Raft leader's code in the background, once per process.</summary>
 internal static class FirstRehearsal
 {
     private static int HasBegun;
 
-    /// <summary>A group has come online. In a simulation nobody waits for a compiler.</summary>
+    /// <summary>Called when a group comes online. It does nothing under Native AOT or in a simulation, where JIT time does not matter.</summary>
     public static void Begin(GroupContext context, TaskSet tasks)
     {
         if (!RuntimeFeature.IsDynamicCodeCompiled || context.Scheduler != TaskScheduler.Default

@@ -5,11 +5,12 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver;
 
-// Asking the validators.
+// Ticket validation.
 internal sealed partial class GroupContext
 {
     /// <summary>
-    /// Whether all validators accept an entry now. They are user code: one that throws says no, and none runs in a turn of the loop.
+    /// Returns whether all ticket validators accept a peer entry. Validators are user code, so they never run on the group's loop, and an
+    /// exception counts as a rejection.
     /// </summary>
     public bool IsValid(PeerEntry entry, out Expiration expires)
     {

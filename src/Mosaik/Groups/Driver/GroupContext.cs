@@ -11,7 +11,7 @@ using Mosaik.Quic;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>What all parts of one group on one node share.</summary>
+/// <summary>The state and services that all components of one group on this node share.</summary>
 internal sealed partial class GroupContext(GroupsContext node, GroupKey key, GroupDefinition definition, GroupOptions options, GroupMetrics metrics)
 {
     private Resolution _joined = new(definition.Id, definition.Safety);
@@ -20,7 +20,6 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
 
     public GroupKey Key { get; } = key;
 
-    /// <summary>What the application has opened.</summary>
     public GroupDefinition Definition { get; } = definition;
 
     /// <summary>The id of the group that the node has joined. It differs from the definition's if the group exists with other voter counts.</summary>
@@ -29,13 +28,13 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     /// <summary>The safety mode that the group was bootstrapped with. <see cref="Options"/> has the configured one.</summary>
     public Safety Safety => Volatile.Read(ref _joined).Safety;
 
-    /// <summary>Whether the group has a quorum because <c>Replicas</c> is set, so that it runs on the same nodes as others of its kind.</summary>
+    /// <summary>Whether the group has a quorum because <c>Replicas</c> is set. All such groups run on the same nodes.</summary>
     public bool FollowsReplicas => CountsVoters && Options.Safety == Node.DefaultSafety;
 
-    /// <summary>Whether the node makes no bonds. The group's loop owns it.</summary>
+    /// <summary>Whether the group is suspended on this node and therefore creates no bonds. Only the group's loop uses it.</summary>
     public bool IsSuspended { get; set; }
 
-    /// <summary>For a hosted group: derived from its name and signature.</summary>
+    /// <summary>The identity of a hosted group, derived from its name and signature; otherwise null.</summary>
     public UniqueId? Identity { get; init; }
 
     /// <summary>The content of the file <c>group</c> in its directory.</summary>
@@ -53,37 +52,35 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
 
     public GroupMetrics Metrics { get; } = metrics;
 
-    /// <summary>The loop that owns the group's state.</summary>
     public GroupLoop Loop { get; } = new(node.Scheduler, node.TimeProvider);
 
-    /// <summary>The memory that this member has: drawn once per join, unless it is on a disk.</summary>
+    /// <summary>Identifies this member's Raft state. It is random for each join, unless it is restored from disk.</summary>
     public Incarnation Incarnation { get; private set; } = Incarnation.Random(node.Random);
 
-    /// <summary>Where the member has a disk: what was drawn for this join.</summary>
+    /// <summary>A random id for this join if <see cref="Incarnation"/> is persisted; otherwise null.</summary>
     public Incarnation? Start { get; private set; }
 
-    /// <summary>What the group is, for people who look at its folder.</summary>
+    /// <summary>A description of the group for operators who inspect its directory.</summary>
     public string Label { get; init; } = "";
 
-    /// <summary>What is told about the group to those who watch the network.</summary>
+    /// <summary>The statistics that the node reports to monitoring tools.</summary>
     public GroupStatistics Account { get; } = new(node, definition.Id, options.Collection is { IsTold: false } ? null : definition.Id.Name);
 
-    /// <summary>Runs on the loop before the machine is used.</summary>
+    /// <summary>A callback that runs on the loop before the state machine is first used.</summary>
     public Action? Prepare { get; set; }
 
-    /// <summary>Exists from the first conditional write of a collection with a quorum on this node. Belongs to the loop.</summary>
+    /// <summary>Created at this node's first conditional write to a collection with a quorum. Only the group's loop uses it.</summary>
     public RecentReplies? RecentReplies { get; set; }
 
-    /// <summary>Looks after the machine.</summary>
     public ApplyWatch ApplyWatch { get; } = new(node.TimeProvider, node.Logger, definition.Id);
 
-    /// <summary>Whether the machine refuses peers without extensions.</summary>
+    /// <summary>Whether the state machine requires peers to support the .NET extensions.</summary>
     public bool RequiresExtendedPeers { get; init; }
 
-    /// <summary>Whether messages of state sync are kept after they were looked at.</summary>
+    /// <summary>Whether state sync messages are retained after they have been handled.</summary>
     public bool KeepsStateSync { get; set; } = true;
 
-    /// <summary>Whether voters are counted, so that peers must say what they are.</summary>
+    /// <summary>Whether the safety mode requires a quorum of voters, so that peers must announce their role and incarnation.</summary>
     public bool CountsVoters => Options.Safety.Digest is not null;
 
     public NetworkId NetworkId => Node.NetworkId;
@@ -104,7 +101,7 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
 
     public TimeSpan Now => Node.Now;
 
-    /// <summary>The node joins the group under another id. It has no bond then.</summary>
+    /// <summary>Switches to another group id. The node must have no bonds in the group.</summary>
     public void MoveTo(GroupId id, Safety safety)
     {
         if (Definition.Id.Name is { } name)
@@ -114,9 +111,9 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
         Metrics.MoveTo(id);
     }
 
-    /// <summary>Another member starts, which has not made the promises of the one before it.</summary>
+    /// <summary>Creates a new incarnation, because the next Raft core does not retain the votes and log of the previous one.</summary>
     public void Forget() => (Start, Incarnation) = (null, Incarnation.Random(Random));
 
-    /// <summary>This member is the one that its folder remembers. Before there is a bond.</summary>
+    /// <summary>Adopts the incarnation that is stored on disk. It must be called before any bond exists.</summary>
     public void Remember(Incarnation incarnation) => (Start, Incarnation) = (Incarnation, incarnation);
 }

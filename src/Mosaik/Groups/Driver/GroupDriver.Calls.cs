@@ -4,10 +4,9 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver;
 
-// The members that a call uses when the loop starts it.
+// The methods and properties that a GroupCall uses when the loop starts it.
 internal sealed partial class GroupDriver
 {
-    /// <summary>The last committed entry.</summary>
     public LogCursor Committed
     {
         get

@@ -14,7 +14,7 @@ internal sealed partial class GroupDriver
 
     private static readonly TimeSpan DrainTime = TimeSpan.FromMilliseconds(500);
 
-    // The last part of a voter's time, in which the leader reduces the voter set if it must.
+    // The last part of the vote handover timeout, during which the leader shrinks the voter set if there is no standby.
     private static readonly TimeSpan UrgentTime = TimeSpan.FromSeconds(3);
 
     private static readonly TimeSpan StepDownTime = TimeSpan.FromSeconds(1);
@@ -32,7 +32,7 @@ internal sealed partial class GroupDriver
     /// The first step of a graceful leave: refuses new calls, completes those in flight, and waits until the group can do without this member's
     /// vote. A second call waits for the first.
     /// </summary>
-    /// <param name="patience">The longest wait for a standby.</param>
+    /// <param name="patience">The maximum time to wait for a standby voter.</param>
     public Task HandOverVoteAsync(TimeSpan patience) => _ending.BeginVoteHandover(() => DrainAndWaitAsync(patience));
 
     /// <summary>Transfers leadership and stays in the group. Returns whether this node is not the leader afterwards.</summary>
@@ -106,7 +106,7 @@ internal sealed partial class GroupDriver
         }
     }
 
-    /// <summary>Waits briefly for the calls in flight. False if the loop does not run: it has ended, or the state machine blocks it.</summary>
+    /// <summary>Waits briefly for the calls in flight. Returns false if the loop has stopped or the state machine blocks it.</summary>
     private async Task<bool> TryDrainAsync(CancellationToken cancellationToken)
     {
         Completion? drained = null;
@@ -120,13 +120,16 @@ internal sealed partial class GroupDriver
         }
         catch (OperationCanceledException)
         {
-            // Calls that are still open can complete until the group ends, and fail then.
+            // Calls that are still in flight may complete until the group stops, and fail otherwise.
         }
 
         return drained is not null;
     }
 
-    /// <summary>Transfers leadership, if any, and waits: the successor may need this node's vote, which takes an fsync in Majority.</summary>
+    /// <summary>
+    /// Transfers leadership if this node is the leader. It then waits, because the successor may need this node's vote, which requires an
+    /// fsync in Majority.
+    /// </summary>
     private Task HandOverAsync() => HandOverAsync(_context.CountsVoters ? StepDownTime : HandOverTime);
 
     private async Task HandOverAsync(TimeSpan patience)

@@ -51,7 +51,10 @@ internal sealed partial class GroupDriver
         Journal?.History = gate.Claim.History;
     }
 
-    /// <summary>Resets the state machine after a yield. That happens only now, because the previous member's journal may have needed a snapshot.</summary>
+    /// <summary>
+    /// Resets the state machine after its history has yielded to another. The reset is deferred until the restart, because closing the
+    /// previous journal may need a snapshot.
+    /// </summary>
     /// <exception cref="GroupDivergedException">The state machine cannot be reset, so the process has to restart.</exception>
     private void DiscardState(HistoryYield yield)
     {

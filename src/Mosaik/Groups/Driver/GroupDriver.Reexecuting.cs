@@ -5,7 +5,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver;
 
-// The members that the re-executor uses before it re-executes a rolled-back command.
+// The state that the Reexecutor checks before it re-executes a rolled-back command.
 internal sealed partial class GroupDriver
 {
     public GroupContext Context => _context;

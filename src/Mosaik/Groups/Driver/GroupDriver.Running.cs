@@ -5,7 +5,8 @@ using Mosaik.Groups.Protocol.Raft;
 
 namespace Mosaik.Groups.Driver;
 
-// The loop's lifecycle: it starts a member, runs its steps, and persists what is pending. Usually there is one member; see GroupMembership.
+// The loop's lifecycle: it starts a member (a Raft core with its directory), runs its steps, and persists pending writes. GroupMembership
+// decides when the member must be replaced, which is rare.
 internal sealed partial class GroupDriver
 {
     /// <summary>The member's disk statistics, or null if it has no directory.</summary>

@@ -51,7 +51,7 @@ internal sealed partial class GroupDriver : IBondObserver
 
     /// <param name="context">The group's context.</param>
     /// <param name="parts">The settings, log, state machine and catch-up scheme for the Raft core.</param>
-    /// <param name="listing">The group's place in the node's registry.</param>
+    /// <param name="listing">The group's registration on this node.</param>
     /// <param name="data">The node's data directory, or null if the group is in memory.</param>
     /// <param name="failed">Is called when the group has stopped because of a failure.</param>
     public GroupDriver(GroupContext context, CoreParts parts, GroupListing listing, DataFolder? data, Action<GroupDriver> failed)
@@ -83,7 +83,6 @@ internal sealed partial class GroupDriver : IBondObserver
     /// <summary>The queue to which handles add their calls.</summary>
     public CallQueue Calls => _calls.Queue;
 
-    /// <summary>The published status of the group.</summary>
     public ObservedValue<GroupStatus> Status => _publisher.Status;
 
     /// <summary>Publishes the entries that were rolled back.</summary>
@@ -101,7 +100,6 @@ internal sealed partial class GroupDriver : IBondObserver
     /// <inheritdoc cref="GroupEnding.Failure"/>
     public Exception? Failure => _ending.Failure;
 
-    /// <summary>The type of the user's state machine.</summary>
     public Type? MachineType => _context.ApplyWatch.Machine;
 
     /// <summary>The tracing spans of applied commands. Only the loop uses them.</summary>
@@ -125,7 +123,6 @@ internal sealed partial class GroupDriver : IBondObserver
     /// <inheritdoc/>
     bool IBondObserver.IsResized => _core.IsResized;
 
-    /// <summary>Starts the loop.</summary>
     public void Start()
     {
         _context.Metrics.Joined();
@@ -299,7 +296,7 @@ internal sealed partial class GroupDriver : IBondObserver
                 _core.OnPulse(bond.PeerId, CoveredBy(pulse.HeardAt), CoveredBy(pulse.AnsweredAt), _context.Now, _batches.Filling);
         }
 
-        // Silence starts when the next pulse is due. Otherwise an idle group would tolerate shorter pauses than a busy one.
+        // The timeout starts when the next shared heartbeat is due. Otherwise an idle group would tolerate shorter pauses than a busy one.
         TimeSpan CoveredBy(TimeSpan pulse) => new(Math.Min((pulse + _parts.Settings.HeartbeatInterval).Ticks, _context.Now.Ticks));
     }
 
@@ -363,7 +360,7 @@ internal sealed partial class GroupDriver : IBondObserver
         if (Traces.NextDeadline is var unclaimed && unclaimed < next)
             next = unclaimed;
 
-        // A more distant deadline needs no timer: the next heartbeat wakes the loop if that deadline still applies.
+        // A later deadline needs no timer: the next heartbeat wakes the loop if that deadline still applies.
         if (_core.QuiescenceDeadline is var rest && rest < next && rest <= _context.Now + _parts.Settings.HeartbeatInterval)
             next = rest;
         if (_calls.NextDeadline(_promotion) is var waiting && waiting < next)

@@ -2,7 +2,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>How far the end of a group on this node has come. Thread-safe.</summary>
+/// <summary>Tracks the shutdown of a group on this node. Thread-safe.</summary>
 internal sealed class GroupEnding(TaskScheduler scheduler)
 {
     private readonly Lock _lock = new();
@@ -11,19 +11,17 @@ internal sealed class GroupEnding(TaskScheduler scheduler)
     private Task? _voteHandover;
     private bool _isDue;
 
-    /// <summary>Completes when the group has ended on this node; faults with the cause if it failed.</summary>
+    /// <summary>Completes when the group has stopped on this node, and faults with the cause if it failed.</summary>
     public Task Completion => _ended.WaitAsync().AsTask();
 
-    /// <summary>Why the group has failed; null while it runs, and after it was left.</summary>
+    /// <summary>The cause of the group's failure, or null if it is running or was left normally.</summary>
     public Exception? Failure => _ended.Error;
 
-    /// <summary>Whether the loop stops before its next turn.</summary>
     public bool IsDue => Volatile.Read(ref _isDue);
 
-    /// <summary>Whether the group is being left.</summary>
     public bool HasBegun => Volatile.Read(ref _leaving) is not null;
 
-    /// <summary>Begins to leave. Whoever asks again waits for the same.</summary>
+    /// <summary>Starts leaving the group. Later calls wait for the same operation.</summary>
     public Task Begin(Func<Task> leave)
     {
         // Each caller gets its own task, because the runtime resumes the second awaiter of a task on the thread pool.
@@ -31,17 +29,16 @@ internal sealed class GroupEnding(TaskScheduler scheduler)
             return Task.WhenAll(_leaving ??= scheduler.Start(leave), Task.CompletedTask);
     }
 
-    /// <summary>Begins the vote handover, which may precede leaving. Whoever asks again waits for the same.</summary>
+    /// <summary>Starts the vote handover, which may precede leaving. Later calls wait for the same operation.</summary>
     public Task BeginVoteHandover(Func<Task> handOver)
     {
         lock (_lock)
             return _voteHandover ??= scheduler.Start(handOver);
     }
 
-    /// <summary>All bonds have ended: so may the loop.</summary>
+    /// <summary>Lets the loop exit before its next step. It is called after all bonds are closed.</summary>
     public void StopLoop() => Volatile.Write(ref _isDue, true);
 
-    /// <summary>The group has ended.</summary>
     public void Complete(Exception? failure)
     {
         if (failure is null)

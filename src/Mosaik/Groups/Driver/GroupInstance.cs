@@ -16,16 +16,15 @@ internal abstract class GroupInstance(GroupDriver driver, GroupListing listing, 
 
     public GroupId Id => driver.GroupId;
 
-    /// <summary>The CLR type of the machine.</summary>
     public abstract Type MachineType { get; }
 
-    /// <summary>Whether the machine's replies are passed on.</summary>
+    /// <summary>Whether callers receive the state machine's replies.</summary>
     public abstract bool HasReplies { get; }
 
-    /// <summary>How many handles are open. Under the lock of the network's groups.</summary>
+    /// <summary>The number of open handles. The lock of <see cref="NetworkGroups"/> protects it.</summary>
     public int Handles { get; set; }
 
-    /// <summary>Its part in the node's readiness. Set before anybody sees the instance.</summary>
+    /// <summary>The group's readiness check. It is set before the instance is published.</summary>
     public GroupReadiness Readiness { get; set; } = null!; // see the summary
 }
 

@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>A key as 32 raw bytes.</summary>
+/// <summary>Serializes a <see cref="GroupKey"/> as 32 raw bytes.</summary>
 internal sealed class GroupKeyPostcardConverter : PostcardConverter<GroupKey>
 {
     public override int MinimumSize => GroupKey.Length;

@@ -22,16 +22,14 @@ internal sealed class GroupLoop(TaskScheduler scheduler, TimeProvider timeProvid
     /// <summary>Whether the current thread is running a step of this loop.</summary>
     public bool IsCurrent => Volatile.Read(ref _thread) == Environment.CurrentManagedThreadId;
 
-    /// <summary>Whether the loop has stopped.</summary>
     public bool HasEnded => Volatile.Read(ref _hasEnded);
 
     /// <summary>
-    /// The last time at which a silent peer delayed the bootstrap. Calls time out from then on, or a program that writes at startup would exit
-    /// before the delay is over, at every start. Thread-safe.
+    /// The last time at which an unresponsive peer delayed the bootstrap. Call timeouts start no earlier than this. Otherwise a program
+    /// that writes at startup would always exit before the delay is over.
     /// </summary>
     public TimeSpan TimeoutsStartAt { get => new(Volatile.Read(ref _timeoutsStartAt)); set => Volatile.Write(ref _timeoutsStartAt, value.Ticks); }
 
-    /// <summary>Whether posted work is waiting.</summary>
     public bool HasItems => _items.Count > 0;
 
     /// <summary>
@@ -53,7 +51,6 @@ internal sealed class GroupLoop(TaskScheduler scheduler, TimeProvider timeProvid
         return await posting.ConfigureAwait(false) && await answer.WaitAsync().ConfigureAwait(false);
     }
 
-    /// <summary>Makes the loop run a step.</summary>
     public void Wake() => _wake.Set();
 
     /// <summary>Makes the loop run a step on this thread, for a caller that is about to await.</summary>

@@ -52,7 +52,6 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     /// <inheritdoc cref="RaftSettings.MaxLevel"/>
     public int MaxLevel => (Machine as IFeatureLevels<TCommand>)?.MaxFeatureLevel ?? 1;
 
-    /// <summary>The id of the group that the state machine belongs to.</summary>
     public GroupId GroupId => _context?.GroupId ?? default;
 
     /// <summary>The group's loop. It is set when the state machine enters a group, as are the next four properties.</summary>
@@ -278,7 +277,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     }
 
     /// <inheritdoc/>
-    [SuppressMessage("Design", "CA1031", Justification = "user code; a check that fails says no")]
+    [SuppressMessage("Design", "CA1031", Justification = "user code; an exception counts as a rejection")]
     public bool IsWellFormed(ReadOnlySpan<byte> command)
     {
         try
@@ -316,7 +315,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
 
     private void Renew()
     {
-        ((IResettable)Machine).Reset(); // Enter has checked the type
+        ((IResettable)Machine).Reset(); // Attach has checked the type
         _use.HasState = false;
     }
 

@@ -10,14 +10,14 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>Decides as which member a node takes part in an open group, and when it is suspended or has to start as another member.</summary>
+/// <summary>Manages this node's member of an open group: starts it, suspends it, and decides when it must be replaced.</summary>
 /// <remarks>
-/// A member is one Raft core with its directory. Handles, calls and the published status outlive it. The node starts another member when it finds the
-/// group under another id, when a suspension that kept the directory closed is over, when it converts a seed, and when its history yields
-/// to another one. Only the group's loop uses this class.
+/// A member is one Raft core with its directory. Handles, calls and the published status outlive it. The node starts a new member when it
+/// finds the group under another id, when a suspension that kept the directory closed is over, when it converts stored Available data (a
+/// seed) to Majority, and when its history yields to another history. Only the group's loop uses this class.
 /// </remarks>
 /// <param name="context">The group's context.</param>
-/// <param name="listing">The group's place in the node's registry.</param>
+/// <param name="listing">The group's registration on this node.</param>
 /// <param name="data">The node's data directory, or null if the group is in memory.</param>
 /// <param name="isLeaving">Whether the application is leaving the group.</param>
 internal sealed class GroupMembership(GroupContext context, GroupListing listing, DataFolder? data, Func<bool> isLeaving)
@@ -46,7 +46,8 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
     private (Term Term, GroupMember Leader)? _followed;
     private HistoryConflict? _reported;
 
-    // The last yield until the node is online again, and whether the files of that history are still in place.
+    // The last decision to yield to another history, kept until the node is online again, and whether the old files must still be moved
+    // aside.
     private HistoryYield? _yield;
     private bool _mustSetAside;
 
@@ -124,7 +125,7 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
         Apply(bonds);
     }
 
-    /// <summary>Suspends or resumes the bonds, as the definition and the disk demand.</summary>
+    /// <summary>Suspends or resumes the bonds, depending on definition conflicts and the state of the disk.</summary>
     public void Apply(BondManager bonds)
     {
         var suspension = Conflict ?? _fault ?? Journal?.Outage;
@@ -158,8 +159,8 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
     }
 
     /// <summary>
-    /// The leader of a group with a quorum, if another member has led the same term before. That proves a second bootstrap, whose entries
-    /// the log cannot tell from its own because they have the same terms and indices.
+    /// Returns the leader of a group with a quorum if a different member has already led the same term. That proves a second bootstrap,
+    /// which log matching cannot detect because the entries have the same terms and indices.
     /// </summary>
     public PeerId? FindSecondLeader(RaftCore core, BondManager bonds)
     {
@@ -190,7 +191,7 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
         Fail(Replaced); // the delay lets the other members of that history yield too, so that this node does not join them again
     }
 
-    /// <summary>Waits until the disk has completed a job, or until a time.</summary>
+    /// <summary>Waits until the disk has completed a job, or until the timeout.</summary>
     /// <exception cref="DiskHangsException">The disk does not respond.</exception>
     public ValueTask WaitForDiskAsync(TimeSpan longest) => _jobs?.WaitAsync(longest, isEnding: true) ?? ValueTask.CompletedTask;
 

@@ -3,19 +3,19 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>The agreed time of a group, with the clocks of this node. Belongs to the group's loop.</summary>
+/// <summary>Connects a group's <see cref="AgreedClock"/> to this node's wall clock and monotonic clock. Only the group's loop uses it.</summary>
 internal sealed class GroupTime(GroupsContext node)
 {
     private readonly AgreedClock _clock = new();
 
-    /// <summary>That of the last command that was applied.</summary>
+    /// <summary>The timestamp of the last applied command.</summary>
     public DateTimeOffset Current => DateTimeOffset.FromUnixTimeMilliseconds(_clock.Time);
 
     /// <inheritdoc cref="AgreedClock.Stamp"/>
     public ReadOnlyMemory<byte>[] Stamp(ReadOnlySpan<ReadOnlyMemory<byte>> commands) =>
         _clock.Stamp(commands, node.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds(), node.Now);
 
-    /// <summary>Whether an entry has a later time than those before.</summary>
+    /// <summary>Whether an entry's timestamp is later than <see cref="Current"/>.</summary>
     public bool IsLater(ReadOnlySpan<byte> entry, out long stamp) => AgreedClock.TryRead(ref entry, out stamp) && stamp > _clock.Time;
 
     /// <inheritdoc cref="AgreedClock.Advance"/>
@@ -24,12 +24,12 @@ internal sealed class GroupTime(GroupsContext node)
     /// <inheritdoc cref="AgreedClock.Reset"/>
     public void Reset() => _clock.Reset();
 
-    /// <summary>A machine that is saved and loaded together with the time.</summary>
+    /// <summary>Wraps a state machine so that its snapshots include the time.</summary>
     public ISnapshotable With(ISnapshotable machine) => new Store(_clock, node, machine);
 
     private sealed class Store(AgreedClock clock, GroupsContext node, ISnapshotable machine) : ISnapshotable
     {
-        // The time is the first piece.
+        // The time is the first chunk of the snapshot.
         public IEnumerable<ReadOnlyMemory<byte>> Save() => machine.Save().Prepend(clock.Save());
 
         public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => Consume(new(pieces));

@@ -6,10 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>
-/// The acceptor's side of a handshake, up to the group. Each inbound connection is served by a task of its own with its
-/// own deadline.
-/// </summary>
+/// <summary>Reads incoming handshakes and passes each to its group. Every connection has a separate task and deadline.</summary>
 internal sealed class GroupsAcceptor(GroupsContext context, NetworkGroups groups) : IProtocolHandler
 {
     /// <inheritdoc/>
@@ -28,7 +25,7 @@ internal sealed class GroupsAcceptor(GroupsContext context, NetworkGroups groups
         var isKept = false;
         try
         {
-            var (code, group) = await JudgeAsync(link, payload, caller!).ConfigureAwait(false); // a caller that is no stranger
+            var (code, group) = await JudgeAsync(link, payload, caller!).ConfigureAwait(false); // CheckCaller has found the peer entry
             isKept = code is null;
             if (code is { } refusal)
             {
@@ -38,7 +35,7 @@ internal sealed class GroupsAcceptor(GroupsContext context, NetworkGroups groups
         }
         catch (LinkException error)
         {
-            GroupsLog.HandshakeFailed(context.Logger, peer, error.Message); // it left while it was being refused
+            GroupsLog.HandshakeFailed(context.Logger, peer, error.Message); // the peer disconnected while it was being rejected
         }
         finally
         {
@@ -63,14 +60,15 @@ internal sealed class GroupsAcceptor(GroupsContext context, NetworkGroups groups
     {
         caller = context.Discovery.Catalog.GetSigned(inbound.RemoteId);
         if (context.Discovery.Driver.Twins.MustYield)
-            return CloseCode.GroupNotFound; // it is a member elsewhere
+            return CloseCode.GroupNotFound; // another process with this node's identity is the member
         if (caller is null)
             return CloseCode.UnknownPeer;
         return context.IsTooFar(inbound.RemoteId, inbound.Connection.Rtt) ? CloseCode.GroupNotAllowed : null;
     }
 
     /// <summary>
-    /// Step 3: null when the caller left, was too late or broke the framing; the link is closed then.
+    /// Reads the handshake request (step 3). If the peer disconnects, times out or violates the framing, it closes the link and returns
+    /// null.
     /// </summary>
     private async ValueTask<(Link Link, ReadOnlyMemory<byte> Payload)?> ReadStartAsync(
         InboundConnection inbound, CancellationToken termination)

@@ -13,17 +13,17 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>What all groups of a node share.</summary>
+/// <summary>The settings and services that all groups of a node share.</summary>
 internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) : RoomContext(discovery, WireProtocol.Groups, logger)
 {
     public required GroupsOptions Options { get; init; }
 
     public required Meter Meter { get; init; }
 
-    /// <summary>Where groups are kept; null = in memory.</summary>
+    /// <summary>The data directory, or null if groups are kept only in memory.</summary>
     public DataFolder? Data { get; init; }
 
-    /// <summary>That of groups and collections whose options name none.</summary>
+    /// <summary>The safety mode of groups and collections whose options do not specify one.</summary>
     public Safety DefaultSafety { get; init; } = Safety.Available;
 
     /// <inheritdoc cref="NetworkOptions.Zone"/>
@@ -44,25 +44,25 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <inheritdoc cref="NetworkOptions.Format"/>
     public DatumFormat DefaultFormat { get; init; } = DatumFormat.Postcard;
 
-    /// <summary>Where bonds get their links. Set before a group can be joined.</summary>
+    /// <summary>Provides the links for bonds. Set before a group can be joined.</summary>
     public SharedConnections Connections { get; set; } = null!; // see the summary
 
-    /// <summary>The signs of life of shared connections. Set before a group can be joined.</summary>
+    /// <summary>The heartbeats of shared connections. Set before a group can be joined.</summary>
     public Pulses Pulses { get; set; } = null!; // see the summary
 
     /// <summary>The open groups, and the groups that peers announce.</summary>
     public DefinitionRegistry Definitions { get; } = new(discovery, discovery.Driver.TimeProvider);
 
-    /// <summary>What peers have been told by some group, and need not hear from all.</summary>
+    /// <summary>The peer entries that one group has already sent, so that other groups need not repeat them.</summary>
     public ToldEntries Told { get; } = new();
 
     /// <summary>Makes this node known to peers that do not know it.</summary>
     public Introductions Introductions { get; } = new();
 
-    /// <summary>Tells other nodes to which traces commands belong; null = this node does not.</summary>
+    /// <summary>Sends the trace context of commands to other members; null if that is disabled.</summary>
     public TraceTeller? Traces { get; set; }
 
-    /// <summary>Whether a link is slower than the node allows.</summary>
+    /// <summary>Whether the round-trip time to a peer exceeds the configured limit.</summary>
     public bool IsTooFar(PeerId peer, TimeSpan? rtt) =>
         (MaxRtt is { } limit && rtt > limit) || !Discovery.Catalog.State.PassesMaxRtt(peer);
 }

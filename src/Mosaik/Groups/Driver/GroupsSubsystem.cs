@@ -10,11 +10,11 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver;
 
 /// <summary>
-/// Groups as a part of a node: registered with its router, told of the catalog, left when the node leaves.
+/// Connects groups to the node's lifecycle: registers their protocols, forwards catalog changes, and leaves all groups at shutdown.
 /// </summary>
 internal sealed class GroupsSubsystem : ISubsystem
 {
-    // Each group that is joined changes the entry, and each change wakes all groups: with many of them changes are gathered.
+    // Joining a group changes the peer entry, and each change wakes all groups. With many groups, a pause therefore batches the changes.
     private static readonly TimeSpan PausePerGroup = TimeSpan.FromMicroseconds(250);
     private static readonly TimeSpan ShortestPause = TimeSpan.FromMilliseconds(5);
 
@@ -42,7 +42,6 @@ internal sealed class GroupsSubsystem : ISubsystem
     /// <inheritdoc/>
     public string Name => "groups";
 
-    /// <summary>The public face.</summary>
     public NetworkGroups Groups { get; }
 
     /// <inheritdoc/>
@@ -91,7 +90,7 @@ internal sealed class GroupsSubsystem : ISubsystem
     {
         try
         {
-            await Groups.FirstJoined.WaitAsync(_stop.Token).ConfigureAwait(false); // nobody else needs the catalog here
+            await Groups.FirstJoined.WaitAsync(_stop.Token).ConfigureAwait(false); // catalog changes are not needed before that
             await foreach (var update in _context.Discovery.WatchCatalogAsync(_stop.Token).ConfigureAwait(false))
             {
                 Groups.OnCatalogUpdate(update);
@@ -101,7 +100,7 @@ internal sealed class GroupsSubsystem : ISubsystem
         }
         catch (Exception e) when (e is OperationCanceledException or NetworkClosedException)
         {
-            // The node stops, or has failed.
+            // The node is stopping or has failed.
         }
     }
 }

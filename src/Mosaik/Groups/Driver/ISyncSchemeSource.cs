@@ -2,11 +2,9 @@ using Mosaik.Groups.Protocol.Sync;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>
-/// A state sync that brings its own protocol instead of log replay: one scheme per join.
-/// </summary>
+/// <summary>An <see cref="IStateSync"/> that provides a custom catch-up protocol instead of log replay.</summary>
 internal interface ISyncSchemeSource : IStateSync
 {
-    /// <summary>The protocol of this node in one group.</summary>
+    /// <summary>Creates the protocol instance. It is called each time the node joins a group.</summary>
     ISyncScheme CreateScheme();
 }

@@ -4,15 +4,18 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver;
 
 /// <summary>
-/// A node whose clock was set wrong keeps its bonds, but makes no new ones. Where it leads, newcomers would stay offline for good; so it gives
-/// the lead away. Thread-safe.
+/// Makes this node step down as leader if its clock is wrong. Such a node keeps its bonds but cannot create new ones, so joining nodes
+/// would stay offline indefinitely. Thread-safe.
 /// </summary>
 internal sealed class LeaderClockWatch(GroupsContext context, NetworkGroups groups)
 {
-    // Where all clocks differ, the lead does not go round faster than this.
+    // Limits how often leadership rotates if all clocks differ.
     private readonly LogLimiter _pace = new(context.TimeProvider, TimeSpan.FromSeconds(30));
 
-    /// <summary>The clock of a peer differs. The own one is the wrong one if those of most members do, and of two nodes at least.</summary>
+    /// <summary>
+    /// Handles clock skew with a peer. The local clock is considered wrong if it differs from that of most members, and of at least two
+    /// nodes.
+    /// </summary>
     public async Task OnDifferenceAsync(PeerId witness, CancellationToken cancellationToken)
     {
         var led = Array.FindAll(groups.Drivers, static group => group.Status.Current.IsLeader && group.Bonds.Count > 0);

@@ -3,11 +3,11 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>Something to run on a group's loop, and who waits for its answer.</summary>
+/// <summary>An action that is posted to a group's loop, with an optional completion for its result.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct LoopItem(Action Body, Completion<bool>? Answer)
 {
-    /// <summary>Runs it. If it fails so does the loop, but nobody waits for ever.</summary>
+    /// <summary>Runs the action. An exception stops the loop, but the completion is still set.</summary>
     public void Run()
     {
         try
@@ -16,10 +16,10 @@ internal readonly record struct LoopItem(Action Body, Completion<bool>? Answer)
         }
         finally
         {
-            Abandon(); // without effect once there is an answer
+            Abandon(); // has no effect if the action has set a result
         }
     }
 
-    /// <summary>It will not run.</summary>
+    /// <summary>Reports to the waiting caller that the action did not complete.</summary>
     public void Abandon() => Answer?.TrySetResult(false);
 }

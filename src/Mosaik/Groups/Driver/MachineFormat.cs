@@ -2,7 +2,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>Applies the format of a group to the types of its state machine.</summary>
+/// <summary>Selects the codecs for a state machine's types, based on the group's serialization format.</summary>
 internal static class MachineFormat
 {
     /// <summary>
@@ -17,13 +17,15 @@ internal static class MachineFormat
         format.IsPostcard || typeof(T) == typeof(Unit) ? new PostcardDatumCodec<T>() : new ReadBackCodec<T>(format.GetCodec<T>());
 
     /// <summary>
-    /// The same for commands. Replicas would diverge if only some versions of this library restored a member, so a command that needs
-    /// <see cref="JsonSetters"/> is refused.
+    /// The default codec for commands. It rejects a command that needs <see cref="JsonSetters"/>, because replicas would diverge if only
+    /// some versions of this library deserialized a property.
     /// </summary>
     public static IDatumCodec<T> CommandCodecOf<T>(DatumFormat format) =>
         CodecOf<T>(format) is var codec && codec is ReadBackCodec<T> { Inner: JsonDatumCodec<T> json } ? new ReadBackCodec<T>(json.WithoutSetters()) : codec;
 
-    /// <summary>The state sync with another name in place of the state machine's class name; null keeps that name.</summary>
+    /// <summary>
+    /// Returns the state sync with <paramref name="machineName"/> in place of the state machine's class name. Null keeps the class name.
+    /// </summary>
     public static IStateSync Renamed(IStateSync sync, string? machineName) => (machineName, sync) switch
     {
         ({ } name, LogReplaySync replay) => replay with { MachineName = name },

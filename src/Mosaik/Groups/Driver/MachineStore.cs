@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>Saves and loads a user's machine. What goes wrong while it is saved is told, and harms nobody else.</summary>
+/// <summary>Saves and loads snapshots of the user's state machine. An exception while saving is logged, and fails only that snapshot.</summary>
 internal sealed class MachineStore(Func<ISnapshotable> machine, ILogger logger, GroupId group) : IStateStore
 {
     /// <inheritdoc/>

@@ -3,7 +3,7 @@ using System.Runtime.CompilerServices;
 namespace Mosaik.Groups.Driver;
 
 /// <summary>
-/// What is known about a user's machine object wherever it is given to a group: one that has been in a group has the state of that one.
+/// Tracks a state machine instance across groups, to detect an instance that is shared or still has the state of an earlier group.
 /// </summary>
 internal sealed class MachineUse
 {
@@ -11,23 +11,23 @@ internal sealed class MachineUse
 
     private bool _hasState;
 
-    /// <summary>The one of a machine, as long as that exists.</summary>
+    /// <summary>Returns the record of a state machine, which lives as long as that instance.</summary>
     public static MachineUse Of(object machine) => All.GetOrCreateValue(machine);
 
-    /// <summary>Whether the machine may be in another state than its initial one.</summary>
+    /// <summary>Whether the state machine may have left its initial state.</summary>
     public bool HasState
     {
         get => Volatile.Read(ref _hasState);
         set
         {
-            if (_hasState != value) // written at every batch, read by other threads
+            if (_hasState != value) // avoids a write per batch to a field that other threads read
                 Volatile.Write(ref _hasState, value);
         }
     }
 
-    /// <summary>The loop of the group that it was given to last.</summary>
+    /// <summary>The loop of the group that last used the state machine.</summary>
     public GroupLoop? Loop { get; set; }
 
-    /// <summary>Whether that group has not ended.</summary>
+    /// <summary>Whether that group is still running.</summary>
     public bool IsInGroup => Loop is { HasEnded: false };
 }

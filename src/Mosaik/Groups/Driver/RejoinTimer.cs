@@ -2,7 +2,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>When a suspended member tries again: after 1 s, doubling to 8 s. It belongs to the group's loop.</summary>
+/// <summary>Schedules the retries of a suspended member, with exponential backoff from 1 s to 8 s. Only the group's loop uses it.</summary>
 internal sealed class RejoinTimer(GroupContext context)
 {
     private static readonly TimeSpan HealthyAfter = TimeSpan.FromMinutes(1);
@@ -16,10 +16,9 @@ internal sealed class RejoinTimer(GroupContext context)
         MaxElapsed = Timeout.InfiniteTimeSpan,
     };
 
-    /// <summary>The time of the next attempt.</summary>
     public TimeSpan Deadline { get; private set; }
 
-    /// <summary>A fault has occurred, or an attempt has failed.</summary>
+    /// <summary>Schedules the next attempt after a fault or a failed attempt.</summary>
     public void Schedule()
     {
         if (context.Now - Deadline > HealthyAfter)

@@ -7,23 +7,29 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>Gives other members the offer of a user's machine in place of its pieces, and has the machine fetch theirs.</summary>
-/// <param name="machine">It stays the same one: only groups that keep their history rebuild theirs.</param>
-/// <param name="withOwnState">Puts what the group itself saves in front of a machine's pieces.</param>
-/// <param name="whole">Saves and loads the state itself.</param>
-/// <param name="node">Clock, scheduler, and the end of all fetches.</param>
-/// <param name="logger">Hears of what fails.</param>
-/// <param name="group">For the log.</param>
+/// <summary>
+/// The snapshot store of an <see cref="IStateTransfer"/> state machine. Members exchange only an offer, and the state machine then fetches
+/// the state itself.
+/// </summary>
+/// <param name="machine">The state machine. It is never replaced, because only groups that keep their whole log rebuild it.</param>
+/// <param name="withOwnState">Prepends the group's own state to the chunks of a snapshot.</param>
+/// <param name="whole">The store that saves and loads full snapshots.</param>
+/// <param name="node">Provides the clock, the scheduler and the shutdown token.</param>
+/// <param name="logger">The logger for failures.</param>
+/// <param name="group">The group id, for log messages.</param>
 internal sealed partial class TransferStore(
     IStateTransfer machine, Func<ISnapshotable, ISnapshotable> withOwnState, IStateStore whole, LinkContext node, ILogger logger, GroupId group)
     : IFetchingStore
 {
-    /// <summary>A catch-up ends without a word, when its leader changes or its group is left: then nobody looks any more.</summary>
+    /// <summary>
+    /// A fetch that is not polled for this long is canceled. A catch-up stops polling without notice when the leader changes or the node
+    /// leaves the group.
+    /// </summary>
     private static readonly TimeSpan Unwatched = TimeSpan.FromSeconds(10);
 
     private StateFetch? _last;
 
-    /// <summary>The store of a machine with snapshots, whichever way its state travels.</summary>
+    /// <summary>Creates the store of a state machine with snapshots, whether or not it implements <see cref="IStateTransfer"/>.</summary>
     public static IStateStore Of<TCommand, TQuery, TResult>(object machine, GroupMachine<TCommand, TQuery, TResult> adapter, GroupsContext context)
     {
         var whole = adapter.CreateStore(context.Logger);
@@ -36,8 +42,10 @@ internal sealed partial class TransferStore(
             adapter.GroupId);
     }
 
-    /// <summary>What a machine's way of catching up gives to the id of its group.</summary>
-    /// <exception cref="MosaikConfigurationException">The machine would never be asked to fetch.</exception>
+    /// <summary>The signature of the catch-up mechanism, which is part of the group id.</summary>
+    /// <exception cref="MosaikConfigurationException">
+    /// The state machine implements <see cref="IStateTransfer"/>, but does not use snapshots.
+    /// </exception>
     public static UniqueId SignatureOf(object machine, IStateSync sync) =>
         machine is not IStateTransfer ? sync.Signature
         : sync is SnapshotSync ? sync.Signature.Derive("state transfer")
@@ -100,7 +108,7 @@ internal sealed partial class TransferStore(
         }
         catch (AggregateException error)
         {
-            NotFetched(logger, error, group, source); // a callback of the token has thrown
+            NotFetched(logger, error, group, source); // a cancellation callback has thrown
         }
     }
 
@@ -143,7 +151,7 @@ internal sealed partial class TransferStore(
             _looked.Set();
         }
 
-        /// <summary>Cancels the fetch when it is not wanted any more, and lets go of a state that was not taken.</summary>
+        /// <summary>Cancels the fetch when it is abandoned or no longer polled, and releases the fetched state.</summary>
         public async Task WatchAsync(CancellationTokenSource unwanted)
         {
             while (!_isAbandoned && await _looked.WaitAsync(Unwatched).ConfigureAwait(false))

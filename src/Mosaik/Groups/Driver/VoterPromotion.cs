@@ -12,16 +12,16 @@ internal sealed class VoterPromotion
 
     private bool _isWanted;
 
-    /// <summary>Until when calls wait at most for the bonds that are made anew.</summary>
+    /// <summary>The time until which calls wait for the bonds to reconnect.</summary>
     public TimeSpan? RenewedBy { get; private set; }
 
-    /// <summary>This node is a voter from now on; without effect if it is one. From any thread.</summary>
+    /// <summary>Requests the promotion, which has no effect on a voter. Any thread may call it.</summary>
     public void Request() => Volatile.Write(ref _isWanted, true);
 
-    /// <summary>Whether calls wait: who was online when it became a voter does not notice it.</summary>
+    /// <summary>Whether new calls must wait, so that a node that was online does not fail them during the promotion.</summary>
     public bool HoldsCalls(TimeSpan now) => RenewedBy > now;
 
-    /// <summary>Whether the core becomes a voter now, and all bonds are made anew.</summary>
+    /// <summary>Whether to promote the node now, which reconnects all bonds.</summary>
     public bool IsDue(RaftCore core, TimeSpan now)
     {
         if (core.IsVoter)
@@ -36,7 +36,7 @@ internal sealed class VoterPromotion
         if (core.Online)
             RenewedBy ??= now + LongestRenewal;
 
-        // First come the answers to what was sent to the leader: on another bond they would not.
+        // Wait for the leader's responses to pending calls, because they would not arrive on a new bond.
         return core.PendingCount == 0 || !HoldsCalls(now);
     }
 }

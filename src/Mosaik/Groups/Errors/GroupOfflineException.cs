@@ -23,7 +23,7 @@ public abstract class GroupOfflineException : MosaikException
         MissingVoters = missingVoters;
     }
 
-    /// <summary>Who was missing then, for the messages of those who pass it on.</summary>
+    /// <summary>The description of the missing voters, for exceptions that wrap this one.</summary>
     internal string? MissingVoters { get; }
 
     /// <inheritdoc/>

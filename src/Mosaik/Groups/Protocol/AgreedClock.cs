@@ -4,29 +4,31 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol;
 
 /// <summary>
-/// The time on which members agree: the greatest that a leader has written before a command (docs/protocol/groups.md#agreed-time).
-/// In milliseconds since 1970.
+/// The replicated clock of a group: the highest timestamp that a leader has attached to an applied command, in Unix milliseconds
+/// (docs/protocol/groups.md#agreed-time).
 /// </summary>
-/// <remarks><see cref="Time"/> is part of the replicated state: equal on all members at one index, and saved with the machine.</remarks>
+/// <remarks>
+/// <see cref="Time"/> is part of the replicated state. It is equal on all members at the same log index, and is included in snapshots.
+/// </remarks>
 internal sealed class AgreedClock
 {
-    /// <summary>The bytes before each command.</summary>
+    /// <summary>The size of the timestamp that precedes each command.</summary>
     public const int Length = sizeof(long);
 
     /// <summary>The end of the year 9999, beyond which .NET has no dates.</summary>
     public const long Latest = 253_402_300_799_999;
 
-    // The agreed time was at least this at that moment of the local, monotonic clock.
+    // A lower bound for the agreed time, and the local monotonic time at which it was observed.
     private long _known;
     private TimeSpan? _knownAt;
 
-    /// <summary>Makes the machine's signature that of one with such commands.</summary>
+    /// <summary>Is mixed into the signature of a state machine whose commands have timestamps.</summary>
     public static UniqueId Signature { get; } = UniqueId.From("mosaik.net/groups/agreed-time/1");
 
-    /// <summary>That of the last command that was applied.</summary>
+    /// <summary>The timestamp of the last applied command.</summary>
     public long Time { get; private set; }
 
-    /// <summary>Takes the time off an entry.</summary>
+    /// <summary>Reads the timestamp at the start of an entry, and advances past it.</summary>
     public static bool TryRead(ref ReadOnlySpan<byte> entry, out long stamp)
     {
         if (!BinaryPrimitives.TryReadInt64LittleEndian(entry, out stamp) || stamp is < 0 or > Latest)
@@ -35,10 +37,10 @@ internal sealed class AgreedClock
         return true;
     }
 
-    /// <summary>On the leader: copies of commands, with the time in the place that their callers have left for it.</summary>
+    /// <summary>Copies commands and fills in their timestamp placeholders. Only the leader calls it.</summary>
     /// <param name="commands">The commands.</param>
-    /// <param name="wall">What this node's clock says.</param>
-    /// <param name="now">Its monotonic time.</param>
+    /// <param name="wall">This node's wall clock, in Unix milliseconds.</param>
+    /// <param name="now">This node's monotonic time.</param>
     public ReadOnlyMemory<byte>[] Stamp(ReadOnlySpan<ReadOnlyMemory<byte>> commands, long wall, TimeSpan now)
     {
         var stamp = Math.Min(Math.Max(wall, Floor(now)), Latest);
@@ -53,7 +55,7 @@ internal sealed class AgreedClock
         return stamped;
     }
 
-    /// <summary>A command with this time is about to be applied.</summary>
+    /// <summary>Advances the clock to the timestamp of the command that is about to be applied.</summary>
     public void Advance(long stamp, TimeSpan now)
     {
         if (stamp <= Time)
@@ -63,10 +65,9 @@ internal sealed class AgreedClock
             (_known, _knownAt) = (stamp, now);
     }
 
-    /// <summary>The machine begins anew.</summary>
     public void Reset() => (Time, _known, _knownAt) = (0, 0, null);
 
-    /// <summary>The time as it is now.</summary>
+    /// <summary>Serializes the time for a snapshot.</summary>
     public ReadOnlyMemory<byte> Save()
     {
         var saved = new byte[Length];
@@ -74,8 +75,8 @@ internal sealed class AgreedClock
         return saved;
     }
 
-    /// <summary>Replaces it by a saved one.</summary>
-    /// <exception cref="MosaikDecodeException">The bytes are none that were saved.</exception>
+    /// <summary>Restores the time from a snapshot.</summary>
+    /// <exception cref="MosaikDecodeException">The bytes are not a valid timestamp.</exception>
     public void Load(ReadOnlySpan<byte> saved, TimeSpan now)
     {
         if (!TryRead(ref saved, out var time) || !saved.IsEmpty)
@@ -85,8 +86,8 @@ internal sealed class AgreedClock
     }
 
     /// <summary>
-    /// Under a leader whose clock is behind, time must not stand still, or nothing would expire until that has caught up: it goes on at
-    /// nine tenths of its speed.
+    /// The lowest timestamp that a leader may assign. It advances at 90% of real time, so that entries still expire under a leader whose
+    /// clock is behind.
     /// </summary>
     private long Floor(TimeSpan now) => _knownAt is { } at ? _known + ((now - at).Ticks / TimeSpan.TicksPerMillisecond * 9 / 10) : 0;
 }

@@ -3,21 +3,21 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol;
 
 /// <summary>
-/// The ids of the calls that were applied last, in the order of the log: what comes again under one of them is left out
+/// The ids of the most recently applied calls, in log order. A command whose id is in this set is skipped as a duplicate
 /// (docs/protocol/groups.md#repeatable-calls).
 /// </summary>
-/// <remarks>Part of the replicated state: equal on all members at one index, and saved with the machine.</remarks>
-/// <param name="capacity">How many are remembered.</param>
+/// <remarks>The set is part of the replicated state. It is equal on all members at the same log index, and is included in snapshots.</remarks>
+/// <param name="capacity">The number of ids to retain.</param>
 internal sealed class AppliedCalls(int capacity = AppliedCalls.Capacity)
 {
-    /// <summary>How many all members remember. Their ids fit into one piece of a saved state.</summary>
+    /// <summary>The number of ids that all members retain. They fit into one snapshot chunk.</summary>
     public const int Capacity = 100_000;
 
     private readonly HashSet<UniqueId> _ids = [];
     private readonly Queue<UniqueId> _order = new();
     private UniqueId? _newest;
 
-    /// <summary>Remembers a call that is about to be applied; false if it has been.</summary>
+    /// <summary>Records a call that is about to be applied. Returns false if it is a duplicate.</summary>
     public bool TryAdd(UniqueId id)
     {
         if (!_ids.Add(id))
@@ -29,10 +29,8 @@ internal sealed class AppliedCalls(int capacity = AppliedCalls.Capacity)
         return true;
     }
 
-    /// <summary>Whether a call is remembered.</summary>
     public bool Contains(UniqueId id) => _ids.Contains(id);
 
-    /// <summary>Forgets all of them: the machine begins anew.</summary>
     public void Clear()
     {
         _ids.Clear();
@@ -40,7 +38,7 @@ internal sealed class AppliedCalls(int capacity = AppliedCalls.Capacity)
         _newest = null;
     }
 
-    /// <summary>The ids as they are now, the oldest first.</summary>
+    /// <summary>Serializes the ids, oldest first.</summary>
     public ReadOnlyMemory<byte> Save()
     {
         var bytes = new byte[_order.Count * UniqueId.Length];
@@ -54,9 +52,9 @@ internal sealed class AppliedCalls(int capacity = AppliedCalls.Capacity)
         return bytes;
     }
 
-    /// <summary>Replaces them by saved ones.</summary>
-    /// <returns>Whether all calls are among them that were applied since the newest one here; otherwise some may be forgotten.</returns>
-    /// <exception cref="MosaikDecodeException">The bytes are none that were saved.</exception>
+    /// <summary>Replaces the ids with those of a snapshot.</summary>
+    /// <returns>True if the snapshot has the ids of all calls that this member has missed; false if some may have been evicted.</returns>
+    /// <exception cref="MosaikDecodeException">The bytes are not a valid list of ids.</exception>
     public bool Load(ReadOnlySpan<byte> saved)
     {
         var before = _newest;

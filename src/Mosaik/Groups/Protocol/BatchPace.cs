@@ -1,13 +1,13 @@
 namespace Mosaik.Groups.Protocol;
 
 /// <summary>
-/// When a leader takes the next commands of its callers: at once if nothing is on its way to a commit, else when that
-/// is committed, or after a millisecond. What has come meanwhile is one batch.
+/// Paces a leader's batches, like Nagle's algorithm. The next batch starts when the previous one is committed, or after a millisecond at
+/// the latest.
 /// </summary>
 /// <remarks>
-/// A message costs as much as hundreds of commands in it, and whoever waits for a commit calls again when it has come:
-/// taken one by one, the commands of many callers would travel one by one for ever. A lone caller never waits, and over
-/// long ways a batch leaves every millisecond, however many are under way. Owned by the group's loop.
+/// A message costs as much as hundreds of the commands in it. Callers write again when their commit arrives, so without pacing, concurrent
+/// callers would keep getting one message per command. A single caller never waits, and a high-latency link still gets a batch every
+/// millisecond. Only the group's loop uses this class.
 /// </remarks>
 internal sealed class BatchPace
 {
@@ -17,16 +17,16 @@ internal sealed class BatchPace
     private LogIndex _last;
     private TimeSpan _leftAt;
 
-    /// <summary>When the next commands are taken whatever is under way.</summary>
+    /// <summary>When the next batch may start even if the previous one is still in flight.</summary>
     public TimeSpan OpensAt => _leftAt + LongestHold;
 
-    /// <summary>The log of the leader has grown by a batch.</summary>
-    /// <param name="end">Its last index.</param>
-    /// <param name="now">The time.</param>
+    /// <summary>Records that the leader has appended a batch.</summary>
+    /// <param name="end">The last index of the batch.</param>
+    /// <param name="now">The current time.</param>
     public void OnBatch(LogIndex end, TimeSpan now) => (_last, _leftAt) = (end, now);
 
-    /// <summary>Whether further commands are taken now.</summary>
-    /// <param name="committed">What is committed.</param>
-    /// <param name="now">The time.</param>
+    /// <summary>Whether the next batch may start.</summary>
+    /// <param name="committed">The commit index.</param>
+    /// <param name="now">The current time.</param>
     public bool IsOpen(LogIndex committed, TimeSpan now) => committed >= _last || now >= OpensAt;
 }

@@ -4,15 +4,14 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol;
 
 /// <summary>
-/// What stands before each command where calls can be repeated: <c>00</c>, or <c>01</c> and the id of the call
+/// The prefix of each command in a group that deduplicates calls: <c>00</c>, or <c>01</c> followed by the call's id
 /// (docs/protocol/groups.md#repeatable-calls).
 /// </summary>
 internal static class CallEnvelope
 {
-    /// <summary>Makes the machine's signature that of one with such commands.</summary>
+    /// <summary>Is mixed into the signature of a state machine whose commands have this prefix.</summary>
     public static UniqueId Signature { get; } = UniqueId.From("mosaik.net/groups/repeatable-calls/1");
 
-    /// <summary>Writes it.</summary>
     public static void Write(UniqueId? id, IBufferWriter<byte> writer)
     {
         if (id is not { } call)
@@ -25,7 +24,7 @@ internal static class CallEnvelope
         writer.Write(call.AsSpan());
     }
 
-    /// <summary>Takes it off an entry.</summary>
+    /// <summary>Reads the prefix at the start of an entry, and advances past it.</summary>
     public static bool TryRead(ref ReadOnlySpan<byte> entry, out UniqueId? id)
     {
         id = null;

@@ -3,27 +3,27 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol;
 
 /// <summary>
-/// Commands that were fed and are in the leader's log, but not known here to be committed. Their callers have gone on,
-/// and yet they are under way: without a bound on them one who feeds faster than a quorum stores would push every
-/// follower into catching up, and nothing would be committed any more.
+/// Tracks <c>FeedAsync</c> commands that the leader has appended but that are not known to be committed. Their calls have completed, but
+/// they still count as in flight. Without that backpressure, a fast caller would force every follower into catch-up, and commits would
+/// stop.
 /// </summary>
 /// <remarks>
-/// What was appended under one leader and term is committed in order or replaced by a later one, which is why a change
-/// of either forgets all of it. Owned by the group's loop.
+/// Entries of one leader and term are either committed in order or replaced by a later leader, so a change of the leader or term releases
+/// all of them. Only the group's loop uses this class.
 /// </remarks>
 internal sealed class FedCommands
 {
     private readonly Queue<(LogIndex End, int Commands, long Bytes)> _appended = new();
     private (PeerId? Leader, Term Term) _reign;
 
-    /// <summary>A call's commands have been appended.</summary>
+    /// <summary>Records that the commands of a call have been appended.</summary>
     public void Appended(LogIndex end, int commands, long bytes) => _appended.Enqueue((end, commands, bytes));
 
-    /// <summary>Takes out what is no longer under way.</summary>
-    /// <param name="committed">What is known to be committed here.</param>
-    /// <param name="leader">The leader in sight.</param>
+    /// <summary>Removes the commands that are no longer in flight.</summary>
+    /// <param name="committed">The local commit index.</param>
+    /// <param name="leader">The current leader.</param>
     /// <param name="term">Its term.</param>
-    /// <returns>How many commands, and their bytes.</returns>
+    /// <returns>The number and total size of the removed commands.</returns>
     public (long Commands, long Bytes) TakeSettled(LogIndex committed, PeerId? leader, Term term)
     {
         var isOver = _reign != (leader, term);

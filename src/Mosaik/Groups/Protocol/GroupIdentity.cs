@@ -5,12 +5,11 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol;
 
 /// <summary>
-/// How a group's id follows from key and configuration (docs/protocol/groups.md#identity): a chain of derivations in
-/// which nothing but the values named here takes part.
+/// Derives a group's id from its key and configuration with a chain of hashes (docs/protocol/groups.md#identity). No other value affects
+/// the id.
 /// </summary>
 internal static class GroupIdentity
 {
-    /// <summary>The id of a group.</summary>
     public static GroupId IdOf(
         GroupKey key,
         ConsensusOptions consensus,
@@ -31,7 +30,7 @@ internal static class GroupIdentity
     /// <summary>The id of the group that differs from an <see cref="Safety.Available"/> one only in its safety mode.</summary>
     public static GroupId WithSafety(GroupId available, Safety safety) => safety.Digest is { } digest ? (GroupId)available.Derive(digest) : available;
 
-    /// <summary>Three 128-bit little-endian numbers, hashed; times in milliseconds.</summary>
+    /// <summary>Hashes the three heartbeat options as 128-bit little-endian integers, with times in milliseconds.</summary>
     public static UniqueId ConsensusDigest(ConsensusOptions consensus)
     {
         const int Width = 16;

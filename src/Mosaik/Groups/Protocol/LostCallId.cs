@@ -4,17 +4,17 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol;
 
 /// <summary>
-/// The id under which a command without one is executed again: the same on all members that had it, and it says which entry that was
-/// (docs/protocol/groups.md#repeatable-calls).
+/// Derives a deduplication id for re-executing a rolled-back command that had none. The id encodes the original log position, so it is the
+/// same on all members (docs/protocol/groups.md#repeatable-calls).
 /// </summary>
 internal static class LostCallId
 {
     private const int CursorLength = 2 * sizeof(ulong);
 
-    /// <summary>That of an entry.</summary>
-    /// <param name="group">Its group.</param>
-    /// <param name="entry">Its place.</param>
-    /// <param name="lineage">The founding of its log, which counts in term 1.</param>
+    /// <summary>Returns the id of a log entry.</summary>
+    /// <param name="group">The group id.</param>
+    /// <param name="entry">The entry's log position.</param>
+    /// <param name="lineage">The id of the log's bootstrap, which distinguishes entries of term 1.</param>
     public static UniqueId Of(GroupId group, LogCursor entry, UniqueId? lineage)
     {
         Span<byte> id = stackalloc byte[UniqueId.Length];
@@ -27,7 +27,7 @@ internal static class LostCallId
         return UniqueId.FromRaw(id);
     }
 
-    /// <summary>Whether an id is that of an entry which a log has: the history in which the command was executed first goes on after all.</summary>
+    /// <summary>Whether a log contains the entry that an id was derived from. If so, the original execution has survived.</summary>
     public static bool IsIn(UniqueId id, GroupId group, ILogStore log, UniqueId? lineage)
     {
         var entry = new LogCursor(

@@ -18,7 +18,7 @@ internal sealed class Rehearsal
     private Rehearsal(bool isMajority, RandomSource random) =>
         _cast = [new(1, isMajority, random), new(2, isMajority, random), new(3, isMajority, random)];
 
-    /// <summary>Runs the rehearsal in Majority or Available. Returns whether the leader has changed and all members have both writes.</summary>
+    /// <summary>Runs the warm-up in Majority or Available. Returns whether the leader has changed and all members have both writes.</summary>
     public static bool Play(bool isMajority, RandomSource random) => new Rehearsal(isMajority, random).Play();
 
     private bool Play()
@@ -98,7 +98,7 @@ internal sealed class Rehearsal
             Core = new RaftCore(Settings, new InMemoryLogStore(), this, random);
         }
 
-        /// <summary>Also the number of all bonds with it.</summary>
+        /// <summary>The node's number, which other nodes also use for their bond with it.</summary>
         public byte Name { get; }
 
         public RaftSettings Settings { get; }

@@ -1,7 +1,7 @@
 namespace Mosaik.Groups;
 
-/// <summary>What a member has done with its folder since it joined.</summary>
-/// <param name="Bytes">What a start has to read, as of the last flush.</param>
-/// <param name="Flushes">Batches that were written.</param>
-/// <param name="FlushTime">The time that all of them took.</param>
+/// <summary>The disk statistics of a member since it joined its group.</summary>
+/// <param name="Bytes">The bytes that a restart would read, as of the last fsync.</param>
+/// <param name="Flushes">The number of batches that were written and fsynced.</param>
+/// <param name="FlushTime">The total duration of those writes.</param>
 internal sealed record DiskTotals(long Bytes, long Flushes, TimeSpan FlushTime);

@@ -8,7 +8,7 @@ namespace Mosaik.Groups;
 /// and pruning drops whole segments. A small command is copied with four bytes of overhead. A command of more than 256
 /// bytes is kept without copying.
 /// </remarks>
-[SuppressMessage("Naming", "CA1710:Identifiers should have correct suffix", Justification = "The field's word.")]
+[SuppressMessage("Naming", "CA1710:Identifiers should have correct suffix", Justification = "the domain term needs no suffix")]
 public sealed class InMemoryLogStore : ILogStore
 {
     private const int SegmentLength = LogSegment.Length;
@@ -20,7 +20,7 @@ public sealed class InMemoryLogStore : ILogStore
     private LogCursor _boundary;
     private ulong _last;
 
-    /// <summary>Bytes of the commands that are kept.</summary>
+    /// <summary>The total size of the stored entries in bytes.</summary>
     internal long Size { get; private set; }
 
     /// <inheritdoc/>

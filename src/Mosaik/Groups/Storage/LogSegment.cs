@@ -1,29 +1,29 @@
 namespace Mosaik.Groups;
 
 /// <summary>
-/// Consecutive entries of a log in memory. Small ones are copied into one block: a million commands are then a few thousand
-/// objects to the garbage collector, and keep nothing else of the frames they came in. Large ones stay where they are.
+/// Stores consecutive log entries in memory. Small entries are copied into one block, so that a million commands need only a few thousand
+/// objects and do not keep their network frames alive. Large entries are referenced without copying.
 /// </summary>
 /// <remarks>
-/// Whoever was given an entry may keep it. A place in the block is therefore written once: what grows or is cut moves to a
-/// block of its own.
+/// Callers may keep the memory of an entry, so bytes in a block are never overwritten. Growing or truncating the segment allocates a new
+/// block.
 /// </remarks>
-/// <param name="before">The segment before it, whose entries are probably as large.</param>
+/// <param name="before">The previous segment, from which the block size is estimated.</param>
 internal sealed class LogSegment(LogSegment? before)
 {
-    /// <summary>How many entries it takes.</summary>
+    /// <summary>The number of entries per segment.</summary>
     public const int Length = 256;
 
-    // So that no block is a large object, which only a full collection would free.
+    // Keeps blocks out of the large object heap, which only a full garbage collection frees.
     private const int LargestCopied = 256;
     private const int SmallestBlock = 512;
 
-    // Where the copy of each entry ends; of a large one, which has none, also where it begins.
+    // The end offset of each entry in the block. A large entry is not copied, so its range is empty.
     private readonly int[] _ends = new int[Length];
     private byte[] _block = NewBlock(before is null ? 0 : before.BlockLength + (before.BlockLength / 8));
     private ReadOnlyMemory<byte>[]? _large;
 
-    // Nearly always there is one term.
+    // Nearly all segments have a single term, so the array is allocated only for a second term.
     private ulong _term;
     private ulong[]? _terms;
     private int _count;
@@ -60,7 +60,7 @@ internal sealed class LogSegment(LogSegment? before)
         return start == end && _large is not null ? _large[slot] : _block.AsMemory(start, end - start);
     }
 
-    /// <summary>The bytes of entries, from one to before another.</summary>
+    /// <summary>The total size of the entries from slot <paramref name="from"/> up to, but excluding, slot <paramref name="to"/>.</summary>
     public long SizeOf(int from, int to)
     {
         long size = to == 0 ? 0 : _ends[to - 1] - (from == 0 ? 0 : _ends[from - 1]);
@@ -69,7 +69,7 @@ internal sealed class LogSegment(LogSegment? before)
         return size;
     }
 
-    /// <summary>Removes the entries from one on.</summary>
+    /// <summary>Removes the entry in a slot and all later entries.</summary>
     public void Truncate(int from)
     {
         _large?.AsSpan(from).Clear();
@@ -77,7 +77,7 @@ internal sealed class LogSegment(LogSegment? before)
         MoveBlock(BlockLength, BlockLength);
     }
 
-    /// <summary>The entries before one are not needed any more.</summary>
+    /// <summary>Releases the large entries before a slot, which have been pruned.</summary>
     public void Forget(int before) => _large?.AsSpan(0, before).Clear();
 
     private static byte[] NewBlock(int length) =>

@@ -8,27 +8,27 @@ namespace Mosaik.Storage.Driver;
 /// </summary>
 internal abstract class FileCalls
 {
-    /// <summary>Makes a folder, and those above it, for its owner alone.</summary>
+    /// <summary>Creates a directory and its parents, with owner-only permissions on Unix.</summary>
     public abstract void CreateFolder(string path);
 
-    /// <summary>Makes an empty file for its owner alone, in place of one that has the name.</summary>
+    /// <summary>Creates or truncates a file. On Unix, a new file gets owner-only permissions.</summary>
     public abstract void CreateFile(string path);
 
-    /// <summary>Puts the content of a file on the disk, and its length.</summary>
+    /// <summary>Makes the content and length of a file durable.</summary>
     public abstract void Flush(SafeFileHandle file, string path);
 
-    /// <summary>Puts the names in a folder on the disk.</summary>
+    /// <summary>Makes the entries of a directory durable.</summary>
     public abstract void FlushNames(string folder);
 
-    /// <summary>Gives a file another name, in place of one that has it.</summary>
+    /// <summary>Renames a file, replacing any existing target.</summary>
     public abstract void Rename(string from, string to);
 
     /// <summary>Deletes a file, if it exists.</summary>
     public abstract void Delete(string path);
 
-    /// <summary>Opens a file that nobody else has locked, and locks it until it is closed; null when somebody has.</summary>
+    /// <summary>Opens a file and locks it exclusively until the handle is closed. Returns null if it is already locked.</summary>
     public abstract SafeFileHandle? TryLock(string path);
 
-    /// <summary>Whether an error says that there is no room.</summary>
+    /// <summary>Whether an exception means that the disk is full.</summary>
     public abstract bool IsFull(IOException error);
 }

@@ -1,11 +1,11 @@
 namespace Mosaik.Storage.Driver;
 
-/// <summary>A folder of the operating system's. Local file systems only: those of a network promise too little.</summary>
+/// <summary>A directory in the real file system. It must be local, because the guarantees of network file systems are too weak.</summary>
 internal sealed class SystemDisk : IDisk
 {
     private const string LockName = "lock";
 
-    /// <param name="path">The folder; made when it is missing, for its owner alone.</param>
+    /// <param name="path">The directory. If it is missing, it is created, with owner-only permissions on Unix.</param>
     public SystemDisk(string path)
     {
         Path = System.IO.Path.TrimEndingDirectorySeparator(System.IO.Path.GetFullPath(path));
@@ -66,7 +66,7 @@ internal sealed class SystemDisk : IDisk
     /// <inheritdoc/>
     public void FlushNames() => SystemFiles.Calls.FlushNames(Path);
 
-    /// <summary>One folder after the other: each is only there after a power cut if the one above it was flushed.</summary>
+    /// <summary>Creates the directories one at a time, because each survives a power failure only if its parent was fsynced.</summary>
     private static void Create(string path)
     {
         if (Directory.Exists(path) || System.IO.Path.GetDirectoryName(path) is not { } parent)

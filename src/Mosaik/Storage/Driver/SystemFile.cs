@@ -5,7 +5,7 @@ namespace Mosaik.Storage.Driver;
 /// <summary>A real file with positional reads, writes and fsync. The simulation replaces it with a file in memory.</summary>
 internal sealed class SystemFile(string path, FileAccess access) : IDiskFile
 {
-    // Names change while a file is open, which Windows allows only to those who have agreed.
+    // Files are renamed while they are open, which Windows allows only with FileShare.Delete.
     private readonly SafeFileHandle _handle = File.OpenHandle(path, FileMode.Open, access, FileShare.ReadWrite | FileShare.Delete);
 
     /// <inheritdoc/>

@@ -4,7 +4,7 @@ using Mosaik.Storage.Driver.Windows;
 
 namespace Mosaik.Storage.Driver;
 
-/// <summary>Chooses the calls of the system that this process runs on.</summary>
+/// <summary>Selects the file operations for the current operating system.</summary>
 internal static class SystemFiles
 {
     public static FileCalls Calls { get; } = OperatingSystem.IsWindows() ? new WindowsFiles()

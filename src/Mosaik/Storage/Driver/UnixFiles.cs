@@ -6,10 +6,9 @@ namespace Mosaik.Storage.Driver;
 
 /// <summary>File operations for Linux and macOS. Native calls ensure that fsync errors are reported and that locks cannot be disabled.</summary>
 /// <remarks>
-/// The base class library cannot be asked to flush: <see cref="RandomAccess.FlushToDisk"/> and <see cref="FileStream.Flush(bool)"/> return as
-/// usual when fsync fails with an error of the disk (.NET 10.0). After such an error the kernel may take the pages for written, and the
-/// next call succeeds: so the error must be seen, and once is enough. Nor can it be asked to lock: a variable of the environment switches
-/// its locks off.
+/// <see cref="RandomAccess.FlushToDisk"/> and <see cref="FileStream.Flush(bool)"/> return normally when fsync fails with a disk error (.NET
+/// 10.0). The kernel may then mark the pages as clean and let the next fsync succeed, so the first error must not be missed. The runtime's
+/// file locks are not sufficient either, because an environment variable disables them.
 /// </remarks>
 [UnsupportedOSPlatform("windows")]
 internal abstract class UnixFiles : FileCalls
@@ -44,7 +43,7 @@ internal abstract class UnixFiles : FileCalls
         if (handle.IsInvalid)
             throw Error(folder);
 
-        // Some file systems cannot flush a directory, and answer EINVAL. They offer no other way to make a name durable.
+        // Some file systems cannot fsync a directory and return EINVAL. They offer no other way to make its entries durable.
         while (FlushFolder(handle) < 0 && Marshal.GetLastPInvokeError() != InvalidArgument)
             ThrowUnlessInterrupted(folder);
     }

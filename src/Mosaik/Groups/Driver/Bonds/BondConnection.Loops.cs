@@ -8,10 +8,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-// Reading and writing.
+// The read loop and the write loop.
 internal sealed partial class BondConnection
 {
-    /// <summary>Nobody waits for a bond that has ended.</summary>
+    /// <summary>Unblocks the reader and the writer when the connection closes.</summary>
     private async Task WatchAsync()
     {
         await _link.Connection.WaitClosedAsync().ConfigureAwait(false);
@@ -54,7 +54,7 @@ internal sealed partial class BondConnection
         }
     }
 
-    /// <summary>Handles a message; false when it is none.</summary>
+    /// <summary>Handles a bond message, and returns false if it is invalid. A Raft message is returned in <paramref name="message"/>.</summary>
     private bool TryHandle(ReadOnlyMemory<byte> payload, out InboundMessage? message)
     {
         message = null;
@@ -123,7 +123,7 @@ internal sealed partial class BondConnection
         }
         catch (Exception error) when (error is MosaikException or OperationCanceledException)
         {
-            // The link has ended; the reader hears of it too.
+            // The link is closed, which the reader also detects.
         }
         catch (Exception error)
         {

@@ -14,18 +14,17 @@ namespace Mosaik.Groups.Driver.Bonds;
 
 /// <summary>An authenticated connection to another member, with a read loop, a write loop and a heartbeat that detects failure.</summary>
 /// <remarks>
-/// <para>The reader cuts frames, answers pings and hands Raft messages over through a bounded inbox; a full inbox stops
-/// the reading of this bond only. The writer gathers everything that waits into one write. A blocked write stops
-/// neither reading nor the <see cref="IBondHeartbeat"/>.</para>
-/// <para>It ends exactly once, whoever is first: a close from either side, a violation, silence, a full queue. The
-/// inbox can be read by one reader, the group's driver; everything else is thread-safe.</para>
+/// <para>The reader parses frames, answers pings and puts Raft messages into a bounded inbox. A full inbox pauses only this bond. The
+/// writer batches the queued frames into one write. A blocked write stops neither the reader nor the <see cref="IBondHeartbeat"/>.</para>
+/// <para>The bond closes exactly once: on request from either side, or after a protocol violation, a heartbeat timeout or a queue overflow.
+/// Only the group's driver may read the inbox; everything else is thread-safe.</para>
 /// </remarks>
 internal sealed partial class BondConnection
 {
-    /// <summary>The size of one write, which takes less time than waking another thread for it.</summary>
+    /// <summary>The maximum size of a batch. Writing this much takes less time than waking another thread to write it.</summary>
     private const int MaxBatchBytes = 64 * 1024;
 
-    /// <summary>A message that is longer is written in parts: that the transport takes them shows that it moves.</summary>
+    /// <summary>Larger messages are written in chunks, so that each chunk that the transport accepts shows progress.</summary>
     private const int LongMessageBytes = 512 * 1024;
 
     private readonly GroupContext _context;
@@ -65,36 +64,35 @@ internal sealed partial class BondConnection
         link.Receiver.MaxPayload = BondMessage.MaxPayload;
     }
 
-    /// <summary>A number no other bond of the group has.</summary>
+    /// <summary>A local number that is unique among the group's bonds.</summary>
     public long Number { get; }
 
-    /// <summary>Equal on both ends.</summary>
+    /// <summary>The bond's id, which is the same on both ends.</summary>
     public UniqueId Id { get; }
 
     public PeerId PeerId => _link.RemoteId;
 
-    /// <summary>The link below.</summary>
     public Link Link => _link;
 
-    /// <summary>What the application gets to see.</summary>
+    /// <summary>The public handle of this bond.</summary>
     public Bond Handle { get; }
 
-    /// <summary>When bytes came last: a timestamp of the node's clock.</summary>
+    /// <summary>The timestamp of the last read, on the node's clock.</summary>
     public long LastReadAt => _link.Receiver.LastReadAt;
 
-    /// <summary>When the peer was last heard, on this bond or by the pulse of its connection.</summary>
+    /// <summary>When the peer last sent data on this bond, or a shared heartbeat on its connection.</summary>
     public TimeSpan HeardAt => _context.Node.TimeOf(LastReadAt) is var read && Pulse?.HeardAt > read ? Pulse.HeardAt : read;
 
-    /// <summary>What the peer said of itself in the handshake; null from a plain peer.</summary>
+    /// <summary>The extension block of the peer's handshake, or null if the peer does not support the .NET extensions.</summary>
     public BondExtension? Extension { get; }
 
     /// <summary>Whether both ends understand extensions.</summary>
     public bool IsExtended => Extension is not null;
 
-    /// <summary>The peer's process, as a roster names it.</summary>
+    /// <summary>The peer's id and incarnation, which identify it in a voter set.</summary>
     public GroupMember Member => new(PeerId, Extension?.Incarnation ?? Incarnation.None);
 
-    /// <summary>The peer's entry as it is known now.</summary>
+    /// <summary>The latest known peer entry.</summary>
     public SignedPeerEntry Peer
     {
         get => Volatile.Read(ref _peer);
@@ -103,40 +101,38 @@ internal sealed partial class BondConnection
 
     public TimeSpan? Rtt => _link.Rtt;
 
-    /// <summary>Whether the peer has said goodbye.</summary>
+    /// <summary>Whether the peer has sent a Departure message.</summary>
     public bool HasDeparted { get; private set; }
 
-    /// <summary>Whether at least one heartbeat was missed.</summary>
     public bool HasMissedHeartbeat => _heartbeat.HasMissedOne;
 
     /// <inheritdoc cref="IBondHeartbeat.Pulse"/>
     public Pulse? Pulse => _heartbeat.Pulse;
 
-    /// <summary>Whether a pulse would leave at once.</summary>
+    /// <summary>Whether a shared heartbeat would be sent without delay on this bond.</summary>
     public bool MayCarryPulse => IsIdle && _link.Connection.CloseInfo is null;
 
-    /// <summary>Whether it is not read, because the group's loop takes nothing.</summary>
+    /// <summary>Whether reading is paused because the group's loop has not drained the inbox.</summary>
     public bool IsHeldUp => _inbox.HasNoRoom;
 
-    /// <summary>Whether nothing waits to be sent.</summary>
+    /// <summary>Whether the send queue is empty.</summary>
     public bool IsIdle => _queue.IsEmpty;
 
-    /// <summary>Whether it is extended, and the last message was one of consensus.</summary>
+    /// <summary>Whether the bond is extended and the last received message was a Raft message.</summary>
     public bool IsLed { get; private set; }
 
-    /// <summary>Why it ended, once it has.</summary>
+    /// <summary>The close code. It is valid once the bond is closed.</summary>
     public CloseCode EndCode { get; private set; }
 
-    /// <summary>Completes with the code when the bond has ended, and the list of bonds no longer shows it.</summary>
+    /// <summary>Completes with the close code after the bond has been removed from the group's published bonds.</summary>
     public Completion<CloseCode> Ended { get; }
 
-    /// <summary>Messages that wait for the driver.</summary>
     public bool HasMessages => _inbox.HasMessages;
 
-    /// <summary>Takes a message; to be released.</summary>
+    /// <summary>Dequeues a Raft message, which the caller must release.</summary>
     public bool TryTake([MaybeNullWhen(false)] out InboundMessage message) => _inbox.TryTake(out message);
 
-    /// <summary>Whether a long message has moved since the last time, in either direction.</summary>
+    /// <summary>Returns whether a large message has made progress in either direction since the last call.</summary>
     public bool TakeProgress() => _progress.Take();
 
     /// <summary>Queues a frame and wakes the writer.</summary>
@@ -176,24 +172,26 @@ internal sealed partial class BondConnection
         }
     }
 
-    /// <summary>Queues the pulse of its connection, which is nothing of its own.</summary>
+    /// <summary>Sends the connection's shared heartbeat, which does not count as activity of this bond.</summary>
     public void SendPulse(SharedFrame frame)
     {
         if (_queue.Add(frame, FrameKind.Message) == BondQueue.Result.Queued)
             Flush();
     }
 
-    /// <summary>Takes over an entry of the peer, if it is newer than the one that is known.</summary>
+    /// <summary>Replaces the peer entry if <paramref name="entry"/> is newer.</summary>
     public void Learn(SignedPeerEntry entry)
     {
         if (entry.Version.IsNewerThan(Peer.Version))
             Peer = entry;
     }
 
-    /// <summary>Closes at once; what waits is discarded.</summary>
+    /// <summary>Closes the bond immediately and discards the queued frames.</summary>
     public void Close(CloseCode code) => _link.Abort(code);
 
-    /// <summary>Says goodbye, waits until that was acknowledged or the bond has ended, and lets the peer close.</summary>
+    /// <summary>
+    /// Sends a Departure message and waits for the peer to acknowledge it and close the bond. Cancellation closes the bond locally.
+    /// </summary>
     public async Task DepartAsync(CancellationToken cancellationToken)
     {
         Send(BondMessage.DepartureFrame, FrameKind.Message);
@@ -206,13 +204,13 @@ internal sealed partial class BondConnection
         }
         catch (OperationCanceledException)
         {
-            // The peer had its time.
+            // The grace period has expired.
         }
 
         Close(CloseCode.Cancelled);
     }
 
-    /// <summary>Reads and writes until the bond ends.</summary>
+    /// <summary>Reads and writes until the bond closes.</summary>
     public async Task RunAsync()
     {
         var writer = _context.Scheduler.Start(WriteAsync);
@@ -224,14 +222,14 @@ internal sealed partial class BondConnection
         }
         catch (Exception error) when (error is MosaikException or OperationCanceledException)
         {
-            // The link has ended, and its end says why.
+            // The link is closed, and its close code gives the reason.
         }
         catch (Exception error)
         {
             GroupsLog.BondFailed(_context.Logger, error, _context.GroupId, PeerId);
         }
 
-        Close(CloseCode.Cancelled); // of no effect if somebody has closed before
+        Close(CloseCode.Cancelled); // has no effect if the link is already closed
         var info = await _link.Connection.WaitClosedAsync().ConfigureAwait(false);
         try
         {
@@ -242,7 +240,7 @@ internal sealed partial class BondConnection
         }
         finally
         {
-            // Whatever has failed: the group cannot be left before each bond has told of its end.
+            // This must run even after a failure, because leaving the group waits for every bond to report that it is closed.
             EndCode = info.RemoteCode ?? _link.Receiver.State.ClosedWith ?? CloseCode.None;
             _flushed.TrySetResult();
             if (!await _owner.OnEndedAsync(this).ConfigureAwait(false))

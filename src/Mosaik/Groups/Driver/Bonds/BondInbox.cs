@@ -5,15 +5,15 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver.Bonds;
 
 /// <summary>
-/// Raft messages of one bond that wait for the group's loop, bounded in number and bytes (docs/protocol/groups.md#limits-of-a-bond). The
-/// bond's reader adds them, the loop takes them.
+/// The received Raft messages of one bond, limited by count and size (docs/protocol/groups.md#limits-of-a-bond). The bond's reader adds
+/// messages, and the group's loop dequeues them.
 /// </summary>
 internal sealed class BondInbox(GroupContext context)
 {
-    /// <summary>Messages that may wait.</summary>
+    /// <summary>The maximum number of queued messages.</summary>
     internal const int Capacity = 1024;
 
-    /// <summary>Bytes of them above which reading stops until the loop has caught up.</summary>
+    /// <summary>Above this total size, reading pauses until the loop has caught up.</summary>
     internal const long MaxBytes = 64L * 1024 * 1024;
 
     private readonly Mailbox<InboundMessage> _messages = new(Capacity, context.Scheduler);
@@ -21,16 +21,14 @@ internal sealed class BondInbox(GroupContext context)
     private long _bytes;
     private bool _isClosed;
 
-    /// <summary>Whether the loop has something to take.</summary>
     public bool HasMessages => _messages.Count > 0;
 
-    /// <summary>Whether the reader has to wait before it goes on.</summary>
     public bool IsFull => Volatile.Read(ref _bytes) > MaxBytes;
 
-    /// <summary>Whether the reader waits, or will with the next message.</summary>
+    /// <summary>Whether the reader is blocked, or will block on the next message.</summary>
     public bool HasNoRoom => IsFull || _messages.Count >= Capacity;
 
-    /// <summary>Takes a message; to be released.</summary>
+    /// <summary>Dequeues a message, which the caller must release.</summary>
     public bool TryTake([MaybeNullWhen(false)] out InboundMessage message)
     {
         if (!_messages.TryRead(out message))
@@ -40,7 +38,7 @@ internal sealed class BondInbox(GroupContext context)
         return true;
     }
 
-    /// <summary>Adds a message; false if there are too many.</summary>
+    /// <summary>Adds a message, or returns false if <see cref="Capacity"/> is reached.</summary>
     public bool TryAdd(in InboundMessage message)
     {
         Interlocked.Add(ref _bytes, message.Bytes.Length);
@@ -50,21 +48,21 @@ internal sealed class BondInbox(GroupContext context)
         return false;
     }
 
-    /// <summary>Adds a message as soon as there is a place; false if nobody takes any more.</summary>
+    /// <summary>Waits for a free slot and adds a message. Returns false if the inbox is closed.</summary>
     public ValueTask<bool> AddAsync(in InboundMessage message)
     {
         Interlocked.Add(ref _bytes, message.Bytes.Length);
         return _messages.PostAsync(message);
     }
 
-    /// <summary>Waits until the reader may go on.</summary>
+    /// <summary>Waits until the total size is within <see cref="MaxBytes"/> or the inbox is closed.</summary>
     public async ValueTask WaitForRoomAsync()
     {
         while (IsFull && !Volatile.Read(ref _isClosed))
             await _room.WaitAsync().ConfigureAwait(false);
     }
 
-    /// <summary>The bond has ended: nothing more is added, and nobody waits.</summary>
+    /// <summary>Rejects further messages and unblocks the reader.</summary>
     public void Close()
     {
         Volatile.Write(ref _isClosed, true);

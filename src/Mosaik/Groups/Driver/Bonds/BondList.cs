@@ -4,8 +4,8 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-/// <summary>The bonds that a group has on this node, one per peer, and what the application sees of them.</summary>
-/// <remarks>Used in turns of the group's loop, but for <see cref="Published"/>.</remarks>
+/// <summary>The bonds (connections to other members) of a group on this node, one per peer.</summary>
+/// <remarks>Only the group's loop uses this class, except for <see cref="Published"/>.</remarks>
 internal sealed class BondList(GroupContext context)
 {
     private readonly SortedDictionary<PeerId, BondConnection> _byPeer = [];
@@ -15,7 +15,7 @@ internal sealed class BondList(GroupContext context)
     /// <summary>The bonds as the application sees them.</summary>
     public GroupBonds Published { get; } = new(context.Scheduler, context.TimeProvider);
 
-    /// <summary>All bonds, ascending by peer. What was returned does not change.</summary>
+    /// <summary>An immutable snapshot of all bonds, ordered by peer id.</summary>
     public ReadOnlySpan<BondConnection> All
     {
         get
@@ -25,14 +25,13 @@ internal sealed class BondList(GroupContext context)
         }
     }
 
-    /// <summary>The bond with a peer.</summary>
     public bool TryGet(PeerId peer, [MaybeNullWhen(false)] out BondConnection bond)
     {
         Invariant.Holds(context.Loop.IsCurrent);
         return _byPeer.TryGetValue(peer, out bond);
     }
 
-    /// <summary>Adds a bond, which may take the place of one with the same peer, and shows it at once.</summary>
+    /// <summary>Adds a bond, replacing any bond with the same peer, and publishes it immediately.</summary>
     public void Add(BondConnection bond)
     {
         _byPeer[bond.PeerId] = bond;
@@ -40,8 +39,8 @@ internal sealed class BondList(GroupContext context)
         Published.Add(bond.Handle);
     }
 
-    /// <summary>A bond has ended; <see cref="TellEnded"/> says so.</summary>
-    /// <returns>False if another one had taken its place before.</returns>
+    /// <summary>Removes a closed bond. <see cref="TellEnded"/> publishes the change.</summary>
+    /// <returns>False if another bond has already replaced it.</returns>
     public bool Remove(BondConnection bond)
     {
         _ended.Add(bond);
@@ -52,7 +51,9 @@ internal sealed class BondList(GroupContext context)
         return true;
     }
 
-    /// <summary>Ends a turn: bonds that have ended are no longer shown, and then whoever waits for their end goes on.</summary>
+    /// <summary>
+    /// Publishes the list without the closed bonds, and then completes their waiters. It is called at the end of a loop step.
+    /// </summary>
     public void TellEnded()
     {
         if (_ended.Count == 0)
@@ -63,7 +64,7 @@ internal sealed class BondList(GroupContext context)
         _ended.Clear();
     }
 
-    /// <summary>The group has ended: there are no bonds.</summary>
+    /// <summary>Removes all bonds and fails their waiters, because the group has stopped.</summary>
     public void End(Exception error)
     {
         _byPeer.Clear();

@@ -7,11 +7,11 @@ using Mosaik.Networking.Frames;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-// The acceptor's side of a handshake, from step 6 on.
+// The acceptor's side of the handshake, from step 6 onward (docs/protocol/groups.md#handshake).
 internal sealed partial class BondManager
 {
-    /// <summary>Judges a handshake that has arrived. Runs in a task of its own.</summary>
-    /// <returns>The code to refuse it with; null when the link belongs to a bond now.</returns>
+    /// <summary>Validates an incoming handshake. It runs outside the group's loop.</summary>
+    /// <returns>The close code to reject it with, or null if a new bond now owns the link.</returns>
     public async ValueTask<CloseCode?> AdmitAsync(Link link, BondHandshake.Start start, SignedPeerEntry caller)
     {
         var offer = new Offer(
@@ -31,7 +31,10 @@ internal sealed partial class BondManager
         return isAnswered ? code : CloseCode.GroupNotFound;
     }
 
-    /// <summary>The checks in the order of the specification; the loop's state cannot change in between.</summary>
+    /// <summary>
+    /// Runs the checks in the order of the specification, and creates the bond if they pass. It runs on the loop, so the state cannot
+    /// change between checks.
+    /// </summary>
     private CloseCode? Judge(Offer offer)
     {
         var (peer, extension) = (offer.Link.RemoteId, Understood(offer.Rest.Extension));
@@ -48,7 +51,7 @@ internal sealed partial class BondManager
         if (IsOutdated(peer, extension))
             return CloseCode.GroupNotAllowed;
         if (offer.Link.Connection.CloseInfo is not null)
-            return CloseCode.Cancelled; // it left while it was being judged
+            return CloseCode.Cancelled; // the peer disconnected during validation
         if (!AdmitsLevel(peer, extension))
         {
             // A version without feature levels would mistake the explanation for an admission.
@@ -72,7 +75,7 @@ internal sealed partial class BondManager
         return null;
     }
 
-    /// <summary>The answer is the first frame of the bond, so that nothing can come before it.</summary>
+    /// <summary>Queues the handshake response as the bond's first frame, so that no other message can precede it.</summary>
     private void SendEnd(BondConnection bond, List<SignedPeerEntry> entries)
     {
         var bytes = EncodeEnd(bond.Link, entries);
@@ -88,7 +91,7 @@ internal sealed partial class BondManager
 
     private sealed record Offer(Link Link, BondHandshake.End Rest, SignedPeerEntry Caller, bool IsValid, bool IsProven)
     {
-        /// <summary>The answer that a refused caller gets before the link is closed; null if it gets none.</summary>
+        /// <summary>The response that a rejected peer receives before the link is closed, or null to send none.</summary>
         public byte[]? Explanation { get; set; }
     }
 }

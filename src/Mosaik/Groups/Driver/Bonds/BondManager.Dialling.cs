@@ -9,7 +9,7 @@ namespace Mosaik.Groups.Driver.Bonds;
 // The initiator's side of a handshake.
 internal sealed partial class BondManager
 {
-    /// <summary>How often in a row a peer that does not know this node is synchronised with.</summary>
+    /// <summary>How many times in a row a dial exchanges catalogs and retries after the peer has responded with UnknownPeer.</summary>
     private const int MaxUnknown = 3;
 
     private bool _isShutOut;
@@ -45,7 +45,7 @@ internal sealed partial class BondManager
             await link.DisposeAsync().ConfigureAwait(false);
     }
 
-    /// <summary>Connects and shakes hands; a peer that does not know us is synchronised with first.</summary>
+    /// <summary>Connects and performs the handshake. If the peer does not know this node, it exchanges catalogs and retries.</summary>
     private async Task<Outcome> AttemptAsync(DialAttempt dial, SignedPeerEntry entry)
     {
         for (var unknown = 0; ; unknown++)
@@ -116,7 +116,7 @@ internal sealed partial class BondManager
         }
         catch (LinkException)
         {
-            // It closed first; the outcome is the same.
+            // The peer closed the link first, which has the same result.
         }
 
         return new Outcome(null, default, code, $"its handshake response was rejected with {code}");
@@ -146,7 +146,7 @@ internal sealed partial class BondManager
             _table.OnDialFailed(dial.Peer, dial.Number, isRefused, _context.Now);
             if (outcome.Code == CloseCode.GroupNotFound && _evidence.TryGetValue(dial.Peer, out var evidence))
             {
-                // It has left, and who named it did not know that yet. If it joins again its entry says so.
+                // The peer has left the group, so the hint was stale. If the peer rejoins, its peer entry will list the group.
                 evidence.IsHinted = false;
                 Decide(dial.Peer, evidence, entryChanged: false);
             }
@@ -155,11 +155,15 @@ internal sealed partial class BondManager
         CarryOut();
     }
 
-    // A connection too many is closed with 102, which a handshake gets for no other reason that lasts. Rust nodes have no limit.
+    // A node closes a connection over its limit with Cancelled (102). All other causes of that code during a handshake are transient. Rust
+    // nodes have no limit.
     private bool IsForLackOfRoom(DialAttempt dial, CloseCode? code) => code == CloseCode.NoCapacity
         || (code == CloseCode.Cancelled && !dial.IsShared && _evidence.GetValueOrDefault(dial.Peer)?.Entry?.Entry.IsPlain == false);
 
-    /// <summary>Who knows that a member lives does not begin a history of its own. A majority needs no such rule.</summary>
+    /// <summary>
+    /// Reports whether this node is suspended, or is alone only because members are at their connection limit. It must not start a separate
+    /// history then. Groups with a quorum do not need the second condition.
+    /// </summary>
     private void CheckRoom()
     {
         var isShutOut = _context.IsSuspended || (All.Length == 0 && !_context.CountsVoters && _table.IsRefusedForRoom);
@@ -184,12 +188,12 @@ internal sealed partial class BondManager
             return;
         }
 
-        Register(new BondConnection(_context, this, link, number, entry!, end.Extension), end.Entries); // wanted only with an entry
+        Register(new BondConnection(_context, this, link, number, entry!, end.Extension), end.Entries); // isWanted implies an entry
     }
 
     /// <param name="Link">The link of a handshake that succeeded.</param>
-    /// <param name="End">The peer's answer to it.</param>
-    /// <param name="Code">The code of the end, if there is one.</param>
-    /// <param name="Problem">In words, for the log.</param>
+    /// <param name="End">The peer's handshake response.</param>
+    /// <param name="Code">The close code of a failed attempt, if any.</param>
+    /// <param name="Problem">A description of the failure, for the log.</param>
     private sealed record Outcome(Link? Link, BondHandshake.End End, CloseCode? Code, string? Problem);
 }

@@ -8,13 +8,13 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-// Who is a member, by the catalog and by what members say, and whether tickets still hold.
+// Tracks which peers are members, based on the catalog and on hints from other members, and whether their tickets are still valid.
 internal sealed partial class BondManager
 {
     private PeerVersion? _ownVersion;
     private EndpointAddress? _ownAddress;
 
-    /// <summary>Entries of these peers have changed.</summary>
+    /// <summary>Re-evaluates the peers whose peer entries have changed.</summary>
     public void OnCatalogChanged(IEnumerable<PeerId> peers)
     {
         if (_stopped)
@@ -31,17 +31,17 @@ internal sealed partial class BondManager
         CarryOut();
     }
 
-    /// <summary>Whether all that may be members are bonded, and nobody is expected to tell of more.</summary>
+    /// <summary>Returns whether all known members are bonded and discovery is not expected to find more.</summary>
     public bool ExpectsNobody()
     {
-        // The catalog itself: its changes reach the groups a little later.
+        // Read the catalog directly, because its change notifications reach the groups with a delay.
         var catalog = _context.Discovery.Driver.State;
         var named = _evidence.Where(static e => e.Value.IsMember).Select(static e => e.Key)
             .Concat(catalog.ByGroup.TryGetValue(_context.GroupId, out var listed) ? listed : []);
         return !_stopped && named.All(peer => _bonds.TryGet(peer, out _)) && _rollCall.IsComplete(catalog);
     }
 
-    /// <summary>This node's own entry was published, perhaps in a new version.</summary>
+    /// <summary>Sends a new version of the local peer entry to all members, and revalidates the local tickets.</summary>
     public void OnOwnEntryPublished()
     {
         var own = _context.Discovery.Me;
@@ -73,7 +73,7 @@ internal sealed partial class BondManager
             LearnEntries(bond.PeerId, [parsed], isHint: !isUpdate);
     }
 
-    /// <summary>Verifies entries that members have sent and feeds them to discovery. From any thread.</summary>
+    /// <summary>Verifies peer entries that a member has sent, and passes them to discovery. It may be called from any thread.</summary>
     private void LearnEntries(PeerId sender, IReadOnlyList<ParsedPeerEntry> entries, bool isHint = true)
     {
         if (entries.Count == 0)
@@ -94,7 +94,7 @@ internal sealed partial class BondManager
             }
             catch (Exception error) when (error is MosaikException or OperationCanceledException)
             {
-                // The node stops.
+                // The node is stopping.
             }
             finally
             {
@@ -168,7 +168,7 @@ internal sealed partial class BondManager
         var isBonded = _bonds.TryGet(peer, out var bond);
         if (entry is null)
         {
-            // A bond lives on with the last known entry.
+            // An existing bond stays open and keeps the last known peer entry.
             if (_evidence.TryGetValue(peer, out var gone))
             {
                 gone.IsListed = gone.IsHinted = false;
@@ -189,7 +189,7 @@ internal sealed partial class BondManager
         Evaluate(peer, evidence, contentChanged);
     }
 
-    /// <summary>Asks the validators about a peer whose entry is new, and decides.</summary>
+    /// <summary>Starts validating the peer's tickets if its peer entry has changed, and updates whether to connect to it.</summary>
     private void Evaluate(PeerId peer, PeerEvidence evidence, bool contentChanged)
     {
         if (_context.Options.Tickets.Count == 0)
@@ -209,7 +209,7 @@ internal sealed partial class BondManager
     private void OnEvaluated(PeerId peer, SignedPeerEntry entry, bool isValid, Expiration expires)
     {
         if (!_evidence.TryGetValue(peer, out var evidence) || evidence.Entry is null || !evidence.Entry.Entry.ContentEquals(entry.Entry))
-            return; // a newer entry is being judged
+            return; // a newer peer entry is being validated
         evidence.IsValid = isValid;
         evidence.Expires = isValid ? expires : Expiration.Never;
         Decide(peer, evidence, entryChanged: true);
@@ -232,7 +232,7 @@ internal sealed partial class BondManager
         }
     }
 
-    /// <summary>The monotonic time of the next ticket that expires.</summary>
+    /// <summary>The monotonic time at which the next ticket expires.</summary>
     private TimeSpan? NextExpiration()
     {
         if (_context.Options.Tickets.Count == 0)

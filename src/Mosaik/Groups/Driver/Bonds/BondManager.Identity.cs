@@ -2,16 +2,16 @@ using Mosaik.Networking;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-// Another process has this node's identity, and was there first: its bonds are those of the peer that members know, and
-// this one takes no part until that one is gone (docs/protocol/discovery.md#two-processes-with-one-key).
+// Keeps this node out of the group while it is suspended, or while an earlier process uses the same node identity. Members stay bonded to
+// that process until it exits (docs/protocol/discovery.md#two-processes-with-one-key).
 internal sealed partial class BondManager
 {
     private bool _isKeptOut;
 
-    // A node with tickets begins without permission, and may never get it.
+    // Tracked separately, because a node that needs tickets starts unauthorized and may never be authorized.
     private bool _isToldOff;
 
-    /// <summary>Closes all bonds and makes no new ones, or makes them again.</summary>
+    /// <summary>Closes all bonds. New bonds are created only if <paramref name="isSuspended"/> is false.</summary>
     public void SetSuspended(bool isSuspended)
     {
         _context.IsSuspended = isSuspended;
@@ -23,7 +23,7 @@ internal sealed partial class BondManager
         CheckRoom();
     }
 
-    /// <summary>Looks whether this node may take part; in every turn of the loop.</summary>
+    /// <summary>Checks whether this node must yield to another process with its identity. It runs in every loop step.</summary>
     private void CheckIdentity()
     {
         var isKeptOut = _context.Discovery.Driver.Twins.MustYield;

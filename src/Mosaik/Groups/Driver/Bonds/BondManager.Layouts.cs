@@ -7,7 +7,8 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-// Members with incompatible types make no bond. One handshake tells both of them why, because the network may allow dialing one way only.
+// Members with incompatible types do not bond. A single handshake reports the reason to both, because the network may allow connections in
+// only one direction.
 internal sealed partial class BondManager
 {
     private LayoutClaim? OwnClaim() => _context.Layouts is { } layouts ? ClaimOf(layouts) : null;
@@ -17,7 +18,7 @@ internal sealed partial class BondManager
 
     private LayoutClaim ClaimOf(LayoutGuard layouts) => layouts.ClaimOf(_observer.Progress, All.Length + 1);
 
-    /// <summary>Answers a caller that is being refused, and waits until it has read the answer and closed the link.</summary>
+    /// <summary>Sends a handshake response to a rejected peer, and waits until the peer has read it and closed the link.</summary>
     private async ValueTask ExplainAsync(Link link, byte[] answer)
     {
         using var deadline = new Deadline(

@@ -13,8 +13,8 @@ internal sealed partial class BondManager
     private GroupSuspension? _levelRefusal;
 
     /// <summary>
-    /// Adds the reason if members with a higher level have refused this node since it was last online. The node keeps connecting, because a
-    /// restored backup may replace those members.
+    /// Adds a suspension reason to the status if members with a higher level have rejected this node since it was last online. The node
+    /// keeps connecting, because a restored backup may replace those members.
     /// </summary>
     public RaftStatus WithLevelRefusal(in RaftStatus status)
     {
@@ -46,13 +46,14 @@ internal sealed partial class BondManager
         return false;
     }
 
-    // Such a bond carries no entries. Refusing it would hide a split brain, and keep old disks from yielding to a restored backup.
+    // A bond between different histories carries no log entries. Rejecting it would hide a split brain, and prevent nodes with old data
+    // from yielding to a restored backup.
     private bool HasOtherHistory(PeerId peer, BondExtension? extension) =>
         extension is { History: { } theirs, Incarnation: { } incarnation } && _observer.History is { } own
         && HistoryRule.Compare(own, new(_context.LocalId, _context.Incarnation), theirs, new(peer, incarnation))
             is not (HistoryRelation.Compatible or HistoryRelation.Same);
 
-    /// <summary>Closes the bonds that older members made before this node applied the activation.</summary>
+    /// <summary>Closes bonds with older releases that were created before this node activated the level.</summary>
     private void CheckLevels()
     {
         foreach (var bond in _observer.Profile.ActiveLevel > 1 ? All : [])

@@ -13,21 +13,20 @@ namespace Mosaik.Groups.Driver.Bonds;
 
 /// <summary>Opens, accepts and closes a group's bonds (its connections to other members), and routes outgoing frames to them.</summary>
 /// <remarks>
-/// Owned by the group's loop: everything that is not said to be otherwise runs there. Dialling, shaking hands,
-/// verifying entries and asking validators run in tasks beside it, whose results come back through the loop and are
-/// judged again against the state of that moment.
+/// All members run on the group's loop unless noted otherwise. Connecting, handshakes, and the validation of peer entries and tickets run
+/// in background tasks. Their results are posted to the loop and checked again against the current state.
 /// </remarks>
 internal sealed partial class BondManager : IBondOwner
 {
-    /// <summary>Peers that are known to be members only from other members.</summary>
+    /// <summary>The limit for hinted peers, whose membership is known only from other members.</summary>
     internal const int MaxHints = 4096;
 
     /// <summary>
-    /// Entries that came over one bond and are being verified; further ones are dropped, gossip brings them too.
+    /// The limit for concurrent verifications of received peer entries. Further entries are dropped, because gossip also delivers them.
     /// </summary>
     internal const int MaxEntriesInWork = 64;
 
-    /// <summary>What the entries in a handshake message may take of its 4 MiB.</summary>
+    /// <summary>The space for peer entries in a handshake message, which is limited to 4 MiB.</summary>
     private const int MaxHandshakeEntryBytes = 3 * 1024 * 1024;
 
     private readonly GroupContext _context;
@@ -59,10 +58,10 @@ internal sealed partial class BondManager : IBondOwner
     /// <summary>The bonds as the application sees them.</summary>
     public GroupBonds Published => _bonds.Published;
 
-    /// <summary>All bonds, ascending by peer. What was returned does not change.</summary>
+    /// <summary>An immutable snapshot of all bonds, ordered by peer id.</summary>
     public ReadOnlySpan<BondConnection> All => _bonds.All;
 
-    /// <summary>Whether a message waits on one of them.</summary>
+    /// <summary>Whether any bond has a message in its inbox.</summary>
     public bool HaveMessages
     {
         get
@@ -77,7 +76,7 @@ internal sealed partial class BondManager : IBondOwner
         }
     }
 
-    /// <summary>When <see cref="Advance"/> has something to do; null = never.</summary>
+    /// <summary>When <see cref="Advance"/> must be called next, or null if nothing is scheduled.</summary>
     public TimeSpan? NextDeadline
     {
         get
@@ -89,7 +88,7 @@ internal sealed partial class BondManager : IBondOwner
         }
     }
 
-    /// <summary>A member has started, perhaps of another group than the one before it. Tells it what is known already.</summary>
+    /// <summary>Reports the current state to a newly started Raft core, whose group id may differ from that of its predecessor.</summary>
     public void Start()
     {
         foreach (var evidence in _evidence.Values)
@@ -103,7 +102,7 @@ internal sealed partial class BondManager : IBondOwner
         _ownTickets.Evaluate();
     }
 
-    /// <summary>Does what is due.</summary>
+    /// <summary>Runs the periodic checks and starts the dials that are due.</summary>
     public void Advance()
     {
         CheckIdentity();
@@ -115,7 +114,6 @@ internal sealed partial class BondManager : IBondOwner
         _rollCall.Pause();
     }
 
-    /// <summary>The bond with a peer.</summary>
     public bool TryGet(PeerId peer, [MaybeNullWhen(false)] out BondConnection bond) => _bonds.TryGet(peer, out bond);
 
     /// <summary>Queues the frames of a step for <see cref="Flush"/>. It releases the frames and clears the list.</summary>
@@ -127,7 +125,7 @@ internal sealed partial class BondManager : IBondOwner
         {
             foreach (var bond in All)
             {
-                // What a suspended member promises may not be on its disk.
+                // A suspended member sends nothing, because its votes and acknowledgements may not be persisted.
                 if (outgoing.IsFor(bond.Number) && !_context.IsSuspended && gate?.IsOpen(bond.PeerId, bond.Number) != false)
                     bond.Enqueue(outgoing.Frame, outgoing.Kind);
             }
@@ -145,7 +143,6 @@ internal sealed partial class BondManager : IBondOwner
             bond.Flush(expectsMore);
     }
 
-    /// <summary>Closes a bond, if it exists.</summary>
     public void Close(long number, CloseCode code)
     {
         foreach (var bond in All)
@@ -155,13 +152,12 @@ internal sealed partial class BondManager : IBondOwner
         }
     }
 
-    /// <summary>Ends a turn: bonds that have ended are no longer listed.</summary>
+    /// <summary>Publishes the removal of closed bonds, at the end of a loop step.</summary>
     public void TellEnded() => _bonds.TellEnded();
 
-    /// <summary>The group has ended.</summary>
     public void End(Exception error) => _bonds.End(error);
 
-    /// <summary>This node has another role, which only a handshake can say: all bonds are made anew.</summary>
+    /// <summary>Closes all bonds so that they reconnect, because only a handshake can announce this node's new role.</summary>
     public void Renew(GroupRole role)
     {
         _role = role;
@@ -173,19 +169,19 @@ internal sealed partial class BondManager : IBondOwner
 
         foreach (var old in All)
         {
-            _observer.OnBondDown(old); // before it has ended: it does not count any more
+            _observer.OnBondDown(old); // the bond must stop counting toward quorums before it has finished closing
             old.Close(CloseCode.Cancelled);
         }
     }
 
-    /// <summary>Says goodbye on every bond; no new ones are made.</summary>
+    /// <summary>Sends a Departure message on every bond, and stops creating bonds.</summary>
     public Task DepartAsync(CancellationToken cancellationToken)
     {
         BeginStop();
         return Task.WhenAll(All.ToArray().Select(b => b.DepartAsync(cancellationToken)));
     }
 
-    /// <summary>No new bonds, and the end of those that exist.</summary>
+    /// <summary>Closes all bonds, and stops creating bonds.</summary>
     public void Close()
     {
         BeginStop();
@@ -193,9 +189,7 @@ internal sealed partial class BondManager : IBondOwner
             bond.Close(CloseCode.Cancelled);
     }
 
-    /// <summary>
-    /// Waits for everything that was started. The loop must still take what is posted, or have been closed.
-    /// </summary>
+    /// <summary>Waits for all background tasks. The loop must either still process posted work or be closed.</summary>
     public ValueTask WhenEndedAsync() => _tasks.WhenEmptyAsync();
 
     /// <inheritdoc/>
@@ -236,10 +230,10 @@ internal sealed partial class BondManager : IBondOwner
         }
     }
 
-    /// <summary>A connection has become the bond with its peer.</summary>
+    /// <summary>Starts a bond whose handshake has succeeded.</summary>
     private void Register(BondConnection bond, IReadOnlyList<ParsedPeerEntry> entries)
     {
-        // The peer may have changed its entry while the handshake was judged; nobody will tell of that again.
+        // The peer entry may have changed during the handshake, and that change is not reported again.
         if (_context.Discovery.Catalog.GetSigned(bond.PeerId) is { } entry)
             bond.Learn(entry);
         _bonds.Add(bond);
@@ -270,7 +264,7 @@ internal sealed partial class BondManager : IBondOwner
         CarryOut();
     }
 
-    /// <summary>All other bonds hear of a new one, so that their ends get to know each other.</summary>
+    /// <summary>Announces a new bond to the other members, so that they also connect to its peer.</summary>
     private void TellOthers(BondConnection formed)
     {
         SharedFrame? frame = null;
@@ -283,11 +277,11 @@ internal sealed partial class BondManager : IBondOwner
         frame?.Release();
     }
 
-    /// <summary>Whether the entry of a member says something to a peer: one that lists the group says it once for all groups.</summary>
+    /// <summary>Whether to send a member's peer entry on a link. A large entry that lists this group is sent only once for all groups.</summary>
     private bool IsHint(Link link, SignedPeerEntry member) =>
         _context.Node.Told.TryTell(link, member) || !member.Entry.Groups.Contains(_context.GroupId);
 
-    /// <summary>The entries of all bonds, as far as they fit into a handshake message.</summary>
+    /// <summary>The peer entries of the bonded members, as many as fit into a handshake message.</summary>
     private List<SignedPeerEntry> EntriesOfBonds(Link link)
     {
         var entries = new List<SignedPeerEntry>();
@@ -305,7 +299,7 @@ internal sealed partial class BondManager : IBondOwner
         return entries;
     }
 
-    /// <summary>What this node says of itself in both handshake messages.</summary>
+    /// <summary>The extension block that this node sends in a handshake request or response.</summary>
     private BondExtension? OwnExtension()
     {
         var capabilities = BondExtension.TrailingTlvs | (_context.CountsVoters ? BondExtension.SupportsBootstrapQuorum : 0)
@@ -320,7 +314,7 @@ internal sealed partial class BondManager : IBondOwner
         });
     }
 
-    /// <summary>A plain member of a simulation sends no extension, and overlooks those of others.</summary>
+    /// <summary>Returns null if this node simulates a Rust member, which neither sends nor reads extensions.</summary>
     private BondExtension? Understood(BondExtension? extension) => _context.Options.IsPlain ? null : extension;
 
     /// <summary>Whether a peer has to be refused because its version cannot read the log of a resized group. Logs the refusal.</summary>
@@ -333,7 +327,6 @@ internal sealed partial class BondManager : IBondOwner
         return true;
     }
 
-    /// <summary>Whether a peer's extension is what the group needs.</summary>
     private bool IsSufficient(BondExtension? extension)
     {
         if (_context.CountsVoters)

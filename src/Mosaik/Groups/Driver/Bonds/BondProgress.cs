@@ -2,24 +2,27 @@ using Mosaik.Groups.Protocol.Bonds;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-/// <summary>Whether long messages move on a bond: its reader and its writer say so, the group's loop asks.</summary>
+/// <summary>
+/// Tracks whether large messages on a bond are making progress. The reader and the writer report progress, and the group's loop polls for
+/// it.
+/// </summary>
 internal sealed class BondProgress(ConsensusOptions options, IBondOwner owner)
 {
     private int _hasMoved;
 
-    /// <summary>Of the message that is being read. The reader's.</summary>
+    /// <summary>The progress of the incoming message. Only the reader uses it.</summary>
     public MessageProgress Reading { get; } = new(options);
 
-    /// <summary>Of the message that is being written. The writer's.</summary>
+    /// <summary>The progress of the outgoing message. Only the writer uses it.</summary>
     public MessageProgress Writing { get; } = new(options);
 
-    /// <summary>One has moved, in either direction.</summary>
+    /// <summary>Records progress in either direction, and wakes the group's loop.</summary>
     public void OnMoved()
     {
         Volatile.Write(ref _hasMoved, 1);
         owner.OnMessage();
     }
 
-    /// <summary>Whether one has since the last time.</summary>
+    /// <summary>Returns whether there was progress since the last call.</summary>
     public bool Take() => Volatile.Read(ref _hasMoved) != 0 && Interlocked.Exchange(ref _hasMoved, 0) != 0;
 }

@@ -7,16 +7,16 @@ namespace Mosaik.Groups.Driver.Bonds;
 /// The bounded, thread-safe send queue of one bond (docs/protocol/groups.md#limits-of-a-bond). Above its soft limit, it drops log entries
 /// if the peer can catch up later. At its hard limits, it rejects all frames.
 /// </summary>
-/// <param name="isExtended">Whether the peer can repair a gap: entries may be skipped.</param>
+/// <param name="isExtended">Whether the peer can repair a gap in its log, so that entries may be skipped.</param>
 internal sealed class BondQueue(bool isExtended = true)
 {
-    /// <summary>Above this AppendEntries with entries are skipped: the peer repairs the gap by catching up.</summary>
+    /// <summary>Above this size, AppendEntries messages that carry entries are skipped. The peer repairs the gap by catching up.</summary>
     internal const long SkipAboveBytes = 16L * 1024 * 1024;
 
-    /// <summary>Above this the bond is given up.</summary>
+    /// <summary>The hard limit in bytes, above which the bond is closed.</summary>
     internal const long MaxBytes = 64L * 1024 * 1024;
 
-    /// <summary>As above, in messages. Each call that a member has under way may be one, and so may its acknowledgement.</summary>
+    /// <summary>The hard limit in messages. Each call in flight may need one message, and another for its acknowledgement.</summary>
     internal const int MaxMessages = 262_144;
 
     private readonly Lock _lock = new();
@@ -24,23 +24,22 @@ internal sealed class BondQueue(bool isExtended = true)
     private long _bytes;
     private bool _closed;
 
-    /// <summary>What became of a frame.</summary>
+    /// <summary>The result of adding a frame.</summary>
     internal enum Result
     {
-        /// <summary>It will be written.</summary>
+        /// <summary>The frame will be written.</summary>
         Queued,
 
-        /// <summary>The bond is too far behind for entries.</summary>
+        /// <summary>The frame has log entries and was dropped because of the soft limit.</summary>
         Skipped,
 
-        /// <summary>The bond is too far behind for anything.</summary>
+        /// <summary>The queue has reached a hard limit.</summary>
         Full,
 
-        /// <summary>The bond has ended.</summary>
+        /// <summary>The bond is closed.</summary>
         Closed,
     }
 
-    /// <summary>Whether nothing waits.</summary>
     public bool IsEmpty
     {
         get
@@ -50,10 +49,9 @@ internal sealed class BondQueue(bool isExtended = true)
         }
     }
 
-    /// <summary>The size of the queued frames.</summary>
     public long Bytes => Volatile.Read(ref _bytes);
 
-    /// <summary>Adds a frame and, if it is queued, a reference of its own to it.</summary>
+    /// <summary>Queues a frame if the limits allow it. The queue then holds its own reference to the frame.</summary>
     public Result Add(SharedFrame frame, FrameKind kind)
     {
         lock (_lock)
@@ -72,7 +70,7 @@ internal sealed class BondQueue(bool isExtended = true)
         }
     }
 
-    /// <summary>Takes frames until a write is full; the first one whatever its size.</summary>
+    /// <summary>Moves frames into a batch, up to <paramref name="maxBytes"/>. The first frame may exceed that size.</summary>
     public void Take(FrameBatch batch, int maxBytes)
     {
         lock (_lock)
@@ -85,7 +83,7 @@ internal sealed class BondQueue(bool isExtended = true)
         }
     }
 
-    /// <summary>Takes nothing more, and gives back what waits.</summary>
+    /// <summary>Rejects further frames and releases the queued ones.</summary>
     public void Close()
     {
         lock (_lock)

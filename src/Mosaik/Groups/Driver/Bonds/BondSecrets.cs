@@ -4,8 +4,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Bonds;
 
 /// <summary>
-/// What both ends of a link know and nobody else: values of the TLS exporter, to which proofs are bound and by which the
-/// two ends name their bond.
+/// Derives secrets from the TLS exporter of a link, which only its two ends know. They bind membership proofs to the link and identify the
+/// bond.
 /// </summary>
 internal static class BondSecrets
 {
@@ -14,7 +14,7 @@ internal static class BondSecrets
     /// <summary>The secret both ends of a link share for a group.</summary>
     public static UniqueId Export(Link link, GroupId group) => Export(link, group.AsSpan());
 
-    /// <summary>The id of a bond: equal on both ends, never sent.</summary>
+    /// <summary>The id of a bond. Both ends derive the same value, and it is never sent.</summary>
     public static UniqueId BondIdOf(Link link) => Export(link, BondIdLabel);
 
     private static UniqueId Export(Link link, ReadOnlySpan<byte> label)

@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-/// <summary>One dial in flight, to be ended from outside with a code.</summary>
+/// <summary>An outgoing connection attempt, which another thread can abort with a close code.</summary>
 internal sealed class DialAttempt(PeerId peer, long number) : IDisposable
 {
     private readonly Lock _lock = new();
@@ -22,7 +22,7 @@ internal sealed class DialAttempt(PeerId peer, long number) : IDisposable
     /// <summary>Whether its last link was a stream of a shared connection.</summary>
     public bool IsShared { get; private set; }
 
-    /// <summary>The link that was opened. False if the dial was aborted meanwhile; the link is closed then.</summary>
+    /// <summary>Attaches the opened link. If the attempt has been aborted, it closes the link and returns false.</summary>
     public bool TryAttach(Link link)
     {
         IsShared = link.Connection is StreamConnection;
@@ -39,14 +39,13 @@ internal sealed class DialAttempt(PeerId peer, long number) : IDisposable
         return false;
     }
 
-    /// <summary>The dial is over: its link is nobody's or a bond's now.</summary>
+    /// <summary>Detaches the link, because it is being disposed or a bond now owns it.</summary>
     public void Detach()
     {
         lock (_lock)
             _link = null;
     }
 
-    /// <summary>Ends the dial.</summary>
     public void Abort(CloseCode code)
     {
         Link? link;
@@ -58,7 +57,7 @@ internal sealed class DialAttempt(PeerId peer, long number) : IDisposable
             link = _link;
         }
 
-        link?.Abort(code); // before the token, which would close with 102
+        link?.Abort(code); // must precede the cancellation, which would close the link with Cancelled (102)
         _stop.Cancel();
     }
 

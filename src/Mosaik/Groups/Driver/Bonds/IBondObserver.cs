@@ -5,10 +5,12 @@ using Mosaik.Groups.Protocol.Raft.Voting;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-/// <summary>Who is told what becomes of a group's bonds. All calls come in a turn of the group's loop.</summary>
+/// <summary>
+/// Receives the events of a group's bonds, and supplies the local state for handshakes. All calls are made on the group's loop.
+/// </summary>
 internal interface IBondObserver
 {
-    /// <summary>What a handshake says of how far this node is.</summary>
+    /// <summary>The flags about this node's Raft state that a handshake announces.</summary>
     BondTraits Traits { get; }
 
     /// <summary>The voter count and zone that a handshake announces.</summary>
@@ -17,21 +19,20 @@ internal interface IBondObserver
     /// <summary>The history that a handshake announces; null in Available.</summary>
     HistoryClaim? History { get; }
 
-    /// <summary>What the member has of its group.</summary>
+    /// <summary>Whether the local member has bootstrapped and has log entries.</summary>
     LocalProgress Progress { get; }
 
     /// <inheritdoc cref="RaftCore.IsResized"/>
     bool IsResized { get; }
 
-    /// <summary>A bond was made; one with the same peer is replaced.</summary>
+    /// <summary>Called when a bond is established. It replaces any bond with the same peer.</summary>
     void OnBondUp(BondConnection bond);
 
-    /// <summary>A bond has ended.</summary>
     void OnBondDown(BondConnection bond);
 
-    /// <summary>Whether this node's own tickets satisfy the group.</summary>
+    /// <summary>Reports whether the group's validators accept this node's tickets.</summary>
     void OnAuthorized(bool isAuthorized);
 
-    /// <summary>Whether this node is alone only because members have no room for it.</summary>
+    /// <summary>Reports whether this node is suspended, or is alone only because members are at their connection limit.</summary>
     void OnShutOut(bool isShutOut);
 }

@@ -1,17 +1,17 @@
 namespace Mosaik.Groups.Driver.Bonds;
 
-/// <summary>Whom a bond's loops report to. Called from those loops.</summary>
+/// <summary>Receives callbacks from the read and write loops of a bond.</summary>
 internal interface IBondOwner
 {
-    /// <summary>A message of the consensus protocol waits in the bond's inbox, or a long one has moved. Must not block.</summary>
+    /// <summary>Signals that the inbox has a Raft message, or that a large message has made progress. It must not block.</summary>
     void OnMessage();
 
-    /// <summary>The entry of some peer came over the bond; not verified, a copy of its own. Must not block.</summary>
+    /// <summary>Delivers an unverified peer entry. The callee may keep the bytes, and must not block.</summary>
     void OnEntry(BondConnection bond, ReadOnlyMemory<byte> entry, bool isUpdate);
 
     /// <summary>
-    /// The bond has ended, and nothing more comes from it. False when nobody is left who says so: <see cref="BondConnection.Ended"/> is
-    /// up to the bond then.
+    /// Reports that the bond is closed, as its last callback. Returns false if the owner has stopped, in which case the bond must complete
+    /// <see cref="BondConnection.Ended"/> itself.
     /// </summary>
     ValueTask<bool> OnEndedAsync(BondConnection bond);
 }

@@ -3,13 +3,17 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-/// <summary>One exchange of catalogs with a peer that does not know this node, however many groups it has refused. Thread-safe.</summary>
+/// <summary>
+/// Coalesces catalog exchanges with a peer that does not know this node, so that all rejected groups share one exchange. Thread-safe.
+/// </summary>
 internal sealed class Introductions
 {
     private readonly Lock _lock = new();
     private readonly Dictionary<PeerId, Completion> _running = [];
 
-    /// <summary>Exchanges catalogs, or waits for who does. Whether that has helped the next dial shows.</summary>
+    /// <summary>
+    /// Exchanges catalogs, or waits for the exchange in progress. Only the next dial shows whether the peer now knows this node.
+    /// </summary>
     public async ValueTask MeetAsync(GroupsContext context, EndpointAddress address, CancellationToken cancellationToken)
     {
         var own = new Completion(context.Scheduler);

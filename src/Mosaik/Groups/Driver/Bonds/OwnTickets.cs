@@ -4,18 +4,20 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-/// <summary>Whether this node's own tickets satisfy the group: asked whenever its entry changes, and when a ticket expires.</summary>
-/// <param name="context">Of the group.</param>
-/// <param name="tasks">Where the validators run.</param>
-/// <param name="judged">Is told on the loop what they say.</param>
+/// <summary>
+/// Checks whether the group's validators accept this node's tickets, whenever the local peer entry changes or a ticket expires.
+/// </summary>
+/// <param name="context">The group's context.</param>
+/// <param name="tasks">The background tasks in which the validators run.</param>
+/// <param name="judged">Receives the result on the group's loop.</param>
 internal sealed class OwnTickets(GroupContext context, TaskSet tasks, Action<bool> judged)
 {
     private SignedPeerEntry? _asked;
 
-    /// <summary>When to ask again.</summary>
+    /// <summary>When the tickets must be validated again.</summary>
     public Expiration Expires { get; private set; }
 
-    /// <summary>Asks about the entry that this node has now.</summary>
+    /// <summary>Starts validating the current local peer entry.</summary>
     public void Evaluate()
     {
         Invariant.Holds(context.Loop.IsCurrent);
@@ -30,7 +32,7 @@ internal sealed class OwnTickets(GroupContext context, TaskSet tasks, Action<boo
             await context.Loop.PostAsync(() =>
             {
                 if (!ReferenceEquals(_asked, own))
-                    return; // a newer entry is being judged
+                    return; // a newer peer entry is being validated
                 Expires = isValid ? expires : Expiration.Never;
                 judged(isValid);
             }).ConfigureAwait(false);

@@ -4,21 +4,21 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Bonds;
 
 /// <summary>
-/// Finds out whether the catalog names all members of a group that has not begun (docs/protocol/groups.md#a-new-group). It belongs to the
-/// group's loop.
+/// Determines whether the catalog lists all members of a group that has not bootstrapped yet (docs/protocol/groups.md#a-new-group). Only
+/// the group's loop uses it.
 /// </summary>
 internal sealed class RollCall(GroupContext context)
 {
     private bool _hasAsked;
     private bool _isAnswered;
 
-    /// <summary>When it is worth another look, though nothing has happened.</summary>
+    /// <summary>When to check again if no event wakes the loop earlier.</summary>
     public TimeSpan? NextDeadline { get; private set; }
 
-    /// <summary>Nobody needs to know just now.</summary>
+    /// <summary>Cancels the deadline until the next call of <see cref="IsComplete"/>.</summary>
     public void Pause() => NextDeadline = null;
 
-    /// <summary>Whether it does. If not, the loop is woken when that may have changed.</summary>
+    /// <summary>Returns whether the catalog lists all members. If not, the loop is woken when the result may have changed.</summary>
     public bool IsComplete(CatalogState catalog)
     {
         var left = context.Discovery.Driver.Contacts.TimeLeft();
@@ -41,7 +41,8 @@ internal sealed class RollCall(GroupContext context)
     private bool MayRustCome(CatalogState catalog) =>
         context.Options.IsPlain || (!context.CountsVoters && catalog.Signed.Values.Any(static peer => peer.Entry.IsPlain));
 
-    // Of two that join at once and ask the same peer, or each other, the later one hears of the other, however slow gossip is.
+    // If two nodes join concurrently and exchange catalogs with the same peer or with each other, the later node learns of the earlier one,
+    // however slow gossip is.
     private async Task AskAsync(PeerId peer)
     {
         try
@@ -52,7 +53,7 @@ internal sealed class RollCall(GroupContext context)
         }
         catch (Exception error) when (error is MosaikException or OperationCanceledException)
         {
-            // Discovery has logged why. The group begins when its bootstrap delay is over.
+            // Discovery has logged the cause. The group bootstraps after its bootstrap delay instead.
         }
     }
 }

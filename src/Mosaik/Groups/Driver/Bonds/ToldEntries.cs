@@ -7,17 +7,17 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Bonds;
 
 /// <summary>
-/// Which large peer entries have gone over a shared connection. An entry grows with the groups that it lists: if each of them sent it,
-/// the cost would be their square. Thread-safe.
+/// Tracks which large peer entries have been sent on each shared connection. A peer entry grows with the number of groups, so sending it
+/// once per group would have quadratic cost. Thread-safe.
 /// </summary>
 internal sealed class ToldEntries
 {
-    /// <summary>Up to this size an entry is simply sent.</summary>
+    /// <summary>Peer entries up to this size are always sent.</summary>
     internal const int SmallBytes = 1024;
 
     private readonly ConditionalWeakTable<SharedConnection, Dictionary<PeerId, PeerVersion>> _told = [];
 
-    /// <summary>Whether an entry has to be sent on a link; it counts as sent then. What gets lost gossip brings.</summary>
+    /// <summary>Returns whether a peer entry must be sent on a link, and marks it as sent. If it is lost, gossip delivers it.</summary>
     public bool TryTell(Link link, SignedPeerEntry entry)
     {
         if (entry.Bytes.Length <= SmallBytes || link.Connection is not StreamConnection stream)

@@ -15,7 +15,7 @@ internal abstract class BatchSubmitter
     /// <summary>Whether no work is left. It is read on the group's loop.</summary>
     protected abstract bool IsFinished { get; }
 
-    /// <summary>Runs until no work is left. Returns false if the group has ended first.</summary>
+    /// <summary>Runs until no work is left. Returns false if the group stops first.</summary>
     public async Task<bool> RunAsync(GroupLoop loop, GroupsContext context)
     {
         var pause = new Signal(context.Scheduler, context.TimeProvider);

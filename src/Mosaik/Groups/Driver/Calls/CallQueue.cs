@@ -6,7 +6,7 @@ namespace Mosaik.Groups.Driver.Calls;
 /// The FIFO queue of calls from all handles of a group. It limits the commands in flight, which are those that are not committed yet. Further calls
 /// wait here, and their callers wait for them asynchronously.
 /// </summary>
-/// <remarks>Any thread may add calls. Only the group's loop takes and ends them.</remarks>
+/// <remarks>Any thread may add calls. Only the group's loop dequeues and completes them.</remarks>
 internal sealed class CallQueue(int maxCommands, Action wake)
 {
     /// <summary>
@@ -22,7 +22,10 @@ internal sealed class CallQueue(int maxCommands, Action wake)
     private long _bytes;
     private bool _isHeld;
 
-    /// <summary>Whether calls are taken beyond the limits. Without a leader they are not sent, but fail or start their timeouts.</summary>
+    /// <summary>
+    /// Whether calls are dequeued regardless of the limits. This applies without a leader, when calls are not sent but fail or start their
+    /// timeouts.
+    /// </summary>
     public bool IgnoresLimits
     {
         get => Volatile.Read(ref field);

@@ -91,7 +91,7 @@ internal sealed class DeduplicationTable(int capacity, GroupLoop loop)
 
     private sealed class Store(DeduplicationTable calls, ISnapshotable machine) : ISnapshotable
     {
-        // The ids are the first piece.
+        // The ids are the first chunk of the snapshot.
         public IEnumerable<ReadOnlyMemory<byte>> Save() => machine.Save().Prepend(calls._applied.Save());
 
         public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => Consume(new(pieces));

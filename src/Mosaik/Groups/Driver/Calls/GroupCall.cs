@@ -54,7 +54,7 @@ internal class CommandCall(
 
     public Completion<CommandCompletion> Result { get; } = new(scheduler);
 
-    /// <summary>Whether a retry was refused because the group may have forgotten the id of an earlier attempt.</summary>
+    /// <summary>Whether a retry was refused because the group may have evicted the deduplication id of an earlier attempt.</summary>
     public bool MayBeForgotten => Retry is Deduplicated { MayBeForgotten: true };
 
     /// <summary>Enables retries. With <paramref name="once"/>, they stop when deduplication is no longer certain.</summary>
@@ -104,7 +104,6 @@ internal sealed class StrongQueryCall(ReadOnlyMemory<byte> query, TaskScheduler 
 
     public Completion<QueryCompletion> Result { get; } = new(scheduler);
 
-    /// <summary>Enables retries.</summary>
     public void RetryWith(RetrySettings settings, TimeSpan now, CancellationToken cancellationToken) =>
         Retry = new Cancelable(this, [query], now, settings, cancellationToken);
 

@@ -206,14 +206,14 @@ internal sealed class GroupCalls
             traces.Fed(trace, fed, status.Term);
         var isUnderWay = call.Mode == SubmitMode.Feed && completion.Assigned is { } range && range.End > status.Committed.Index;
         if (isUnderWay)
-            _fed.Appended(completion.Assigned!.Value.End, call.CommandCount, call.CommandBytes); // isUnderWay implies an assigned range
+            _fed.Appended(completion.Assigned!.Value.End, call.CommandCount, call.CommandBytes); // isInFlight implies an assigned range
         call.Result.TrySetResult(completion);
         return isUnderWay ? null : call;
     }
 
     private void Complete(in QueryCompletion completion, in RaftStatus status)
     {
-        var call = (StrongQueryCall)completion.Token; // Ask passes the call as the token
+        var call = (StrongQueryCall)completion.Token; // SubmitQuery passes the call as the token
         if (completion.Outcome == QueryOutcome.Redirected)
         {
             _redirected.Add(call);

@@ -54,7 +54,7 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
         }
         catch (MosaikException)
         {
-            return BatchOutcome.Failed; // The group has ended, which the next step finds out.
+            return BatchOutcome.Failed; // the group has stopped, which the next step detects
         }
     }
 

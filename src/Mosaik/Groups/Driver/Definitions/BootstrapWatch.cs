@@ -6,22 +6,25 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Definitions;
 
-/// <summary>Takes the <see cref="BootstrapCensus"/> for a voter whose log has no roster. It belongs to the group's loop.</summary>
+/// <summary>
+/// Decides whether a voter whose log has no voter set may bootstrap the group, using a <see cref="BootstrapCensus"/>. Only the group's loop
+/// uses it.
+/// </summary>
 internal sealed class BootstrapWatch(GroupContext context)
 {
-    // Neither another group's status nor a timeout wakes this loop.
+    // Polling is needed because neither another group's status nor a timeout wakes this loop.
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100), PollIntervalPerGroup = TimeSpan.FromMilliseconds(1);
     private static readonly TimeSpan SyncRetry = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan WarnAfter = TimeSpan.FromSeconds(30);
 
     private readonly TimeSpan _startedAt = context.Now;
 
-    // For each voter of the anchor: when to ask it again, or null once it has answered.
+    // For each voter of the anchor group (DefinitionRegistry.Anchor): when to retry the catalog exchange, or null once it has succeeded.
     private readonly Dictionary<PeerId, TimeSpan?> _syncs = [];
     private TimeSpan? _waitingSince;
     private bool _hasWarnedOfSilence;
 
-    /// <summary>When the census is due again.</summary>
+    /// <summary>When the decision must be evaluated again.</summary>
     public TimeSpan NextDeadline { get; private set; } = TimeSpan.MaxValue;
 
     // All groups of a node together poll at most a thousand times per second.
@@ -29,8 +32,8 @@ internal sealed class BootstrapWatch(GroupContext context)
 
     /// <summary>Decides what the voter may do now.</summary>
     /// <param name="group">The group that the node has joined.</param>
-    /// <param name="peers">The groups of the family on peers.</param>
-    /// <param name="company">The members that the seed was last shared with.</param>
+    /// <param name="peers">The groups of the same name that peers announce.</param>
+    /// <param name="company">The last known members of the stored Available group whose data would seed this group.</param>
     /// <param name="bonds">The group's bonds.</param>
     public BootstrapVerdict Judge(Resolution group, List<GroupSighting> peers, IReadOnlyList<PeerId> company, BondManager bonds)
     {
@@ -57,12 +60,16 @@ internal sealed class BootstrapWatch(GroupContext context)
         return verdict;
     }
 
-    // The catalog lists a killed node for minutes. If the node kept nothing on disk and was gone before this one started, it has no say.
+    // The catalog lists a killed node for minutes. Such a node is ignored if it stored nothing on disk and was gone before this node
+    // started.
     private bool MayBeAlive(GroupSighting sighting) => sighting.Has(SightingFacts.Stored) || context.Node.ClusterId is not null
         || (sighting.Peer is { } peer && context.Discovery.Driver.State.Signed.TryGetValue(peer, out var entry)
             && (entry.Version.Update >= context.Discovery.Driver.Local.FirstStart || !sighting.Has(SightingFacts.Bootstrapped)));
 
-    /// <summary>Who would know of the group and has not been heard: a quorum of the anchor if it has other voters, and otherwise the configured peers.</summary>
+    /// <summary>
+    /// Returns a reason to wait if nodes that would know of an existing group have not responded, or null. These are a quorum of the anchor
+    /// group if it has other voters, and otherwise the configured peers.
+    /// </summary>
     private string? FindMissingEvidence(List<GroupSighting> peers, BondManager bonds)
     {
         var anchor = context.FollowsReplicas ? context.Node.Definitions.Anchor : null;
@@ -90,8 +97,8 @@ internal sealed class BootstrapWatch(GroupContext context)
     }
 
     /// <summary>
-    /// Two quorums of the anchor share a node. So of two replicas that each exchange catalogs with a quorum after opening a group, the later
-    /// one learns of the earlier one, and a minority side of a partition cannot bootstrap at all.
+    /// Whether this node has contacted a quorum of the anchor group. Quorums overlap, so if two replicas each exchange catalogs with a
+    /// quorum after opening a group, the later one learns of the earlier one. The minority side of a partition cannot bootstrap at all.
     /// </summary>
     private bool HasHeardQuorum(GroupDriver anchor, BondManager bonds)
     {

@@ -15,10 +15,10 @@ internal sealed class ClosedGroups(GroupsContext context, DataFolder data)
     /// <summary>A group that the application has not opened this long after the start counts as closed, and no longer as about to be opened.</summary>
     private static readonly TimeSpan OpeningTime = TimeSpan.FromSeconds(3);
 
-    /// <summary>Announces the stored groups before the node meets a peer. False if there are none. The call blocks.</summary>
+    /// <summary>Announces the stored groups before the node contacts any peer. Returns false if there are none. The call blocks.</summary>
     public bool AnnounceAtStart() => Announce(SightingFacts.None);
 
-    /// <summary>Announces those that have not been opened after a while as closed.</summary>
+    /// <summary>Waits for <see cref="OpeningTime"/>, and then announces the groups that are still not open as closed.</summary>
     public async Task ConfirmAsync(CancellationToken cancellationToken)
     {
         try

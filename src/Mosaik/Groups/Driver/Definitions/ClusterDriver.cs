@@ -7,7 +7,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Definitions;
 
-/// <summary>Feeds the node's <see cref="ClusterCore"/>, announces and stores the cluster id, and enforces the configured one. Thread-safe.</summary>
+/// <summary>
+/// Drives the node's <see cref="ClusterCore"/>: announces and stores the cluster id, and enforces the configured id. Thread-safe.
+/// </summary>
 internal sealed class ClusterDriver(GroupsContext context) : IReadinessPart
 {
     private readonly Lock _lock = new();
@@ -26,7 +28,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessPart
     /// <summary>Stores the ids; null without a data directory.</summary>
     public ClusterFile? File { get; } = context.Data is { } data ? new(context, data) : null;
 
-    /// <summary>The value to configure, as far as this node or its peers know it.</summary>
+    /// <summary>The cluster id that the operator should configure, or null if neither this node nor its peers know one.</summary>
     public Guid? Id
     {
         get
@@ -37,17 +39,20 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessPart
         }
     }
 
-    /// <summary>Suspends all groups while the node has found another cluster than the configured one; otherwise null.</summary>
+    /// <summary>The reason to suspend all groups while the cluster found differs from the configured one; otherwise null.</summary>
     public GroupSuspension? Mismatch => _mismatch;
 
-    /// <summary>Whether the setting lets this node bootstrap a group. A group without a quorum merges, so it only needs the right cluster.</summary>
+    /// <summary>
+    /// Whether the configured cluster id lets this node bootstrap a group. Groups without a quorum can merge later, so they only require
+    /// that the cluster id is confirmed.
+    /// </summary>
     public bool AllowsBootstrap(bool countsVoters)
     {
         lock (_lock)
             return countsVoters ? _core.AllowsBootstrap : _core.IsConfirmed;
     }
 
-    /// <summary>Whether groups may bond with a peer, which they do not if it belongs to another cluster than the configured one.</summary>
+    /// <summary>Whether groups may bond with a peer. Returns false if the peer's cluster differs from the configured one.</summary>
     public bool Admits(SignedPeerEntry? peer)
     {
         if (context.ClusterId is null || peer?.Entry.TicketsOf(Descriptions.GroupDefinitions).FirstOrDefault() is not { } ticket)
@@ -64,7 +69,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessPart
         return false;
     }
 
-    /// <summary>Reads the data directory before the node meets a peer. The call blocks.</summary>
+    /// <summary>Reads the data directory before the node contacts any peer. The call blocks.</summary>
     /// <param name="hasData">Whether the directory has entries of a group with a quorum.</param>
     public void Start(bool hasData)
     {
@@ -77,7 +82,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessPart
         }
     }
 
-    /// <summary>Catches up with the catalog.</summary>
+    /// <summary>Applies the latest changes of the catalog.</summary>
     public void Refresh()
     {
         context.Definitions.Peers.Refresh(() => context.Discovery.Driver.State);

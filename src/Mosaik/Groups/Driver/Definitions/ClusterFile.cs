@@ -18,7 +18,7 @@ internal sealed class ClusterFile(GroupsContext context, DataFolder data)
     private volatile bool _isStopping;
     private bool _isStarted;
 
-    /// <summary>The ids in a text. A node learns a corrupted id from its peers again.</summary>
+    /// <summary>Parses whitespace-separated ids. It skips corrupted ids, which the node learns from its peers again.</summary>
     public static IEnumerable<Guid> Parse(string? text) =>
         (text ?? "").Split().Select(static word => Guid.TryParseExact(word, "D", out var id) ? id : default(Guid?)).OfType<Guid>();
 

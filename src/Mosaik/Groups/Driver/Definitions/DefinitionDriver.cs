@@ -6,8 +6,8 @@ using Mosaik.Groups.Protocol.Raft;
 namespace Mosaik.Groups.Driver.Definitions;
 
 /// <summary>
-/// Feeds the <see cref="DefinitionResolver"/> of one group with what the disk and the catalog say, and announces the result. It belongs to
-/// the group's loop.
+/// Runs the <see cref="DefinitionResolver"/> of one group on the groups found on disk and in the catalog, and announces the result. Only
+/// the group's loop uses it.
 /// </summary>
 internal sealed class DefinitionDriver(GroupContext context, GroupListing listing)
 {
@@ -22,30 +22,30 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
     /// <summary>The groups of the same name in the data directory; null before it has been read.</summary>
     public FolderSurvey? Survey { get; set; }
 
-    /// <summary>The group that the definition stands for.</summary>
+    /// <summary>The group that the definition resolves to.</summary>
     public Resolution Resolution => _resolver.Current;
 
     /// <summary>The conflict with another definition or cluster; null if there is none.</summary>
     public GroupSuspension? Conflict { get => _mismatch ?? field; private set; }
 
-    /// <summary>What the voter may do about bootstrapping; null once its log has a roster.</summary>
+    /// <summary>Whether this voter may bootstrap the group; null once its log has a voter set.</summary>
     public BootstrapVerdict? Bootstrap { get; private set; }
 
     /// <summary>When <see cref="Advance"/> has to be called again.</summary>
     public TimeSpan NextDeadline => _bootstrap?.NextDeadline ?? TimeSpan.MaxValue;
 
-    /// <summary>What a node announces of a group from the moment at which it opens it.</summary>
+    /// <summary>The announcement that a node publishes as soon as it opens a group.</summary>
     public static GroupSighting? FirstAnnouncement(GroupDefinition definition, GroupOptions options, bool isStored) => Describe(
         options,
         new GroupSighting(definition.Id, definition.Safety, SightingFacts.None) { Description = definition.Description },
         (isStored ? SightingFacts.Opening : SightingFacts.None) | (options.Role == GroupRole.Learner ? SightingFacts.None : SightingFacts.Voter));
 
-    /// <summary>What a member has of its group.</summary>
+    /// <summary>Returns whether the local member has bootstrapped and has log entries.</summary>
     public static LocalProgress ProgressOf(RaftCore core, GroupContext context) => !core.LogPosition.Index.IsZero ? LocalProgress.HasEntries
         : !context.CountsVoters && !core.Term.IsZero ? LocalProgress.Bootstrapped
         : LocalProgress.None;
 
-    /// <summary>Before a member starts: finds the group to join, and moves the context to it.</summary>
+    /// <summary>Resolves the group to join and updates the context's group id. It is called before the Raft core starts.</summary>
     public void Prepare()
     {
         (_bootstrap, Bootstrap, _seen) = (null, null, null);
@@ -57,7 +57,9 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
             DefinitionsLog.Adopted(context.Logger, context.GroupId, context.Options.Safety.Text, context.Safety.Text);
     }
 
-    /// <summary>Before the timers of a turn, so that no election starts on outdated knowledge.</summary>
+    /// <summary>
+    /// Updates the resolution and the bootstrap decision. It runs before the Raft timers, so that no election starts on stale information.
+    /// </summary>
     public void Advance(RaftCore core, BondManager bonds)
     {
         var progress = ProgressOf(core, context);
@@ -71,15 +73,15 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
 
         Bootstrap = (_bootstrap ??= new BootstrapWatch(context)).Judge(Resolution, _peers, Survey?.Company ?? [], bonds);
         if (progress == LocalProgress.HasEntries)
-            Bootstrap = Bootstrap with { Converts = false }; // it is receiving what another node has converted
+            Bootstrap = Bootstrap with { Converts = false }; // this node is already receiving the data that another node has converted
     }
 
-    /// <summary>After a turn: updates the peer entry if the member has come further.</summary>
-    /// <param name="core">The member.</param>
+    /// <summary>Updates the local peer entry after a loop step, if the member's state has changed.</summary>
+    /// <param name="core">The Raft core.</param>
     /// <param name="isStored">Whether the member keeps its log on disk.</param>
     public void Announce(RaftCore core, bool isStored)
     {
-        // Reading the group of another service does not show that this service still has its own data.
+        // Only voters confirm the cluster: reading another service's group does not prove that this service still has its own data.
         if (context.CountsVoters && !context.IsSuspended && core is { IsVoter: true, Online: true, Voters.Count: > 0, Leader: { } leader })
             context.Node.Cluster.OnGroupOnline(leader);
         var hasEntries = !core.LogPosition.Index.IsZero;

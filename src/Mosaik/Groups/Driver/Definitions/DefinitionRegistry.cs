@@ -33,10 +33,12 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     private Ticket? _ticket;
     private bool _isStopped;
 
-    /// <summary>What peers announce.</summary>
     public PeerDefinitions Peers { get; } = new();
 
-    /// <summary>The bootstrapped group that follows <c>Replicas</c> and has the smallest id; null if there is none.</summary>
+    /// <summary>
+    /// The anchor group, whose quorum must be reachable before this node bootstraps another group. It is the bootstrapped group with the
+    /// smallest id among those that follow <c>Replicas</c>, or null if there is none.
+    /// </summary>
     public GroupDriver? Anchor
     {
         get
@@ -46,7 +48,6 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
         }
     }
 
-    /// <summary>The number of open groups.</summary>
     public int Count
     {
         get
@@ -63,7 +64,6 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
             return _byId.GetValueOrDefault(id)?.Driver;
     }
 
-    /// <summary>Whether a group of a family is open.</summary>
     public bool IsOpen(UniqueId family)
     {
         lock (_lock)
@@ -92,7 +92,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     }
 
     /// <summary>Lists a group under its configured id.</summary>
-    /// <exception cref="EntryLimitException">The peer entry has no room for it.</exception>
+    /// <exception cref="EntryLimitException">The group does not fit into the peer entry.</exception>
     /// <exception cref="MosaikConfigurationException">Another definition of this node has joined that id.</exception>
     public GroupListing Add(GroupDefinition definition, GroupSighting? first)
     {
@@ -117,7 +117,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
         }
     }
 
-    /// <summary>Withdraws a group.</summary>
+    /// <summary>Removes a group from the registry and from the peer entry's list of groups.</summary>
     public void Remove(GroupListing listing)
     {
         lock (_lock)
@@ -139,7 +139,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
         }
     }
 
-    /// <summary>The node is leaving its network, so its entry is not announced again.</summary>
+    /// <summary>Stops updating the peer entry, because the node is leaving the network.</summary>
     public void Stop()
     {
         lock (_lock)

@@ -3,12 +3,11 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Definitions;
 
-/// <summary>The place of one open group in the node's <see cref="DefinitionRegistry"/>. Thread-safe.</summary>
+/// <summary>The registration of one open group in the node's <see cref="DefinitionRegistry"/>. Thread-safe.</summary>
 internal sealed class GroupListing(DefinitionRegistry registry, GroupDefinition definition) : ILocalGroups
 {
     private int _siblingsOpened;
 
-    /// <summary>What the application has opened.</summary>
     public GroupDefinition Definition => definition;
 
     /// <summary>The driver; null while it is being created.</summary>
@@ -28,11 +27,11 @@ internal sealed class GroupListing(DefinitionRegistry registry, GroupDefinition 
 
     /// <summary>Updates the peer entry.</summary>
     /// <param name="isListed">Whether peers should bond with this node.</param>
-    /// <param name="group">What the node has of the group; null to announce nothing.</param>
-    /// <param name="isAnchor">Whether the group can confirm the bootstrapping of others.</param>
+    /// <param name="group">The local state of the group, or null to announce nothing.</param>
+    /// <param name="isAnchor">Whether the group is eligible as <see cref="DefinitionRegistry.Anchor"/>.</param>
     public void Announce(bool isListed, GroupSighting? group, bool isAnchor) => registry.Announce(this, isListed, group, isAnchor);
 
-    /// <summary>The node has opened another definition of the same name, which may resolve a conflict.</summary>
+    /// <summary>Wakes the group when the node opens another definition of the same name, which may resolve a conflict.</summary>
     public void OnSiblingOpened()
     {
         Interlocked.Increment(ref _siblingsOpened);

@@ -22,10 +22,10 @@ internal sealed class PeerDefinitions
     private object? _catalog;
     private long _version;
 
-    /// <summary>Changes whenever a peer's groups do.</summary>
+    /// <summary>A counter that increases whenever the groups of a peer change.</summary>
     public long Version => Volatile.Read(ref _version);
 
-    /// <summary>Catches up with the catalog.</summary>
+    /// <summary>Applies the latest changes of the catalog.</summary>
     public void Refresh(Func<CatalogState> read)
     {
         lock (_lock)
@@ -54,9 +54,9 @@ internal sealed class PeerDefinitions
         }
     }
 
-    /// <summary>The groups that compete with a definition, ordered by peer.</summary>
+    /// <summary>Returns the peers' groups that have the same name as a definition, ordered by peer.</summary>
     /// <param name="definition">The definition.</param>
-    /// <param name="infers">Whether to search the ids that peers list without a definition.</param>
+    /// <param name="infers">Whether to also match the group ids that peers list without a definition.</param>
     public List<GroupSighting> Find(GroupDefinition definition, bool infers)
     {
         var key = DefinitionCodec.KeyOf(definition.Family);
@@ -83,7 +83,7 @@ internal sealed class PeerDefinitions
             return [.. _peers.Values.Select(static peer => peer.Cluster).Where(static ids => ids.Count > 0)];
     }
 
-    // Such a peer does not say how far its group is, so the group counts as bootstrapped.
+    // A peer that announces no definition does not report the state of its group, so the group is assumed to be bootstrapped.
     private static List<GroupSighting> VariantsOf(GroupDefinition definition) =>
     [
         .. Enumerable.Range(0, MaxInferredVoters + 1).Select(static voters => Safety.Of(voters, 0)).Append(definition.Safety).Distinct()
@@ -112,7 +112,7 @@ internal sealed class PeerDefinitions
 
         public List<Guid> Cluster { get; }
 
-        /// <summary>Takes a later entry of the peer; false if it says something new.</summary>
+        /// <summary>Stores a newer peer entry with the same content. Returns false if the content has changed.</summary>
         public bool TryUpdate(PeerEntry entry)
         {
             if (!ReferenceEquals(entry, _entry) && !entry.ContentEquals(_entry))

@@ -11,8 +11,8 @@ using Mosaik.Storage;
 namespace Mosaik.Groups.Driver.Layouts;
 
 /// <summary>
-/// Keeps a node away from stored entries and from peers whose types it would misread (docs/protocol/layouts.md#groups). It belongs to the
-/// group's loop, except for <see cref="Members"/>.
+/// Prevents a node from using stored entries or peers whose serialized types it would misread (docs/protocol/layouts.md#groups). Only the
+/// group's loop uses it, except for <see cref="Members"/>.
 /// </summary>
 internal sealed class LayoutGuard
 {
@@ -21,15 +21,15 @@ internal sealed class LayoutGuard
     private GroupId _group;
     private string? _reported;
 
-    // The process that this node has yielded to, if its data does not outlive it.
+    // The peer process that caused the conflict, if the conflict is resolved when that process exits.
     private (PeerId Peer, long Start)? _holder;
 
     private LayoutGuard(GroupContext context, GroupLayouts own) => (_context, _own, _group, Record) = (context, own, context.GroupId, new(own.Data));
 
-    /// <summary>What this node knows about the entries of the group.</summary>
+    /// <summary>The type layout of the group's entries, as far as this node knows it.</summary>
     public LayoutRecord Record { get; private set; }
 
-    /// <summary>Why the node takes no part; null if it does.</summary>
+    /// <summary>The type conflict that suspends this node, or null.</summary>
     public GroupSuspension? Conflict { get; private set; }
 
     /// <summary>Whether the conflict is with the node's own directory, which therefore stays closed.</summary>
@@ -49,7 +49,7 @@ internal sealed class LayoutGuard
         return null;
     }
 
-    /// <summary>Before a member starts. What is known about one group says nothing about a group with another id.</summary>
+    /// <summary>Resets the guard if the group id has changed. It is called before a member starts.</summary>
     public void Prepare()
     {
         if (_group != _context.GroupId)
@@ -82,7 +82,7 @@ internal sealed class LayoutGuard
     }
 
     /// <summary>
-    /// The record with which an admitted directory is opened. A directory with entries keeps its own until the log grows
+    /// The layout to record when an accepted directory is opened. A directory with entries keeps its stored layout until the log grows
     /// (<see cref="Persistence.Driver.GroupFileRecorder.Start"/>).
     /// </summary>
     /// <exception cref="IOException">The directory cannot be read.</exception>
@@ -92,10 +92,10 @@ internal sealed class LayoutGuard
             ? new LayoutRecord(stored)
             : Record;
 
-    /// <summary>What this node says in a handshake.</summary>
+    /// <summary>The layouts that this node announces in a handshake.</summary>
     public LayoutClaim ClaimOf(LocalProgress progress, int members) => new(Record.Layout, progress, members) { Query = _own.Query, Result = _own.Result };
 
-    /// <summary>Judges the handshake of a peer that has proven the group's key. A peer that sends no layout is trusted.</summary>
+    /// <summary>Checks the layouts in the handshake of an authenticated peer. A peer that sends no layout is trusted.</summary>
     /// <returns>Whether the two may bond.</returns>
     public bool Admits(SignedPeerEntry peer, BondExtension? extension, LayoutClaim own)
     {
@@ -114,7 +114,7 @@ internal sealed class LayoutGuard
 
         if (own.YieldsTo(claim, _context.CountsVoters) && Conflict is null)
         {
-            // Stored data comes back with its node, so starting empty while that node restarts would split the group.
+            // Persisted data returns when its node restarts, so starting empty in the meantime would split the group.
             var isLasting = extension.Start is not null && claim.Progress == LocalProgress.HasEntries && own.Progress != LocalProgress.HasEntries;
             (Conflict, _holder) = (Suspension($"it exists on {peer.Id:N}, which runs a release", conflict), isLasting ? null : (peer.Id, peer.Version.Start));
         }
@@ -126,7 +126,7 @@ internal sealed class LayoutGuard
         return false;
     }
 
-    /// <summary>In every turn: forgets peers that have left.</summary>
+    /// <summary>Removes the state of peers that have left. It runs in every step.</summary>
     public void Advance(RaftCore core, BondManager bonds)
     {
         if (_holder is var (peer, start)

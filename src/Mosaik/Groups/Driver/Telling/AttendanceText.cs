@@ -3,10 +3,10 @@ using Mosaik.Groups.Protocol.Raft.Voting;
 
 namespace Mosaik.Groups.Driver.Telling;
 
-/// <summary>Why a group that counts voters has too few, in words.</summary>
+/// <summary>Explains why a group has no quorum or is suspended.</summary>
 internal static class AttendanceText
 {
-    /// <summary>A clause; null when it has a leader, or enough.</summary>
+    /// <summary>Returns a clause for a message, or null if the group has a leader or enough voters.</summary>
     public static string? Of(in RaftStatus status)
     {
         if (status.Suspension is { } suspension)

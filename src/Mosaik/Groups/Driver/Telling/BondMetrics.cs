@@ -23,7 +23,7 @@ internal sealed class BondMetrics(Meter meter, TagList labels)
     private readonly GuardedCounter _entriesRejected = meter.CreateCounter<long>(
         "mosaik.groups.bonds.entries.rejected", null, "Peer entries that failed verification.");
 
-    /// <summary>The group is joined: its series exist from now on.</summary>
+    /// <summary>Initializes all time series to zero when the group is joined.</summary>
     public void Begin()
     {
         GuardedCounter.Begin(labels, _bytesSent, _bytesReceived, _messagesSent, _messagesReceived, _skipped, _entriesRejected);
@@ -46,6 +46,6 @@ internal sealed class BondMetrics(Meter meter, TagList labels)
 
     public void Skipped() => _skipped.Add(1, labels);
 
-    /// <summary>Entries in messages of peers that did not verify.</summary>
+    /// <summary>Counts received peer entries that failed verification.</summary>
     public void EntriesRejected(int count) => _entriesRejected.Add(count, labels);
 }

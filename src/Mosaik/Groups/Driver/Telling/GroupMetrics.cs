@@ -57,10 +57,9 @@ internal sealed class GroupMetrics
             "mosaik.groups.raft.committee.size", null, "Total number of members, reported by the leader.");
     }
 
-    /// <summary>What all series of the group have.</summary>
+    /// <summary>The labels that all time series of the group share.</summary>
     public TagList Labels => _labels;
 
-    /// <summary>Those of its bonds.</summary>
     public BondMetrics Bonds { get; private set; }
 
     public void Joined()
@@ -71,14 +70,14 @@ internal sealed class GroupMetrics
         Bonds.Begin();
     }
 
-    /// <summary>Nothing is recorded afterwards.</summary>
+    /// <summary>Records that the node has left the group. No metric is recorded afterwards.</summary>
     public void Left()
     {
         _active.Add(-1, _network);
         MetricsEndpoint.OnMembership(_ids.Network, _ids.Group, isMember: false);
     }
 
-    /// <summary>The group has another id from now on.</summary>
+    /// <summary>Relabels the metrics after the group id has changed.</summary>
     public void MoveTo(GroupId group)
     {
         Left();
@@ -94,7 +93,7 @@ internal sealed class GroupMetrics
 
     public void CatchUpStarted() => _catchUps.Add(1, _labels);
 
-    /// <summary>Notes about traces that others will not get, or that found no command here.</summary>
+    /// <summary>Counts trace context records that could not be sent or matched no command.</summary>
     public void TraceNotesDropped(long count)
     {
         if (count > 0)

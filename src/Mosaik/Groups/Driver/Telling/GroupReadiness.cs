@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Telling;
 
-/// <summary>Gathers the facts about a group for the <see cref="ReadinessRule"/>, and remembers its earlier verdicts. Thread-safe.</summary>
+/// <summary>Collects the inputs of the <see cref="ReadinessRule"/> for one group, including the rule's earlier results. Thread-safe.</summary>
 internal sealed class GroupReadiness(GroupsContext context, GroupInstance group) : IReadinessPart
 {
     private readonly Lock _lock = new();

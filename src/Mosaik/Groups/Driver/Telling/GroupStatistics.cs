@@ -4,11 +4,11 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Telling;
 
-/// <summary>What a member tells those who watch the network, beside its status: its events, and how long writes take.</summary>
-/// <remarks>Written in turns of the group's loop, read by anybody.</remarks>
-/// <param name="node">Has the clock and the chronicle.</param>
+/// <summary>Records a member's events and write latency for monitoring tools.</summary>
+/// <remarks>The group's loop writes the statistics, and any thread may read them.</remarks>
+/// <param name="node">Provides the clock and the event history.</param>
 /// <param name="group">The group.</param>
-/// <param name="name">What others may learn that it is called; null = nothing.</param>
+/// <param name="name">The group name that may be shared with other nodes, or null if it is private.</param>
 internal sealed class GroupStatistics(GroupsContext node, GroupId group, string? name)
 {
     private readonly Lock _lock = new();
@@ -23,10 +23,10 @@ internal sealed class GroupStatistics(GroupsContext node, GroupId group, string?
     /// <summary>Why the group has terminated. It is set before the last status is published.</summary>
     public Exception? Failure { get; private set; }
 
-    /// <summary>The id that events are noted under.</summary>
+    /// <summary>The group id under which events are recorded.</summary>
     public GroupId Group { get; set; } = group;
 
-    /// <summary>The writes that were timed, and their time in all.</summary>
+    /// <summary>The number of sampled writes, and their total duration.</summary>
     public (long Count, TimeSpan Time) Writes
     {
         get
@@ -36,7 +36,7 @@ internal sealed class GroupStatistics(GroupsContext node, GroupId group, string?
         }
     }
 
-    /// <summary>For how long the same leader has been known, or none.</summary>
+    /// <summary>The time since a leader was last elected or lost.</summary>
     public TimeSpan LeaderAge
     {
         get
@@ -46,7 +46,7 @@ internal sealed class GroupStatistics(GroupsContext node, GroupId group, string?
         }
     }
 
-    /// <summary>A write was handed to the core. One is timed at a time, which costs the others a comparison.</summary>
+    /// <summary>Starts timing a write, unless another is being timed. Unsampled writes cost only a comparison.</summary>
     public void OnWriteBegun(object call)
     {
         if (_timed is null)
@@ -79,7 +79,7 @@ internal sealed class GroupStatistics(GroupsContext node, GroupId group, string?
                 Note(new Happening(HappeningKind.NewLeader, e.Leader) { Other = _lastLeader });
                 _lastLeader = e.Leader;
                 break;
-            case RaftEvent.NoQuorum e when _lastLeader is not null: // every founding begins with too few
+            case RaftEvent.NoQuorum e when _lastLeader is not null: // a missing quorum is normal while bootstrapping
                 Note(new Happening(HappeningKind.NoQuorum) { Text = $"{e.Present} of the {e.Needed} voters that it needs" });
                 break;
             case RaftEvent.VoterRemoved e:

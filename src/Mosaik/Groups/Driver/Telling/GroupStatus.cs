@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Telling;
 
 /// <summary>An immutable view of a group's leader, commit index, voters and event counters, which any thread can read.</summary>
-/// <param name="Core">What is true of the core. "Unchanged" is its equality.</param>
+/// <param name="Core">The status of the Raft core. Its value equality determines whether the status has changed.</param>
 internal sealed record GroupStatus(RaftStatus Core)
 {
     public PeerId? Leader => Core.Leader;
@@ -36,37 +36,37 @@ internal sealed record GroupStatus(RaftStatus Core)
         _ => GroupState.Terminated,
     };
 
-    /// <summary>The leader known last, also while none is known.</summary>
+    /// <summary>The most recent leader, even while there is no current leader.</summary>
     public PeerId? LastLeader { get; private init; }
 
-    /// <summary>Whether it has been settled since it last lacked its state.</summary>
+    /// <summary>Whether the member has finished joining (<see cref="RaftStatus.IsSettled"/>) at some time since it last had no state.</summary>
     public bool HasSettled { get; private init; }
 
     /// <summary>Whether the state machine has data of the group, which may be stale.</summary>
     public bool HasState => Arrivals > 0 && Suspension is not { LacksState: true };
 
-    /// <summary>How often a leader became known.</summary>
+    /// <summary>The number of times that a leader became known.</summary>
     public long Elections { get; private init; }
 
-    /// <summary>How often a leader became known that was another one than before.</summary>
+    /// <summary>The number of times that the new leader differed from the previous one.</summary>
     public long LeaderChanges { get; private init; }
 
-    /// <summary>How often this node has come online.</summary>
+    /// <summary>The number of times that this node has come online.</summary>
     public long Arrivals { get; private init; }
 
-    /// <summary>How often the committed index has moved.</summary>
+    /// <summary>The number of changes of the commit index.</summary>
     public long CommittedMoves { get; private init; }
 
-    /// <summary>How often it has moved backwards.</summary>
+    /// <summary>The number of decreases of the commit index.</summary>
     public long CommittedReverts { get; private init; }
 
-    /// <summary>How often the log's end has moved.</summary>
+    /// <summary>The number of changes of the last log position.</summary>
     public long LogMoves { get; private init; }
 
-    /// <summary>How often it has moved backwards.</summary>
+    /// <summary>The number of decreases of the last log index.</summary>
     public long LogReverts { get; private init; }
 
-    /// <summary>The status after this one, with its counters; the same object if nothing has changed, as in most turns.</summary>
+    /// <summary>Returns the next status with updated counters, or this instance if nothing has changed.</summary>
     public GroupStatus Next(in RaftStatus now)
     {
         if (now == Core)

@@ -3,15 +3,14 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Telling;
 
-/// <summary>Measures a log in memory, and warns when one that is never pruned becomes large.</summary>
+/// <summary>Reports the size of an in-memory log, and warns when a log that is never compacted becomes large.</summary>
 internal sealed class LogGauge(InMemoryLogStore log, bool isPruned, GroupMetrics metrics, ILogger logger, GroupId group)
 {
-    /// <summary>The size of the first warning; each later one comes at twice the size of the one before.</summary>
+    /// <summary>The log size in bytes that triggers the first warning. The threshold doubles after each warning.</summary>
     public const long FirstWarning = 256L * 1024 * 1024;
 
     private long _nextWarning = FirstWarning;
 
-    /// <summary>The log has changed.</summary>
     public void Look()
     {
         var entries = log.Available.End.Value - log.Available.Start.Value;

@@ -3,8 +3,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver.Telling;
 
 /// <summary>
-/// A value that one owner publishes and anybody reads or waits on. Every published value is shown to every wait that
-/// has begun, none is skipped. Thread-safe.
+/// A value with one publisher, which any thread can read or wait on. Every waiter sees every value that is published while it waits.
+/// Thread-safe.
 /// </summary>
 /// <typeparam name="T">An immutable type.</typeparam>
 internal sealed class ObservedValue<T>(T initial, TaskScheduler scheduler)
@@ -15,13 +15,12 @@ internal sealed class ObservedValue<T>(T initial, TaskScheduler scheduler)
     private T _current = initial;
     private Exception? _error;
 
-    /// <summary>The clock of waits with a time limit.</summary>
+    /// <summary>The clock for waits that have a timeout.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
-    /// <summary>The value published last.</summary>
     public T Current => Volatile.Read(ref _current);
 
-    /// <summary>Publishes a value. A predicate that throws fails its own wait only.</summary>
+    /// <summary>Publishes a value. A predicate that throws fails only its own waiter.</summary>
     public void Publish(T value)
     {
         lock (_lock)
@@ -37,7 +36,7 @@ internal sealed class ObservedValue<T>(T initial, TaskScheduler scheduler)
         }
     }
 
-    /// <summary>Nothing more will be published: waits that are not met fail, those that begin later too.</summary>
+    /// <summary>Marks the value as final, and fails all current and future waiters whose predicate it does not satisfy.</summary>
     public void Fail(Exception error)
     {
         lock (_lock)
@@ -49,7 +48,7 @@ internal sealed class ObservedValue<T>(T initial, TaskScheduler scheduler)
         }
     }
 
-    /// <summary>The first value from now on that a predicate accepts.</summary>
+    /// <summary>Returns the first value that satisfies a predicate, starting with the current value.</summary>
     public async ValueTask<T> WaitAsync(Func<T, bool> predicate, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();

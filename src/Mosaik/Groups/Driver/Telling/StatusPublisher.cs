@@ -13,8 +13,8 @@ internal sealed class StatusPublisher
     private readonly TaskSet _tasks;
     private (int Voters, int Others) _committee;
 
-    /// <param name="context">Of the group.</param>
-    /// <param name="logGauge">Measures the log; null = it is not in memory.</param>
+    /// <param name="context">The group's context.</param>
+    /// <param name="logGauge">Reports the size of the log; null if the log is not in memory.</param>
     public StatusPublisher(GroupContext context, LogGauge? logGauge)
     {
         _context = context;
@@ -34,22 +34,21 @@ internal sealed class StatusPublisher
         Divergences = new DivergenceHub<RaftDivergence>(context.Scheduler);
     }
 
-    /// <summary>What is published.</summary>
     public ObservedValue<GroupStatus> Status { get; }
 
-    /// <summary>Entries that were taken back.</summary>
+    /// <summary>Publishes the entries that were rolled back.</summary>
     public DivergenceHub<RaftDivergence> Divergences { get; }
 
-    /// <summary>Cancelled when this node's leadership ends; of a node that does not lead, cancelled already.</summary>
+    /// <summary>Canceled when this node loses leadership. It is already canceled if the node is not the leader.</summary>
     public CancellationToken LeadershipToken => _leadership.Token;
 
-    /// <summary>Entries were taken back: the way back is published before what is committed since.</summary>
+    /// <summary>Publishes rollbacks. Observers must see them before the commits that followed.</summary>
     public void Tell(IReadOnlyList<RaftDivergence> divergences)
     {
         Invariant.Holds(_context.Loop.IsCurrent);
         foreach (var divergence in divergences)
         {
-            // A replaced history has its own log event, and is no fault that the status should report.
+            // A replaced history has its own log event, and is not reported as a fault.
             var isReplaced = _context.CountsVoters && divergence.To == LogCursor.Zero;
             if (divergence.IsRebuilt && !isReplaced)
                 GroupsLog.Diverged(_context.Logger, _context.GroupId, divergence.From, divergence.To, divergence.Leader);
@@ -64,9 +63,9 @@ internal sealed class StatusPublisher
         }
     }
 
-    /// <summary>A turn has ended like this.</summary>
-    /// <param name="now">What is true of the core.</param>
-    /// <param name="bonds">How many bonds there are.</param>
+    /// <summary>Publishes the status at the end of a step.</summary>
+    /// <param name="now">The status of the Raft core.</param>
+    /// <param name="bonds">The number of bonds.</param>
     public void Tell(in RaftStatus now, int bonds)
     {
         Invariant.Holds(_context.Loop.IsCurrent);
@@ -86,7 +85,7 @@ internal sealed class StatusPublisher
         Status.Publish(after);
     }
 
-    /// <summary>The group has ended; nothing more is told.</summary>
+    /// <summary>Publishes the final status after the group has stopped.</summary>
     public void End(Exception error)
     {
         var last = Status.Current;
@@ -106,7 +105,7 @@ internal sealed class StatusPublisher
         Divergences.End();
     }
 
-    /// <summary>Waits for callbacks of the application.</summary>
+    /// <summary>Waits for the application's cancellation callbacks.</summary>
     public ValueTask WhenEndedAsync() => _tasks.WhenEmptyAsync();
 
     private void TellCommittee(int voters, int bonds)
@@ -126,7 +125,7 @@ internal sealed class StatusPublisher
         }
         else if (_leadership.Take() is { } ended)
         {
-            // The callbacks are the application's: not on this loop.
+            // Cancellation callbacks are user code, so they must not run on the loop.
             _tasks.Start(() => CancelAsync(ended));
         }
     }

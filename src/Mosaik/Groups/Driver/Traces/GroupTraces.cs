@@ -7,22 +7,22 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver.Traces;
 
 /// <summary>
-/// The spans of what this member applies, each in the trace of its caller. Belongs to the group's loop, and is used only while somebody
-/// listens.
+/// Creates tracing spans for the commands that this member applies, each in the trace of its caller. Only the group's loop uses it, and
+/// only while a trace listener is attached.
 /// </summary>
 internal sealed class GroupTraces(GroupContext context, GroupBonds members, Func<bool> isLeader)
 {
     private readonly TraceLedger _ledger = new();
-    private TagList _labels; // those of every span; made for the first one
+    private TagList _labels; // the tags that all spans share, created on first use
     private long _dropped;
 
-    /// <summary>The type of the machine. Set when the group is joined.</summary>
+    /// <summary>The type of the state machine. It is set when the group is joined.</summary>
     public Type? Machine { get; set; }
 
     /// <inheritdoc cref="TraceLedger.NextDeadline"/>
     public TimeSpan NextDeadline => _ledger.NextDeadline;
 
-    /// <summary>Commands were applied.</summary>
+    /// <summary>Records when a batch of commands was applied.</summary>
     public void Applied(LogRange range, Term term, DateTimeOffset from, DateTimeOffset to)
     {
         Invariant.Holds(context.Loop.IsCurrent);
@@ -30,17 +30,17 @@ internal sealed class GroupTraces(GroupContext context, GroupBonds members, Func
         MakeSpans();
     }
 
-    /// <summary>A call of this node is committed and applied, the last of it just now.</summary>
+    /// <summary>Records that the last command of a local call has just been applied.</summary>
     public void Executed(CallTrace call, LogRange range)
     {
         Invariant.Holds(context.Loop.IsCurrent);
         if (_ledger.Find(range.End) is not { } batch)
-            return; // the listener came later
+            return; // the listener was attached after the batch was applied
         call.Committed(range, batch.Term, batch.From);
         Tell(call, range, batch.Term);
     }
 
-    /// <summary>A call of this node is in the leader's log. When it is applied, here as elsewhere, its caller has gone on.</summary>
+    /// <summary>Records that the leader has appended a local <c>FeedAsync</c> call, whose caller does not wait until it is applied.</summary>
     public void Fed(CallTrace call, LogRange range, Term term)
     {
         Invariant.Holds(context.Loop.IsCurrent);
@@ -48,7 +48,7 @@ internal sealed class GroupTraces(GroupContext context, GroupBonds members, Func
         Tell(call, range, term);
     }
 
-    /// <summary>Other nodes say to which traces commands belong.</summary>
+    /// <summary>Adds the trace contexts that other nodes have sent for their commands.</summary>
     public void Add(IEnumerable<TraceNote> notes)
     {
         Invariant.Holds(context.Loop.IsCurrent);
@@ -57,7 +57,7 @@ internal sealed class GroupTraces(GroupContext context, GroupBonds members, Func
         MakeSpans();
     }
 
-    /// <summary>At each turn of the loop: gives up what has waited long enough.</summary>
+    /// <summary>Expires unmatched batches and trace contexts. It runs in every step.</summary>
     public void Advance()
     {
         Invariant.Holds(context.Loop.IsCurrent);
@@ -67,7 +67,7 @@ internal sealed class GroupTraces(GroupContext context, GroupBonds members, Func
         MakeSpans();
     }
 
-    /// <summary>The group has ended on this node.</summary>
+    /// <summary>Emits the remaining spans when the group stops.</summary>
     public void End()
     {
         _ledger.End();

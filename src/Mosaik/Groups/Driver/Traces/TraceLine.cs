@@ -6,19 +6,19 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver.Traces;
 
-/// <summary>The notes for one node, and the link that takes them there. It is open while there is something to tell.</summary>
+/// <summary>Queues trace context records for one peer, and sends them over a link that is closed when idle.</summary>
 internal sealed class TraceLine(PeerId peer, GroupsContext context, Func<PeerId, CancellationToken, ValueTask<Link>> openAsync)
 {
-    /// <summary>Most notes that wait.</summary>
+    /// <summary>The maximum number of queued records.</summary>
     public const int Capacity = 4096;
 
-    /// <summary>The time between two messages, in which notes gather.</summary>
+    /// <summary>The delay between messages, during which records are batched.</summary>
     private static readonly TimeSpan Pace = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>How long a link is kept without notes; the other end waits twice as long.</summary>
+    /// <summary>How long an idle link stays open. The receiver waits twice as long.</summary>
     private static readonly TimeSpan Idle = TraceNotesHandler.Patience / 2;
 
-    /// <summary>How long a node that does not take notes is left alone: it may be an old version, or stop.</summary>
+    /// <summary>How long nothing is sent after a failure. The peer may run an old version or be stopping.</summary>
     private static readonly TimeSpan Silence = TimeSpan.FromSeconds(30);
 
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(5);
@@ -31,21 +31,20 @@ internal sealed class TraceLine(PeerId peer, GroupsContext context, Func<PeerId,
 
     public PeerId Peer => peer;
 
-    /// <summary>Whether there is something to tell.</summary>
     public bool HasNotes => _notes.Count > 0;
 
-    /// <summary>Leaves a note; false if too many wait.</summary>
+    /// <summary>Queues a record. Returns false if the queue is full.</summary>
     public bool TryAdd(in TraceNote note)
     {
         if (Volatile.Read(ref _isSilent))
-            return true; // nobody there wants it
+            return true; // the peer does not accept records, so this is not counted as a drop
         if (!_notes.TryPost(note))
             return false;
         _added.Set();
         return true;
     }
 
-    /// <summary>What waits is told without pauses, and nothing after it.</summary>
+    /// <summary>Makes the sender flush the queue without delays, and then stop.</summary>
     public void Finish()
     {
         Volatile.Write(ref _isLast, true);
@@ -53,7 +52,7 @@ internal sealed class TraceLine(PeerId peer, GroupsContext context, Func<PeerId,
         _pause.Set();
     }
 
-    /// <summary>Tells until there has been nothing to tell for a while. Does not fail.</summary>
+    /// <summary>Sends records until the idle timeout. It does not throw.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
         try
@@ -67,7 +66,7 @@ internal sealed class TraceLine(PeerId peer, GroupsContext context, Func<PeerId,
         }
         catch (OperationCanceledException)
         {
-            // The node stops.
+            // The node is stopping.
         }
     }
 
@@ -87,7 +86,7 @@ internal sealed class TraceLine(PeerId peer, GroupsContext context, Func<PeerId,
         }
         while (!Volatile.Read(ref _isLast) && await _added.WaitAsync(Idle, stop).ConfigureAwait(false));
 
-        // What is on its way when the link is closed is lost.
+        // Closing the link would discard unacknowledged data.
         using var last = new Deadline(context.TimeProvider, Limit, "Sending the remaining trace context", peer, null, stop);
         await link.WaitAllAcknowledgedAsync(last.Token).ConfigureAwait(false);
     }
@@ -109,12 +108,12 @@ internal sealed class TraceLine(PeerId peer, GroupsContext context, Func<PeerId,
         }
         catch (OperationCanceledException)
         {
-            // As above.
+            // The node is stopping.
         }
 
         while (_notes.TryRead(out _))
         {
-            // Their time is over.
+            // Discard the records, which are stale by now.
         }
 
         Volatile.Write(ref _isSilent, false);

@@ -6,10 +6,9 @@ using Mosaik.Networking.Protocol;
 
 namespace Mosaik.Groups.Driver.Traces;
 
-/// <summary>Takes the notes of other members.</summary>
+/// <summary>Receives trace context records from other members.</summary>
 internal sealed class TraceNotesHandler(GroupsContext context, NetworkGroups groups) : IProtocolHandler
 {
-    /// <summary>How long a node may be silent.</summary>
     public static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
 
     /// <inheritdoc/>
@@ -36,7 +35,7 @@ internal sealed class TraceNotesHandler(GroupsContext context, NetworkGroups gro
         }
     }
 
-    /// <summary>To the groups that they are about.</summary>
+    /// <summary>Posts each record to the loop of its group.</summary>
     private async ValueTask HandOverAsync(TraceNote[] notes)
     {
         foreach (var part in notes.GroupBy(static n => n.Group))

@@ -7,10 +7,10 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Traces;
 
 /// <summary>
-/// Tells other nodes to which traces the commands of this one belong: beside the protocol of groups, after the commands, and only as much
-/// as there is time for.
+/// Sends the trace context of this node's commands to other members. Delivery is best effort: it uses a separate protocol, after the
+/// commands have been sent.
 /// </summary>
-/// <remarks>From any thread.</remarks>
+/// <remarks>Thread-safe.</remarks>
 internal sealed class TraceTeller(LocalNode local, GroupsContext context) : IAsyncDisposable
 {
     private static readonly TimeSpan FarewellTime = TimeSpan.FromMilliseconds(250);
@@ -18,11 +18,11 @@ internal sealed class TraceTeller(LocalNode local, GroupsContext context) : IAsy
     private readonly Lock _lock = new();
     private readonly Dictionary<PeerId, TraceLine> _lines = [];
     private readonly TaskSet _tasks = new(context.Scheduler);
-    private readonly CancellationTokenSource _stop = new(); // not disposed: the deadline of a farewell may cancel it late
+    private readonly CancellationTokenSource _stop = new(); // not disposed, because the flush deadline may cancel it late
     private bool _isLeaving;
 
-    /// <summary>Leaves a note for the other members of a group.</summary>
-    /// <returns>How many will not get it, because too many notes wait.</returns>
+    /// <summary>Queues a record for the other members of a group.</summary>
+    /// <returns>The number of members for which it was dropped because their queue is full.</returns>
     public int Tell(GroupBonds members, in TraceNote note)
     {
         var dropped = 0;
@@ -35,7 +35,7 @@ internal sealed class TraceTeller(LocalNode local, GroupsContext context) : IAsy
         return dropped;
     }
 
-    /// <summary>Before the node leaves: tells what waits, if that is quickly done, and nothing more.</summary>
+    /// <summary>Briefly tries to send the queued records before the node leaves, and ignores new records.</summary>
     public async ValueTask LeaveAsync(CancellationToken cancellationToken)
     {
         lock (_lock)
@@ -45,9 +45,9 @@ internal sealed class TraceTeller(LocalNode local, GroupsContext context) : IAsy
                 line.Finish();
         }
 
-        // Where somebody does not answer, members show what is left as traces of their own.
+        // If a member does not receive the records in time, it reports the affected commands as separate traces.
         using var deadline = new Deadline(context.TimeProvider, FarewellTime, "Sending trace context", null, null, cancellationToken);
-        using var cut = deadline.Token.UnsafeRegister(static stop => ((CancellationTokenSource)stop!).Cancel(), _stop); // as given
+        using var cut = deadline.Token.UnsafeRegister(static stop => ((CancellationTokenSource)stop!).Cancel(), _stop); // the state is _stop
         await _tasks.WhenEmptyAsync().ConfigureAwait(false);
     }
 

@@ -36,7 +36,6 @@ internal sealed class DataFolder : IDisposable
     /// <summary>The node's identity.</summary>
     public SecretKey Key { get; }
 
-    /// <summary>The data directory itself.</summary>
     public required IDisk Root { get; init; }
 
     /// <summary>The parent of the groups' directories.</summary>

@@ -6,7 +6,6 @@ internal sealed class DiskJob(Action body)
     /// <summary>Whether it opens or creates the directory of a group. Only a few such jobs run at once.</summary>
     public bool OpensGroup { get; init; }
 
-    /// <summary>The exception that the work threw, if any.</summary>
     public Exception? Error { get; private set; }
 
     /// <summary>Set on the group's loop after <see cref="Run"/> has returned.</summary>

@@ -19,7 +19,6 @@ internal sealed class DiskJobs(GroupContext context, DiskWorkers workers, Func<b
     private TimeSpan? _waitingSince;
     private int _running;
 
-    /// <summary>Whether no job is running.</summary>
     public bool IsIdle => _running == 0;
 
     /// <summary>Is called on the loop for each job that has completed.</summary>

@@ -6,10 +6,14 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Persistence.Driver;
 
-/// <summary>The groups in the data directory that compete with a definition (docs/protocol/definitions.md#on-the-disk).</summary>
-/// <param name="Groups">Those groups, including the definition's own if there are others.</param>
-/// <param name="Company">The members that the seed was last shared with; empty without a seed.</param>
-/// <param name="Relatives">The directories of all other groups with the same key.</param>
+/// <summary>
+/// The result of scanning the data directory for groups with the same name as a definition (docs/protocol/definitions.md#on-the-disk).
+/// </summary>
+/// <param name="Groups">The conflicting groups and the definition's own group. It is empty if there is no conflict.</param>
+/// <param name="Company">
+/// The last known members of the seed, which is a stored Available group that can be converted to Majority. It is empty without a seed.
+/// </param>
+/// <param name="Relatives">The ids of all other stored groups with the same key.</param>
 internal sealed record FolderSurvey(IReadOnlyList<GroupSighting> Groups, IReadOnlyList<PeerId> Company, IReadOnlyList<GroupId> Relatives)
 {
     /// <summary>Reads the directory. The call blocks.</summary>

@@ -39,8 +39,8 @@ internal sealed class GroupFileRecorder(GroupContext context, DiskJobs jobs, Gro
     public bool LacksRecovery { get; private set; }
 
     /// <summary>
-    /// Starts with what the directory has. The layout is not written while the log ends at that position: the group may still refuse this
-    /// release, and a directory that had recorded it would then conflict with the group even after a rollback.
+    /// Sets the log position and history that the directory was opened with. The layout is not written until the log changes, because the
+    /// group may still reject this release. Its recorded layout would then conflict with the group even after a downgrade.
     /// </summary>
     public void Start(LogCursor last, GroupHistory? history) => (_openedAt, _stored.History) = (last, history);
 

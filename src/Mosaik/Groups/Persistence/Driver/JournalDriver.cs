@@ -61,7 +61,7 @@ internal sealed class JournalDriver
     /// <inheritdoc cref="StorageMetrics.Totals"/>
     public DiskTotals Totals => _metrics.Totals;
 
-    /// <summary>The history that has yielded, if opening the directory must first set its files aside.</summary>
+    /// <summary>The history that has lost a conflict, if its files must be moved aside before the directory is opened.</summary>
     public HistoryYield? Replaces { get; init; }
 
     /// <summary>The history that the next entries belong to.</summary>
@@ -100,8 +100,8 @@ internal sealed class JournalDriver
     /// <summary>Opens and replays the directory. In Majority, the node then continues as the incarnation that is stored there.</summary>
     /// <param name="settings">The settings of the Raft core, which has not started. This method updates them.</param>
     /// <param name="machine">Takes snapshots, or null if the state machine cannot and all entries are kept.</param>
-    /// <param name="seed">The directory from the time without a quorum that this one replaces, if any.</param>
-    /// <param name="converts">Whether the seed becomes the content of this directory.</param>
+    /// <param name="seed">The stored Available group that this group replaces, if any.</param>
+    /// <param name="converts">Whether to copy that group's data into this directory.</param>
     /// <returns>The journal; null if this release would misread its entries. No file has been changed then.</returns>
     /// <exception cref="StorageException">The directory cannot be used.</exception>
     public async Task<OpenedJournal?> OpenAsync(RaftSettings settings, ISnapshotStore? machine, GroupId? seed, bool converts)

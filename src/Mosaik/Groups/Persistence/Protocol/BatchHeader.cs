@@ -17,7 +17,6 @@ namespace Mosaik.Groups.Persistence.Protocol;
 internal readonly record struct BatchHeader(
     ulong Salt, ulong Number, uint Covers, int BodyLength, Term Term, GroupMember? Vote, LogIndex Committed)
 {
-    /// <summary>The length of the header in bytes.</summary>
     public const int Length = 104;
 
     private const int SumAt = Length - sizeof(ulong);

@@ -71,14 +71,14 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
         files.Write(new JournalBatch(), term, member, index);
     }
 
-    /// <summary>Before a recovery: gives the open directory a new history, to which the members of its present one yield.</summary>
+    /// <summary>Assigns a new history id to the open directory before a recovery. Members of the previous history then yield to it.</summary>
     public void StartHistory(OpenedJournal journal, bool isRestore, RandomSource random, DateTimeOffset time)
     {
         var history = GroupHistory.Succeeding(journal.History, UniqueId.Random(random), RaftCore.RecoveryTermAfter(journal.HardState.Term), time);
         Record(layout: null, history with { IsUnconfirmedRestore = isRestore });
     }
 
-    /// <summary>Renames the files of a history that has yielded, and opens an empty journal in their place.</summary>
+    /// <summary>Renames the files of a history that has lost a conflict, and opens an empty journal in their place.</summary>
     public OpenedJournal Replace(HistoryYield yield, ILogStore log, RandomSource random, SegmentSizes sizes, out string suffix)
     {
         // The same history can yield twice, and its earlier files must stay apart from these. An attempt that has failed keeps its suffix.

@@ -41,7 +41,6 @@ internal sealed partial class JournalBatch
     /// <summary>The total size of the batch's entries.</summary>
     public long EntryBytes { get; private set; }
 
-    /// <summary>Whether nothing has changed.</summary>
     public bool IsEmpty => _records.Count == 0 && _knownPeers is null && _watermarks is null;
 
     /// <summary>An upper bound for the size of the serialized body.</summary>
@@ -125,7 +124,6 @@ internal sealed partial class JournalBatch
     /// <inheritdoc cref="IJournalReader.Watermarks"/>
     public void Watermarks(IReadOnlyList<DurableWatermark> marks) => _watermarks = marks;
 
-    /// <summary>Empties the batch for reuse.</summary>
     public void Clear()
     {
         _records.Clear();
@@ -133,7 +131,6 @@ internal sealed partial class JournalBatch
         (EntryBytes, _knownPeers, _watermarks) = (0, null, null);
     }
 
-    /// <summary>Serializes the body.</summary>
     public void Write(ref PostcardWriter writer) => Write(ref writer, int.MaxValue, null);
 
     /// <summary>Serializes the body in chunks, each of which ends with the entry that reaches <paramref name="chunkBytes"/>.</summary>

@@ -47,7 +47,7 @@ internal sealed partial class JournalFiles
         foreach (var name in useless)
             _disk.Delete(name);
 
-        // The names too: whoever was killed may not have come to it.
+        // Fsync the directory too, because the previous process may have been killed before it did so.
         _disk.FlushNames();
         return restored;
     }

@@ -41,7 +41,6 @@ internal sealed partial class JournalFiles : IDisposable
         NextSegmentBytes = sizes.Smallest;
     }
 
-    /// <summary>The group's directory.</summary>
     public IDisk Disk => _disk;
 
     /// <summary>The incarnation of the member that this journal belongs to.</summary>
@@ -66,7 +65,6 @@ internal sealed partial class JournalFiles : IDisposable
 
     public static bool IsSegment(string name) => NumberOf(name, SegmentExtension) is not null;
 
-    /// <summary>Whether a file is a snapshot.</summary>
     public static bool IsState(string name) => NumberOf(name, SnapshotExtension) is not null;
 
     /// <summary>Appends a suffix to the names of all segments and snapshots, so that replay ignores them.</summary>
@@ -95,7 +93,7 @@ internal sealed partial class JournalFiles : IDisposable
         AddToMean(most);
         if (most > FreeBytes)
             BeginSegment(most);
-        var file = _file!; // a segment has begun
+        var file = _file!; // BeginSegment has set it
         var header = new BatchHeader(_segment.Salt, _nextBatch, Covers: 1, BodyLength: 0, term, vote, committed);
         var size = most <= _sizes.MaxSingleWrite
             ? BatchWriter.Write(file, _position, batch, header)

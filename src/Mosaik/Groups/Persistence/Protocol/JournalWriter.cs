@@ -16,7 +16,6 @@ internal sealed class JournalWriter(OpenedJournal opened) : IDisposable
     /// <summary>The sizes after the last successful batch.</summary>
     public JournalUsage Usage { get; private set; } = opened.Usage;
 
-    /// <summary>Performs a job.</summary>
     /// <exception cref="IOException">The disk has failed. After a failed batch, the journal must be opened again before the next write.</exception>
     public void Execute(JournalJob job)
     {

@@ -18,7 +18,6 @@ internal sealed record OpenedJournal(JournalFiles Files, ILogStore Log, Restored
     /// <inheritdoc cref="GroupFile.History"/>
     public GroupHistory? History { get; init; }
 
-    /// <summary>The current sizes of the files.</summary>
     public JournalUsage Usage => Files.UsageWith(Restored.State?.Bytes ?? 0);
 
     /// <summary>Whether this journal has ever replaced a corrupted one. The group then exists, so this member must not bootstrap it.</summary>

@@ -43,7 +43,6 @@ internal sealed class SnapshotWriter : IDisposable
     /// <summary>The size of the file so far, including buffered bytes.</summary>
     public long Length => _at + _used;
 
-    /// <summary>Appends a piece.</summary>
     public void Write(ReadOnlySpan<byte> piece)
     {
         WriteHead((uint)piece.Length, XxHash3.HashToUInt64(piece));

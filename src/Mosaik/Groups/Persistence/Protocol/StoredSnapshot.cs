@@ -9,7 +9,6 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// <param name="Pieces">The content, in the pieces in which it was written.</param>
 internal sealed record StoredSnapshot(SnapshotHeader Header, IReadOnlyList<ReadOnlyMemory<byte>> Pieces)
 {
-    /// <summary>The total size of the pieces.</summary>
     public long Bytes => Pieces.Sum(static piece => (long)piece.Length);
 
     /// <summary>Reads a snapshot file. Returns null if any part of it is corrupted.</summary>

@@ -3,16 +3,16 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Bonds;
 
-/// <summary>What a <see cref="BondTableCore"/> asks its driver to do.</summary>
+/// <summary>An action that <see cref="BondTableCore"/> requests from its driver.</summary>
 /// <param name="Peer">The peer.</param>
 internal abstract record BondEffect(PeerId Peer)
 {
-    /// <summary>Connect and shake hands.</summary>
+    /// <summary>Connect to the peer and perform the handshake.</summary>
     internal sealed record StartDial(PeerId Peer, long Dial) : BondEffect(Peer);
 
-    /// <summary>A dial is no longer wanted.</summary>
+    /// <summary>Abort a connection attempt that is no longer needed.</summary>
     internal sealed record AbortDial(PeerId Peer, long Dial, CloseCode Code) : BondEffect(Peer);
 
-    /// <summary>A bond is replaced by another one.</summary>
+    /// <summary>Close a bond that another bond has replaced.</summary>
     internal sealed record CloseBond(PeerId Peer, long Bond, CloseCode Code) : BondEffect(Peer);
 }

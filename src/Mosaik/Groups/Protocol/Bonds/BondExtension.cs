@@ -11,31 +11,31 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Bonds;
 
 /// <summary>
-/// What this implementation appends to both handshake messages; Rust ignores bytes after a decoded value
-/// (docs/protocol/groups.md#extension-block). Two ends that both sent it have an extended bond.
+/// The extension block that .NET nodes append to both handshake messages. Rust nodes ignore trailing bytes. A bond is extended if both ends
+/// have sent the block (docs/protocol/groups.md#extension-block).
 /// </summary>
 /// <remarks><c>"MNX1" ‖ version ‖ capabilities ‖ blob(TLV*)</c>. Unknown types and capabilities are skipped.</remarks>
-/// <param name="Capabilities">See the constants.</param>
-/// <param name="Role">Voter or learner, in profiles that count voters.</param>
-/// <param name="Incarnation">Of the process; null if it was not sent.</param>
+/// <param name="Capabilities">A bit mask of the capability constants below.</param>
+/// <param name="Role">The sender's role, in safety modes with a quorum.</param>
+/// <param name="Incarnation">The sender's incarnation, or null if it was not sent.</param>
 internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarnation? Incarnation)
 {
-    /// <summary>Trailing TLVs are understood; always set.</summary>
+    /// <summary>The sender understands trailing TLVs. This bit is always set.</summary>
     public const ulong TrailingTlvs = 1;
 
-    /// <summary>Any number of voters can found a group.</summary>
+    /// <summary>The sender supports bootstrapping with more voters than the configured number.</summary>
     public const ulong SupportsBootstrapQuorum = 2;
 
     /// <summary>The sender has seen no term of the group.</summary>
     public const ulong IsNew = 4;
 
-    /// <summary>It is new, and begins the group as soon as nobody is left to wait for.</summary>
+    /// <summary>The sender is new, and bootstraps the group as soon as all known members are bonded.</summary>
     public const ulong IsEager = 8;
 
-    /// <summary>On a shared connection it sends pulses in place of pings, and rests.</summary>
+    /// <summary>On a shared connection, the sender uses shared heartbeats (pulses) instead of pings, and lets idle groups quiesce.</summary>
     public const ulong Pulses = 16;
 
-    /// <summary>It announces its departure, and as a leader it releases members that leave.</summary>
+    /// <summary>The sender announces its departure and, as a leader, releases members that leave.</summary>
     public const ulong AnnouncesDeparture = 32;
 
     /// <summary>The sender understands the pre-vote messages.</summary>
@@ -57,7 +57,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     private const int MaxZoneBytes = 256;
     private const int LongestTlvs = (2 * (16 + Groups.Incarnation.Length)) + 16 + MaxZoneBytes;
 
-    /// <summary>Drawn at this start by a member with a disk, whose incarnation may be an old one; null from others.</summary>
+    /// <summary>A random id of this start. Only members with a disk send it, because their incarnation survives restarts.</summary>
     public Incarnation? Start { get; init; }
 
     /// <summary>The sender's voter count and zone.</summary>
@@ -69,21 +69,20 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     /// <summary>The sender's history; null in Available, and from releases without histories.</summary>
     public HistoryClaim? History { get; init; }
 
-    /// <summary>What tells this process from the one before it.</summary>
+    /// <summary>Distinguishes the sender's process from its predecessor.</summary>
     public Incarnation? Process => Start ?? Incarnation;
 
-    /// <summary>What consensus needs to know of it.</summary>
+    /// <summary>The flags that the Raft core needs.</summary>
     public BondTraits Traits => (Start is null ? BondTraits.None : BondTraits.Durable)
         | TraitOf(SupportsBootstrapQuorum, BondTraits.SupportsBootstrapQuorum) | TraitOf(IsNew, BondTraits.New) | TraitOf(IsEager, BondTraits.Eager)
         | TraitOf(AnnouncesDeparture, BondTraits.AnnouncesDeparture) | TraitOf(PreVote, BondTraits.PreVote) | TraitOf(Reduction, BondTraits.Reduction);
 
     private static ReadOnlySpan<byte> Magic => "MNX1"u8;
 
-    /// <summary>The capabilities that say how far a member is.</summary>
+    /// <summary>Returns the capability bits that describe a member's bootstrap state.</summary>
     public static ulong CapabilitiesOf(BondTraits traits) =>
         (traits.HasFlag(BondTraits.New) ? IsNew : 0) | (traits.HasFlag(BondTraits.Eager) ? IsEager : 0);
 
-    /// <summary>Appends the block.</summary>
     public void Write(ref PostcardWriter writer)
     {
         writer.WriteRaw(Magic);
@@ -115,8 +114,10 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
         tlvs.Dispose();
     }
 
-    /// <summary>Reads the tail of a handshake message: nothing and foreign bytes are no extension.</summary>
-    /// <returns>False if a block begins and is cut short or names a type twice.</returns>
+    /// <summary>
+    /// Reads the bytes that follow a handshake message. The extension is null if they are absent or are not an extension block.
+    /// </summary>
+    /// <returns>False if the block is truncated, repeats a TLV type or has an invalid value.</returns>
     public static bool TryRead(ref PostcardReader reader, out BondExtension? extension)
     {
         extension = null;

@@ -5,17 +5,19 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Bonds;
 
-/// <summary>The two messages that make a bond (docs/protocol/groups.md#handshake).</summary>
+/// <summary>
+/// Encodes and decodes the two messages that establish a bond: the request Start and the response End (docs/protocol/groups.md#handshake).
+/// </summary>
 /// <remarks>
-/// <c>Start = network ‖ group ‖ proof ‖ entries [‖ extension]</c>, <c>End = proof ‖ entries [‖ extension]</c>. The
-/// entries are those of the sender's bonds; they are walked here and verified by whoever wants to use them.
+/// <c>Start = network ‖ group ‖ proof ‖ entries [‖ extension]</c>, <c>End = proof ‖ entries [‖ extension]</c>. The entries are the peer
+/// entries of the sender's bonded members. This class only parses them; the caller must verify them.
 /// </remarks>
 internal static class BondHandshake
 {
-    /// <summary>Most entries of one message that are looked at.</summary>
+    /// <summary>The limit for peer entries in one message. Further entries are ignored.</summary>
     public const int MaxEntries = 10_000;
 
-    /// <summary>Empty protocol and sets, one-byte varints, and a signature.</summary>
+    /// <summary>The size of a signed peer entry with an empty protocol, empty sets and one-byte varints.</summary>
     private const int MinimumEntrySize = 1 + UniqueId.Length + 2 + PeerId.Length + 5 + Signature.Length;
 
     /// <summary>Encodes the initiator's message.</summary>
@@ -29,7 +31,7 @@ internal static class BondHandshake
         return writer.Finish();
     }
 
-    /// <summary>Encodes the acceptor's answer.</summary>
+    /// <summary>Encodes the acceptor's response.</summary>
     public static byte[] EncodeEnd(UniqueId proof, IReadOnlyCollection<SignedPeerEntry> entries, BondExtension? extension)
     {
         var writer = new PostcardWriter(default);
@@ -51,7 +53,7 @@ internal static class BondHandshake
         return true;
     }
 
-    /// <summary>Reads the acceptor's answer; false when it is malformed.</summary>
+    /// <summary>Reads the acceptor's response; false when it is malformed.</summary>
     public static bool TryReadEnd(ReadOnlyMemory<byte> payload, out End end)
     {
         end = default;
@@ -87,10 +89,10 @@ internal static class BondHandshake
         extension?.Write(ref writer);
     }
 
-    /// <summary>The acceptor's answer, and what the initiator's message has in common with it.</summary>
-    /// <param name="Proof">That the sender holds the key.</param>
-    /// <param name="Entries">Its bonds; slices of the message, not verified.</param>
-    /// <param name="Extension">Null from a plain peer.</param>
+    /// <summary>The acceptor's response, which is also the body of the initiator's message.</summary>
+    /// <param name="Proof">The proof that the sender has the group key.</param>
+    /// <param name="Entries">The unverified peer entries of the sender's bonded members, as slices of the message.</param>
+    /// <param name="Extension">The extension block, or null if the peer does not support the .NET extensions.</param>
     internal readonly record struct End(UniqueId Proof, IReadOnlyList<ParsedPeerEntry> Entries, BondExtension? Extension);
 
     /// <summary>The initiator's message.</summary>

@@ -2,10 +2,7 @@ using Mosaik.Networking.Frames;
 
 namespace Mosaik.Groups.Protocol.Bonds;
 
-/// <summary>
-/// The tags of messages on a bond (docs/protocol/groups.md#messages-of-a-bond), and those that are always the same
-/// bytes.
-/// </summary>
+/// <summary>The message tags of a bond, and its constant frames (docs/protocol/groups.md#messages-of-a-bond).</summary>
 internal static class BondMessage
 {
     public const byte Ping = 0;
@@ -15,19 +12,19 @@ internal static class BondMessage
     public const byte BondFormed = 4;
     public const byte Raft = 5;
 
-    /// <summary>Largest message of a bond.</summary>
+    /// <summary>The maximum size of a message in bytes.</summary>
     public const int MaxPayload = 64 * 1024 * 1024;
 
-    /// <summary>A Pong which says that a long message of the receiver is arriving. Who does not know it sees a Pong.</summary>
+    /// <summary>Acknowledges that parts of a large message are arriving. Peers that do not support it see an ordinary Pong.</summary>
     public static ReadOnlySpan<byte> Receipt => [Pong, 1];
 
-    /// <summary>A Pong that nobody has asked for: the sender's node lives, and hears that of the receiver.</summary>
+    /// <summary>The shared heartbeat: an unsolicited Pong that also confirms that the sender receives the peer's messages.</summary>
     public static ReadOnlySpan<byte> Pulse => [Pong, 2];
 
-    /// <summary>The same from a node that has missed the last pulse of the receiver.</summary>
+    /// <summary>The shared heartbeat of a node that has missed the peer's last heartbeat.</summary>
     public static ReadOnlySpan<byte> DeafPulse => [Pong, 3];
 
-    // Their own reference is never given up, so they are never returned to the pool.
+    // The initial reference of these frames is never released, so they never return to the pool.
     public static SharedFrame PingFrame { get; } = OfTag(Ping);
 
     public static SharedFrame PongFrame { get; } = OfTag(Pong);
@@ -40,7 +37,7 @@ internal static class BondMessage
 
     public static SharedFrame DepartureFrame { get; } = OfTag(Departure);
 
-    /// <summary>A frame with the entry of a peer.</summary>
+    /// <summary>Creates a frame from a tag and a payload, such as a peer entry.</summary>
     public static SharedFrame OfEntry(byte tag, ReadOnlyMemory<byte> entry)
     {
         var frame = SharedFrame.Rent(1 + entry.Length);

@@ -9,7 +9,6 @@ namespace Mosaik.Groups.Protocol.Bonds;
 /// </summary>
 internal static class BondProof
 {
-    /// <summary>The proof of one end.</summary>
     public static UniqueId Of(GroupKey key, UniqueId exporter, PeerId prover) =>
         key.Secret.Derive(exporter).Derive(prover.AsSpan());
 

@@ -7,17 +7,15 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Protocol.Bonds;
 
 /// <summary>
-/// Who is dialled when, and which of two connections between the same nodes is kept (docs/protocol/groups.md#connecting).
+/// Decides when to dial each peer, and which of two connections between the same nodes to keep (docs/protocol/groups.md#connecting).
 /// </summary>
 /// <remarks>
-/// <para>Both sides may dial. Per peer at most one dial is in flight. The node with the larger id waits 100–250 ms
-/// before it dials; after a failed dial or a lost bond there is a back-off of 500 ms, doubling to 30 s, each ± 20 %,
-/// which is reset when the peer's entry changes or a bond has lived for 10 s.</para>
-/// <para>Of two connections the one initiated by the smaller id is kept; of two with the same initiator the older one.
-/// An existing bond gives way only to a peer that proves the key and is another process, or that has missed a
-/// heartbeat.</para>
-/// <para>Inputs: <see cref="SetTarget"/> whenever the evidence about a peer changes; what happens to dials and bonds;
-/// <see cref="Advance"/> at <see cref="NextDeadline"/>. After each, <see cref="TakeEffects"/>.</para>
+/// <para>Both sides may dial, with at most one dial in flight per peer. The node with the larger id first waits 100–250 ms. After a failed
+/// dial or a lost bond, the backoff starts at 500 ms and doubles up to 30 s, with ±20% jitter. It is reset when the peer entry changes or a
+/// bond has lasted 10 s.</para> <para>The connection initiated by the smaller id wins, or the older one if both have the same initiator. An
+/// existing bond is replaced only if the peer proves the group key, and either has restarted or has missed a heartbeat.</para> <para>The
+/// driver reports membership changes with <see cref="SetTarget"/>, reports the outcomes of dials and bonds, and calls <see cref="Advance"/>
+/// at <see cref="NextDeadline"/>. After each input it calls <see cref="TakeEffects"/>.</para>
 /// </remarks>
 internal sealed class BondTableCore(PeerId self, RandomSource random)
 {
@@ -27,12 +25,12 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
     private static readonly TimeSpan LongestBackoff = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan HealthyAfter = TimeSpan.FromSeconds(10);
 
-    // Sorted: what leaves this table may not depend on hashes.
+    // Sorted, so that the order of effects does not depend on hash codes.
     private readonly SortedDictionary<PeerId, Peer> _peers = [];
     private List<BondEffect> _effects = [];
     private long _lastDial;
 
-    /// <summary>What is to be done since the last time.</summary>
+    /// <summary>Returns and clears the pending effects.</summary>
     public IReadOnlyList<BondEffect> TakeEffects()
     {
         if (_effects.Count == 0)
@@ -42,7 +40,7 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
         return effects;
     }
 
-    /// <summary>When <see cref="Advance"/> has something to do.</summary>
+    /// <summary>When <see cref="Advance"/> must be called next.</summary>
     public TimeSpan? NextDeadline
     {
         get
@@ -58,17 +56,16 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
         }
     }
 
-    /// <summary>Whether a peer that is to be dialled had no room when it was last.</summary>
+    /// <summary>Whether any target peer rejected the last dial because of its connection limit.</summary>
     public bool IsRefusedForRoom => _peers.Values.Any(static peer => peer is { IsTarget: true, HasNoRoom: true });
 
-    /// <summary>Where we are with a peer.</summary>
     public DialPhase PhaseOf(PeerId peer) => _peers.TryGetValue(peer, out var known) ? known.Phase : DialPhase.Idle;
 
-    /// <summary>Whether a dial is still the one that is wanted.</summary>
+    /// <summary>Whether a dial is in flight and has not been aborted or replaced.</summary>
     public bool IsCurrentDial(PeerId peer, long dial) =>
         _peers.TryGetValue(peer, out var known) && known.Phase == DialPhase.Dialling && known.Dial == dial;
 
-    /// <summary>Whether a peer is to be dialled, by all evidence there is.</summary>
+    /// <summary>Sets whether this node should connect to a peer.</summary>
     public void SetTarget(PeerId peer, bool isTarget, bool entryChanged, TimeSpan now)
     {
         if (!_peers.TryGetValue(peer, out var known))
@@ -101,7 +98,7 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
         Check();
     }
 
-    /// <summary>Begins the dials whose time has come.</summary>
+    /// <summary>Starts the dials that are due.</summary>
     public void Advance(TimeSpan now)
     {
         foreach (var (peer, known) in _peers)
@@ -114,8 +111,8 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
     }
 
     /// <summary>
-    /// A dial is about to send its HandshakeStart, or (<paramref name="sent"/> false) begins again. False if it is no
-    /// longer wanted.
+    /// Records that a dial is about to send its HandshakeStart or, if <paramref name="sent"/> is false, to retry. Returns false if the dial
+    /// is obsolete.
     /// </summary>
     public bool OnStartSent(PeerId peer, long dial, bool sent = true)
     {
@@ -125,10 +122,10 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
         return true;
     }
 
-    /// <summary>What becomes of a HandshakeStart that arrives. Changes nothing.</summary>
-    /// <param name="peer">Who dials.</param>
-    /// <param name="incarnation">Its incarnation; null from a plain peer.</param>
-    /// <param name="hasMissedHeartbeat">Whether the existing bond, if any, has missed one.</param>
+    /// <summary>Decides how to handle an incoming HandshakeStart, without changing any state.</summary>
+    /// <param name="peer">The initiator.</param>
+    /// <param name="incarnation">Its incarnation, or null if it does not support the .NET extensions.</param>
+    /// <param name="hasMissedHeartbeat">Whether the existing bond, if any, has missed a heartbeat.</param>
     public InboundVerdict CheckInbound(PeerId peer, Incarnation? incarnation, bool hasMissedHeartbeat)
     {
         if (!_peers.TryGetValue(peer, out var known))
@@ -142,7 +139,7 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
         };
     }
 
-    /// <summary>The connection of a peer has passed all checks: it is the bond.</summary>
+    /// <summary>Makes a validated incoming connection the bond, and closes any competing bond or dial.</summary>
     public void AcceptInbound(PeerId peer, long bond, Incarnation? incarnation, TimeSpan now)
     {
         if (!_peers.TryGetValue(peer, out var known))
@@ -155,7 +152,7 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
         Check();
     }
 
-    /// <summary>A dial has succeeded. False if its connection is not the one to be kept.</summary>
+    /// <summary>Records a successful dial. Returns false if its connection must be discarded.</summary>
     public bool OnDialCompleted(PeerId peer, long dial, long bond, Incarnation? incarnation, TimeSpan now)
     {
         if (!IsCurrentDial(peer, dial))
@@ -165,7 +162,9 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
         return true;
     }
 
-    /// <summary>What a dial that has failed says about the room of its peer. True if it is new that there is none.</summary>
+    /// <summary>
+    /// Records whether a dial failed because of the peer's connection limit. Returns true if the peer has newly reached that limit.
+    /// </summary>
     public bool NoteRoom(PeerId peer, bool hasRoom)
     {
         if (!_peers.TryGetValue(peer, out var known) || known.HasNoRoom != hasRoom)
@@ -173,10 +172,10 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
         return known.HasNoRoom = !hasRoom;
     }
 
-    /// <summary>A dial has failed.</summary>
+    /// <summary>Records a failed dial, and schedules a retry.</summary>
     /// <param name="peer">The peer.</param>
     /// <param name="dial">The dial.</param>
-    /// <param name="isRefused">Whether the peer will not change its mind before its entry changes.</param>
+    /// <param name="isRefused">Whether the rejection will persist until the peer entry changes.</param>
     /// <param name="now">The current time.</param>
     public void OnDialFailed(PeerId peer, long dial, bool isRefused, TimeSpan now)
     {
@@ -189,7 +188,7 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
         Check();
     }
 
-    /// <summary>A bond has ended. Of no effect if it was replaced before.</summary>
+    /// <summary>Records a closed bond and schedules a reconnect, unless the bond was already replaced.</summary>
     public void OnBondLost(PeerId peer, long bond, TimeSpan now)
     {
         if (!_peers.TryGetValue(peer, out var known) || known.Phase != DialPhase.Bonded || known.Bond != bond)
@@ -200,7 +199,7 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
         Check();
     }
 
-    /// <summary>This node's own address has changed: who could not be reached may be reached now.</summary>
+    /// <summary>Resets all backoffs after the local address has changed, because unreachable peers may be reachable now.</summary>
     public void OnMoved(TimeSpan now)
     {
         foreach (var (peer, known) in _peers)
@@ -213,7 +212,7 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
         Check();
     }
 
-    /// <summary>No more dials: the group is being left.</summary>
+    /// <summary>Aborts all dials, because the node is leaving the group.</summary>
     public void Stop()
     {
         foreach (var (peer, known) in _peers)
@@ -237,7 +236,6 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
         known.HasNoRoom = false;
     }
 
-    /// <summary>What holds between two inputs.</summary>
     [Conditional("CHECKED")]
     private void Check()
     {

@@ -1,20 +1,18 @@
 namespace Mosaik.Groups.Protocol.Bonds;
 
-/// <summary>Where a node is with a peer it wants to be bonded with.</summary>
+/// <summary>The state of this node's connection to another member.</summary>
 internal enum DialPhase
 {
-    /// <summary>No dial is under way or planned.</summary>
+    /// <summary>No dial is in flight or scheduled.</summary>
     Idle,
 
-    /// <summary>The peer has the smaller id and gets the first chance.</summary>
+    /// <summary>The dial is delayed, so that the peer, which has the smaller id, can dial first.</summary>
     Delayed,
 
-    /// <summary>A dial is in flight.</summary>
     Dialling,
 
-    /// <summary>There is a bond.</summary>
     Bonded,
 
-    /// <summary>A dial failed or a bond was lost.</summary>
+    /// <summary>A retry is scheduled after a failed dial or a lost bond.</summary>
     Backoff,
 }

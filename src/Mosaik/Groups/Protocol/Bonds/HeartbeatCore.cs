@@ -3,17 +3,12 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Protocol.Bonds;
 
-/// <summary>
-/// When a bond pings and when it gives up (docs/protocol/groups.md#heartbeat).
-/// </summary>
+/// <summary>Decides when a bond sends a ping, and when its peer has timed out (docs/protocol/groups.md#heartbeat).</summary>
 /// <remarks>
-/// <para>Ticks come every interval minus a random part of the jitter, drawn anew after every tick and every receipt;
-/// the first is immediate, and a late one delays the next. A receipt does not put off the tick of who has sent nothing
-/// for an interval: the other end would hear nothing for as long as it sends something large. On a tick without a
-/// receipt within interval plus jitter one heartbeat counts as missed; at the limit the bond is lost. If nothing is
-/// waiting to be sent, a tick sends a ping, unless the heartbeats of a leader and their answers do that work.</para>
-/// <para>Call <see cref="Tick"/> at <see cref="NextTick"/>. Receipts are not reported one by one: the time of the last
-/// one is enough.</para>
+/// <para>The first tick is immediate. After each tick, and after receiving data, the next tick is due in one interval minus random jitter.
+/// Received data never postpones a tick beyond one interval after the last write, because a peer that sends a large message would otherwise
+/// hear nothing.</para> <para>A tick counts a missed heartbeat if nothing was received within the interval plus jitter. At the limit, the
+/// bond times out. A tick sends a ping if the send queue is empty, unless Raft heartbeats and their responses already show liveness.</para>
 /// </remarks>
 internal sealed class HeartbeatCore
 {
@@ -23,7 +18,6 @@ internal sealed class HeartbeatCore
     private readonly RandomSource _random;
     private TimeSpan _lastSeen;
 
-    /// <summary>Starts at the moment a bond is formed.</summary>
     public HeartbeatCore(ConsensusOptions options, RandomSource random, TimeSpan now)
     {
         _interval = options.HeartbeatInterval;
@@ -33,31 +27,31 @@ internal sealed class HeartbeatCore
         _lastSeen = NextTick = now;
     }
 
-    /// <summary>What a tick asks for.</summary>
+    /// <summary>The action that a tick requests.</summary>
     internal enum Action
     {
-        /// <summary>Nothing.</summary>
         None,
 
-        /// <summary>A ping.</summary>
         Ping,
 
-        /// <summary>The peer was silent for too long.</summary>
+        /// <summary>The peer has missed too many heartbeats, so the bond must be closed.</summary>
         GiveUp,
     }
 
-    /// <summary>When to call next.</summary>
+    /// <summary>When <see cref="Tick"/> must be called next.</summary>
     public TimeSpan NextTick { get; private set; }
 
-    /// <summary>Silent intervals since the last receipt.</summary>
+    /// <summary>The number of missed heartbeats since data was last received.</summary>
     public uint Missed { get; private set; }
 
-    /// <summary>The time has come, perhaps.</summary>
+    /// <summary>Runs a tick if one is due.</summary>
     /// <param name="now">The current time.</param>
-    /// <param name="lastReceipt">When the last bytes came.</param>
-    /// <param name="lastSent">When something was written last.</param>
-    /// <param name="isIdle">Whether nothing is waiting to be sent.</param>
-    /// <param name="isLed">Whether the last receipt was a message of consensus on an extended bond: the next one is due in an interval.</param>
+    /// <param name="lastReceipt">When data was last received.</param>
+    /// <param name="lastSent">When data was last written.</param>
+    /// <param name="isIdle">Whether the send queue is empty.</param>
+    /// <param name="isLed">
+    /// Whether the last received message was a Raft message on an extended bond, so that another is expected within an interval.
+    /// </param>
     public Action Tick(TimeSpan now, TimeSpan lastReceipt, TimeSpan lastSent, bool isIdle, bool isLed = false)
     {
         if (lastReceipt > _lastSeen)
@@ -80,7 +74,9 @@ internal sealed class HeartbeatCore
         return isIdle ? Action.Ping : Action.None;
     }
 
-    /// <summary>In place of <see cref="Tick"/>, where the connection has a pulse: once an interval. Whether the peer was silent for too long.</summary>
+    /// <summary>
+    /// Returns whether the peer has timed out. Bonds with a shared heartbeat call it once per interval, instead of <see cref="Tick"/>.
+    /// </summary>
     public bool IsLostAtPulse(TimeSpan now, TimeSpan lastReceipt)
     {
         if (lastReceipt > _lastSeen)

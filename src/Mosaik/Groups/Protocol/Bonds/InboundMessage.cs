@@ -4,8 +4,8 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 
 namespace Mosaik.Groups.Protocol.Bonds;
 
-/// <summary>A Raft message on its way from a bond's reader to the group's driver, without the bond tag.</summary>
-/// <remarks>Messages that the core keeps slices of have memory of their own; the others borrow it.</remarks>
+/// <summary>A received Raft message without its bond tag, which a bond's reader passes to the group's driver.</summary>
+/// <remarks>A message gets a dedicated array if the Raft core retains slices of it. All others use a pooled buffer.</remarks>
 [StructLayout(LayoutKind.Auto)]
 internal readonly struct InboundMessage
 {
@@ -20,7 +20,6 @@ internal readonly struct InboundMessage
         _isBorrowed = isBorrowed;
     }
 
-    /// <summary>The message.</summary>
     public ReadOnlyMemory<byte> Bytes => _buffer.AsMemory(0, _length);
 
     /// <summary>Copies a message out of the receive buffer.</summary>
@@ -33,7 +32,7 @@ internal readonly struct InboundMessage
         return new InboundMessage(buffer, message.Length, isBorrowed: true);
     }
 
-    /// <summary>The core has seen it.</summary>
+    /// <summary>Returns a pooled buffer, after the Raft core has handled the message.</summary>
     public void Release()
     {
         if (_isBorrowed)

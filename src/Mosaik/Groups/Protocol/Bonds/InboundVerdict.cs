@@ -1,14 +1,14 @@
 namespace Mosaik.Groups.Protocol.Bonds;
 
-/// <summary>What becomes of a HandshakeStart that arrives.</summary>
+/// <summary>How to handle an incoming HandshakeStart.</summary>
 internal enum InboundVerdict
 {
-    /// <summary>It may become the bond.</summary>
+    /// <summary>The connection may become the bond.</summary>
     Accept,
 
-    /// <summary>It may replace the existing bond, once the key is proven.</summary>
+    /// <summary>The connection may replace the existing bond, once the peer has proven the group key.</summary>
     Replace,
 
-    /// <summary>Another connection is kept: 30429.</summary>
+    /// <summary>Another connection takes precedence, so this one is closed with code 30429.</summary>
     AlreadyBonded,
 }

@@ -1,8 +1,8 @@
 namespace Mosaik.Groups.Protocol.Bonds;
 
 /// <summary>
-/// When the parts of one message are worth telling of (docs/protocol/groups.md#slow-links): not those of a message that is through at
-/// once, and then a few times per heartbeat.
+/// Throttles the progress reports for a message that is transferred in chunks (docs/protocol/groups.md#slow-links). A fast transfer gets no
+/// report, and a slow one gets a few per heartbeat interval.
 /// </summary>
 internal sealed class MessageProgress(ConsensusOptions options)
 {
@@ -11,10 +11,10 @@ internal sealed class MessageProgress(ConsensusOptions options)
     private TimeSpan? _toldAt;
     private TimeSpan? _completedAt;
 
-    /// <summary>A part has moved, and more is to come. Whether to tell.</summary>
+    /// <summary>Records a chunk that is not the last, and returns whether to report progress.</summary>
     public bool OnPart(TimeSpan now)
     {
-        // After a silence, waiting for the second part could exceed the election timeout.
+        // After an idle period, waiting for the second chunk could exceed the election timeout.
         var endsSilence = _toldAt is null && now - _completedAt >= options.HeartbeatInterval;
         var isDue = now - (_toldAt ??= now) >= options.HeartbeatInterval / PerHeartbeat || endsSilence;
         if (isDue)
@@ -22,6 +22,6 @@ internal sealed class MessageProgress(ConsensusOptions options)
         return isDue;
     }
 
-    /// <summary>The message is complete. Only a receiver passes the time.</summary>
+    /// <summary>Records that the message is complete. Only a receiver passes the time.</summary>
     public void OnWhole(TimeSpan? receivedAt = null) => (_toldAt, _completedAt) = (null, receivedAt);
 }

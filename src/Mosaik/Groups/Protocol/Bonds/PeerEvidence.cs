@@ -2,24 +2,23 @@ using Mosaik.Discovery;
 
 namespace Mosaik.Groups.Protocol.Bonds;
 
-/// <summary>What speaks for dialling a peer.</summary>
+/// <summary>The evidence that a peer is a member of the group, which determines whether this node connects to it.</summary>
 internal sealed class PeerEvidence
 {
-    /// <summary>Its signed entry in the catalog; null when it is gone.</summary>
+    /// <summary>The last known peer entry, or null if there is none.</summary>
     public SignedPeerEntry? Entry { get; set; }
 
     /// <summary>Whether the entry lists the group.</summary>
     public bool IsListed { get; set; }
 
-    /// <summary>Whether a member says that it is a member.</summary>
+    /// <summary>Whether another member has reported the peer as a member.</summary>
     public bool IsHinted { get; set; }
 
-    /// <summary>Whether all validators accept it; null while they are being asked for the first time.</summary>
+    /// <summary>Whether all ticket validators accept the peer; null until the first validation has completed.</summary>
     public bool? IsValid { get; set; }
 
-    /// <summary>When to ask them again.</summary>
+    /// <summary>When the tickets must be validated again.</summary>
     public Expiration Expires { get; set; }
 
-    /// <summary>Whether anything says that it is a member.</summary>
     public bool IsMember => Entry is not null && (IsListed || IsHinted);
 }

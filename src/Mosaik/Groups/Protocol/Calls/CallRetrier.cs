@@ -11,14 +11,14 @@ namespace Mosaik.Groups.Protocol.Calls;
 /// <remarks>
 /// <para>With <see cref="RetryPolicy.IfNotExecuted"/>, commands are submitted again only if they are provably not in the log. That also
 /// holds for a command that only sets a value: another client may have set a newer value in between. Commands keep their order: while one
-/// call waits, all later ones do, and such a call is not retried after a later one has been executed.</para>
-/// <para>The owner calls <see cref="Submit"/> instead of the core's, passes each completion to <see cref="TryEnd"/> or
-/// <see cref="TryRetry"/>, and calls <see cref="Advance"/> when <see cref="HasWork"/> is true and at <see cref="NextDeadline"/>. A call that
-/// ends here becomes a completion among the core's effects.</para>
+/// call waits, all later ones do, and such a call is not retried after a later one has been executed.</para> <para>The owner calls
+/// <see cref="Submit"/> instead of the core's, passes each completion to <see cref="TryEnd"/> or <see cref="TryRetry"/>, and calls
+/// <see cref="Advance"/> when <see cref="HasWork"/> is true and at <see cref="NextDeadline"/>. Calls that this class completes are added to
+/// the core's effects.</para>
 /// </remarks>
 /// <param name="core">The Raft core.</param>
 /// <param name="isCommitFinal">Whether a committed entry can never be rolled back, as in Majority.</param>
-/// <param name="limit">The most commands and bytes that it resubmits at once.</param>
+/// <param name="limit">The maximum number of commands and bytes to resubmit at a time.</param>
 internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Commands, long Bytes) limit)
 {
     // Each check passes over all waiting calls. The longest interval bounds how long an abandoned call occupies the call queue.
@@ -59,13 +59,13 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     // A deduplicated call that survived its leader is then known to be applied. Sent earlier, its retry could arrive after its id was evicted.
     private bool HasAppliedEarlierTerms => !isCommitFinal || _core.Committed.Term == _core.Term;
 
-    // That leader may still append what it has received, so the doubt cannot be resolved.
+    // The same leader may still append what it has received, so the outcome of in-doubt calls cannot be determined.
     private bool IsSameLeaderAlive => _core.Term == _submittedIn && _core.LeaderHeardAt > _doubtedAt;
 
     /// <summary>Continues with a new core, after the previous one has failed all its calls.</summary>
     public void Attach(RaftCore next, RaftEffects effects)
     {
-        // The terms and indices of another history cannot resolve a doubt.
+        // The terms and indices of another history cannot determine the outcome of an in-doubt call.
         foreach (var call in _commands.Where(static call => call.Phase == RetryPhase.InDoubt))
             End(call, call.Failure, effects);
         _commands.RemoveAll(static call => call.Phase == RetryPhase.Ended);

@@ -29,7 +29,7 @@ internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload
 
     public RetryPhase Phase { get; set; }
 
-    /// <summary>What the caller is told if the call ends now.</summary>
+    /// <summary>The failure to report if the call is not retried again.</summary>
     public CommandFailure Failure { get; set; } = new(OfflineOutcome.NotSubmitted, OfflineReason.NoLeader);
 
     /// <summary>Whether any attempt may have reached a log.</summary>
@@ -76,15 +76,15 @@ internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload
 /// <summary>The phase of a <see cref="RetriedCall"/>.</summary>
 internal enum RetryPhase : byte
 {
-    /// <summary>It may be submitted, and waits for a leader.</summary>
+    /// <summary>The call waits for a leader.</summary>
     Waiting,
 
-    /// <summary>The Raft core has it.</summary>
+    /// <summary>The call is in flight in the Raft core.</summary>
     Submitted,
 
-    /// <summary>Its leader has failed, and may have appended it.</summary>
+    /// <summary>The leader has failed, and may have appended the call.</summary>
     InDoubt,
 
-    /// <summary>Its outcome is on the way to its caller.</summary>
+    /// <summary>The call's outcome is final.</summary>
     Ended,
 }

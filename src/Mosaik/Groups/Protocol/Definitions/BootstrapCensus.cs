@@ -4,27 +4,25 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Definitions;
 
 /// <summary>
-/// What a voter knows about a group with a quorum that it has not seen bootstrapped, and what it may do with that knowledge
-/// (docs/protocol/definitions.md#bootstrapping).
+/// The inputs and rules that decide whether a voter may bootstrap a group with a quorum (docs/protocol/definitions.md#bootstrapping). A
+/// seed is a stored Available log that can become the group's initial state.
 /// </summary>
 internal sealed record BootstrapCensus
 {
-    /// <summary>The local node.</summary>
     public required PeerId Self { get; init; }
 
-    /// <summary>The configured definition.</summary>
     public required GroupDefinition Definition { get; init; }
 
     /// <summary>The group that the node has joined.</summary>
     public required Resolution Group { get; init; }
 
-    /// <summary>The groups of the family on peers that may still be alive.</summary>
+    /// <summary>The groups of the same name on peers that may still be alive.</summary>
     public required IReadOnlyList<GroupSighting> Peers { get; init; }
 
     /// <summary>The bonded voters.</summary>
     public required IReadOnlyCollection<PeerId> Bonded { get; init; }
 
-    /// <summary>The peers that may have a later seed than this node, as long as it waits for them.</summary>
+    /// <summary>The peers that this node waits for, because they may have a newer seed.</summary>
     public IReadOnlyCollection<PeerId> Awaited { get; init; } = [];
 
     /// <summary>Whether <c>ClusterId</c> is set, so that a group that a peer has announced exists even if that peer has no disk.</summary>
@@ -36,7 +34,10 @@ internal sealed record BootstrapCensus
     /// <summary>The number of voters that bootstrapping needs.</summary>
     private int Needed => BootstrapQuorum.FoundersOf(Group.Safety.RosterSize, (Group.Safety as Safety.MajorityProfile)?.Members ?? 0);
 
-    /// <summary>Asks in this order whether the group exists, whether enough voters are present, and whether another node must be heard first.</summary>
+    /// <summary>
+    /// Checks, in this order, whether the group already exists, whether enough voters are present, and whether this node must wait for a
+    /// peer.
+    /// </summary>
     public BootstrapVerdict Judge()
     {
         if (FindExisting() is { } existing)
@@ -78,7 +79,7 @@ internal sealed record BootstrapCensus
         : FindSmallerVariant() is { } smaller ? $"{smaller.Peer:N} is bootstrapping it with {smaller.Safety?.Text}"
         : null;
 
-    /// <summary>Of two voter counts that both have enough replicas, the smaller one bootstraps and the other one joins it.</summary>
+    /// <summary>If two voter counts both have enough replicas, those with the smaller count bootstrap, and the others join them.</summary>
     private GroupSighting? FindSmallerVariant() => Peers
         .Where(s => s.Has(SightingFacts.Voter) && s.Safety is { RosterSize: > 0 and var size } && size < Group.Safety.RosterSize
             && Definition.IsVariant(s) && !s.Has(SightingFacts.Bootstrapped))
@@ -94,12 +95,12 @@ internal sealed record BootstrapCensus
         Group.Seed?.Seed is { } own && members.TrueForAll(s => s.Seed is not { } seed || seed < own || (seed == own && s.Peer > Self));
 }
 
-/// <summary>What a voter may do about a group that it has not seen bootstrapped.</summary>
-/// <param name="Permit">What consensus may do.</param>
-/// <param name="Reason">What the voter waits for, as a clause; null if it waits for nothing but enough voters.</param>
+/// <summary>The decision on whether a voter may bootstrap a group.</summary>
+/// <param name="Permit">The permission that is passed to the Raft core.</param>
+/// <param name="Reason">The reason for waiting, as a clause; null if there is none other than missing voters.</param>
 internal sealed record BootstrapVerdict(BootstrapPermit Permit, string? Reason)
 {
-    /// <summary>The verdict of a node that is configured with a cluster of which it has nothing.</summary>
+    /// <summary>The decision for a node that has a configured cluster id, but no data of that cluster.</summary>
     public static BootstrapVerdict OutsideCluster { get; } = new(
         BootstrapPermit.Refuse,
         "Mosaik:ClusterId is set, and this node has no data of that cluster yet, so it waits for the replicas that do; "

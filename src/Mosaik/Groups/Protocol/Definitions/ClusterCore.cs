@@ -42,19 +42,19 @@ internal sealed class ClusterCore(Guid? configured)
     /// <summary>Whether a peer with these ids belongs to another cluster. Without the setting, clusters that meet become one.</summary>
     public bool IsForeign(IReadOnlyList<Guid> ids) => configured is { } wanted && ids.Count > 0 && !ids.Intersect(Ids.DefaultIfEmpty(wanted)).Any();
 
-    /// <summary>Takes what the data directory holds at startup.</summary>
+    /// <summary>Loads the ids from the data directory at startup.</summary>
     public void Restore(IEnumerable<Guid> ids, bool hasData)
     {
         HasData = hasData;
         Add(ids);
     }
 
-    /// <summary>Takes the ids that each peer in the catalog announces.</summary>
+    /// <summary>Merges the ids that the peers in the catalog announce.</summary>
     public void OnPeers(IReadOnlyList<IReadOnlyList<Guid>> peers)
     {
         _oldestOnPeers = peers.SelectMany(static ids => ids).Min(static id => (Guid?)id);
 
-        // A directory of another cluster must not become part of the configured one by meeting it.
+        // A data directory of another cluster must not become part of the configured cluster merely by connecting to it.
         if (configured is { } wanted && peers.Any(ids => ids.Contains(wanted) && !IsForeign(ids)))
             Add([wanted]);
 
@@ -63,7 +63,9 @@ internal sealed class ClusterCore(Guid? configured)
             Add(peers.SelectMany(static ids => ids).Except(peers.Where(IsForeign).SelectMany(static ids => ids)));
     }
 
-    /// <summary>A group with a quorum is online on this node, and <see cref="OnPeers"/> has seen what its leader announces.</summary>
+    /// <summary>
+    /// Called when a group with a quorum is online on this node, after <see cref="OnPeers"/> has received its leader's announcement.
+    /// </summary>
     /// <param name="newId">Creates an id; null unless this node is the leader.</param>
     public void OnGroupOnline(Func<Guid>? newId)
     {

@@ -6,10 +6,12 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Definitions;
 
-/// <summary>The ticket in which a node announces the definitions of its groups (docs/protocol/definitions.md#announcements).</summary>
+/// <summary>
+/// Encodes and decodes the ticket in which a node announces the definitions of its groups (docs/protocol/definitions.md#announcements).
+/// </summary>
 internal static class DefinitionCodec
 {
-    /// <summary>Peers treat further groups like those of a node that announces nothing.</summary>
+    /// <summary>The limit for announced groups. Peers treat further groups as having no announced definition.</summary>
     public const int MaxRecords = 512;
 
     /// <summary>The budget for all descriptions, which keeps a peer entry small enough for gossip.</summary>
@@ -23,7 +25,7 @@ internal static class DefinitionCodec
     private const int IsStrict = 128;
     private const uint MaxVoters = 1 << 20;
 
-    /// <summary>The part of a family that is announced.</summary>
+    /// <summary>The prefix of <see cref="GroupDefinition.Family"/> that is announced.</summary>
     public static ulong KeyOf(UniqueId family) => KeyOf(family.AsSpan());
 
     /// <summary>Encodes as many records as the limits allow.</summary>

@@ -3,9 +3,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Definitions;
 
 /// <summary>
-/// Decides which group a definition stands for, given the groups of the same name on the disk and on peers
-/// (docs/protocol/definitions.md#resolution). The node joins an existing group that differs only in its voter count, and it never starts
-/// an empty group beside any other.
+/// Resolves a definition to a group, given the groups of the same name on disk and on peers (docs/protocol/definitions.md#resolution). The
+/// node joins an existing group that differs only in its voter count. Any other difference is a conflict, which prevents it from starting
+/// an empty group.
 /// </summary>
 internal sealed class DefinitionResolver(GroupDefinition own, ILocalGroups local)
 {
@@ -15,10 +15,10 @@ internal sealed class DefinitionResolver(GroupDefinition own, ILocalGroups local
     /// <summary>The last decision.</summary>
     public Resolution Current { get; private set; } = new(own.Id, own.Safety);
 
-    /// <summary>Decides again.</summary>
-    /// <param name="disk">The groups of the family in the local data directory.</param>
-    /// <param name="peers">The groups of the family on peers.</param>
-    /// <param name="progress">What the member has of the group of the last decision.</param>
+    /// <summary>Recomputes <see cref="Current"/>.</summary>
+    /// <param name="disk">The groups of the same name in the local data directory.</param>
+    /// <param name="peers">The groups of the same name on peers.</param>
+    /// <param name="progress">The local member's progress in the currently resolved group.</param>
     public Resolution Resolve(IReadOnlyList<GroupSighting> disk, IReadOnlyList<GroupSighting> peers, LocalProgress progress)
     {
         var (id, safety) = progress == LocalProgress.HasEntries ? (Current.Id, Current.Safety) : Choose(disk, peers);
@@ -51,7 +51,7 @@ internal sealed class DefinitionResolver(GroupDefinition own, ILocalGroups local
 
     private GroupSighting? FindOnDisk(GroupId id, List<GroupSighting> stored, GroupSighting? seed, bool existsHere)
     {
-        // The directory without a quorum stays as a copy after its conversion. Opening it again would serve stale data.
+        // An Available group's directory is kept after its conversion to Majority. Opening it again would serve stale data.
         if (id == own.BaseId && stored.Find(s => s.Has(SightingFacts.Converted) && own.IsVariant(s)) is { } successor)
             return successor;
         return existsHere || seed is not null ? null : stored.Find(s => !local.WasOpen(s.Id));
@@ -69,17 +69,20 @@ internal sealed class DefinitionResolver(GroupDefinition own, ILocalGroups local
         var exists = existsHere || holders > 0;
         var rival = rivals.Where(r => !exists || Outweighs(r, safety, holders + 1)).MaxBy(static r => r.Holders);
 
-        // A node with a seed loses nothing when the members without a quorum stop: their data is on their disks, and on its own.
+        // A node with a seed (its stored Available log) need not remember the conflict when the Available members stop: their data remains
+        // on their disks and on its own.
         _remembered = hasSeed && rival?.Group.Id == own.BaseId ? null : rival;
         if (rival is not null || exists || id != own.BaseId)
             return rival?.Group;
 
-        // At a first start a node without a quorum would be online long before the voters around it.
+        // At a first start, an Available node would come online long before its Majority peers bootstrap, so their presence is already a
+        // conflict.
         return others.Find(s => s.Has(SightingFacts.Voter) && own.IsVariant(s));
     }
 
     /// <summary>
-    /// Both groups exist. Only a group that one node can bootstrap alone is likely to be an accident, and only the smaller one stops.
+    /// Whether this group must stop for a rival when both exist. That applies only to the smaller group, and only if a single node can
+    /// bootstrap it, which makes an accident likely.
     /// </summary>
     private bool Outweighs(Rival rival, Safety safety, int holders)
     {

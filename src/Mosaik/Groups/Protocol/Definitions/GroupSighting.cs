@@ -5,7 +5,7 @@ namespace Mosaik.Groups.Protocol.Definitions;
 /// <summary>Evidence that a group exists on a peer or in the local data directory.</summary>
 /// <param name="Id">The group.</param>
 /// <param name="Safety">The safety mode that its id is derived from; null for <see cref="Safety.Strict"/>, whose voters are not announced.</param>
-/// <param name="Facts">What the holder has of the group.</param>
+/// <param name="Facts">The state of the group on the node that holds it.</param>
 internal sealed record GroupSighting(GroupId Id, Safety? Safety, SightingFacts Facts)
 {
     /// <summary>The node that holds the group; null for the local data directory.</summary>
@@ -14,14 +14,14 @@ internal sealed record GroupSighting(GroupId Id, Safety? Safety, SightingFacts F
     /// <summary>The kind and the types; empty if the holder has not announced them.</summary>
     public string Description { get; init; } = "";
 
-    /// <summary>The end of the holder's log from the time without a quorum, if it offers that log as the group's initial state.</summary>
+    /// <summary>The last position of the holder's stored Available log, if it offers that log as the group's initial state.</summary>
     public LogCursor? Seed { get; init; }
 
-    /// <summary>Whether the holder has all of these facts.</summary>
+    /// <summary>Whether all of the given flags are set.</summary>
     public bool Has(SightingFacts facts) => (Facts & facts) == facts;
 }
 
-/// <summary>What the holder of a group has of it. The values up to <see cref="Closed"/> are announced to peers.</summary>
+/// <summary>The state of a group on the node that holds it. The values up to <see cref="Closed"/> are announced to peers.</summary>
 [Flags]
 internal enum SightingFacts
 {
@@ -37,7 +37,7 @@ internal enum SightingFacts
     /// <summary>The holder can vote.</summary>
     Voter = 4,
 
-    /// <summary>The holder is still reading its data directory, so it may have more than it says.</summary>
+    /// <summary>The holder is still reading its data directory, so the other flags may be incomplete.</summary>
     Opening = 8,
 
     /// <summary>The holder accepts other definitions of the name.</summary>
@@ -52,6 +52,6 @@ internal enum SightingFacts
     /// <summary>The peer lists the group without announcing a definition, as earlier releases and Rust nodes do.</summary>
     Inferred = 512,
 
-    /// <summary>The directory has replaced that of the same group without a quorum.</summary>
+    /// <summary>The directory was converted from the same group in Available mode.</summary>
     Converted = 1024,
 }

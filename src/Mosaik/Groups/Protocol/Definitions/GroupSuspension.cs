@@ -1,6 +1,8 @@
 namespace Mosaik.Groups.Protocol.Definitions;
 
-/// <summary>Why a node takes no part in a group that it has open. The group is offline there until the cause is gone.</summary>
+/// <summary>
+/// The reason why a node does not participate in a group that it has opened. The group is offline on that node until the cause is resolved.
+/// </summary>
 /// <param name="Kind">The kind of cause.</param>
 /// <param name="Cause">The cause as a clause, without paths.</param>
 /// <param name="Fix">What an operator has to do, as a clause; null if the cause says it, or if there is nothing to do.</param>

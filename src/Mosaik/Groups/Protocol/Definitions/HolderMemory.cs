@@ -13,14 +13,14 @@ internal sealed class HolderMemory(GroupDefinition own)
     // One holder for each variant of the definition.
     private readonly SortedDictionary<GroupId, GroupSighting> _holders = [];
 
-    /// <summary>The groups on peers that a node has to respect as long as it has no entry of its own.</summary>
-    /// <param name="peers">What the peers in the catalog announce.</param>
+    /// <summary>Adds the remembered groups of stopped peers to the announced ones. A node with an empty log must consider all of them.</summary>
+    /// <param name="peers">The groups that the peers in the catalog announce.</param>
     public List<GroupSighting> Complete(List<GroupSighting> peers)
     {
         if (own.AllowsEmptyStart)
             return peers.FindAll(static s => !s.Has(SightingFacts.Suspended) || s.Has(SightingFacts.Voter));
 
-        // A holder that is back speaks for itself, also if its directory has been deleted.
+        // When a peer returns, its announcement replaces the remembered one, even if its directory has been deleted.
         foreach (var holder in _holders.Values.Where(h => peers.Exists(s => s.Peer == h.Peer && !s.Has(SightingFacts.Opening))).ToList())
             _holders.Remove(holder.Id);
         List<GroupSighting> all = [.. peers, .. _holders.Values];

@@ -2,7 +2,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Definitions;
 
-/// <summary>The group that a definition stands for on this node.</summary>
+/// <summary>The group that a definition resolves to on this node.</summary>
 /// <param name="Id">The group to join.</param>
 /// <param name="Safety">The safety mode that the id is derived from.</param>
 internal sealed record Resolution(GroupId Id, Safety Safety)
@@ -10,11 +10,11 @@ internal sealed record Resolution(GroupId Id, Safety Safety)
     /// <summary>The other definition of the name that keeps this node from joining; null if there is none.</summary>
     public GroupSighting? Conflict { get; init; }
 
-    /// <summary>The local directory from the time without a quorum, which can become the group's initial state.</summary>
+    /// <summary>The locally stored Available group whose data can become this group's initial state.</summary>
     public GroupSighting? Seed { get; init; }
 }
 
-/// <summary>What the running member has of its group.</summary>
+/// <summary>How far the local member has progressed in its group.</summary>
 internal enum LocalProgress
 {
     /// <summary>The member has not seen a leader and has no entry.</summary>

@@ -10,10 +10,10 @@ namespace Mosaik.Groups.Protocol.Histories;
 /// releases without it can still read every entry.
 /// </summary>
 /// <remarks>Methods return the same instance if nothing changes, so callers detect changes by reference.</remarks>
-/// <param name="Id">The id, which every bootstrap, restore and recovery draws.</param>
+/// <param name="Id">The id, which is new after every bootstrap, restore and recovery.</param>
 /// <param name="Origin">The id of the first history from which restores and recoveries have led to this one.</param>
 /// <param name="CreatedAt">When the origin was bootstrapped, in Unix milliseconds; 0 if the group existed before it had an id.</param>
-/// <param name="StartedAt">When <paramref name="Id"/> was drawn, in Unix milliseconds.</param>
+/// <param name="StartedAt">When <paramref name="Id"/> was created, in Unix milliseconds.</param>
 internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt, long StartedAt)
 {
     public const int MaxSuperseded = 64;
@@ -27,7 +27,7 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
     /// <summary>Stands for a history that has no id, because only earlier releases have run it.</summary>
     public static UniqueId Unnamed => UniqueId.Zero;
 
-    /// <summary>When the origin got its first write, in Unix milliseconds; the greatest time if it has none.</summary>
+    /// <summary>When the origin got its first write, in Unix milliseconds; <see cref="MaxTime"/> if it has none.</summary>
     public long WrittenAt { get; init; } = MaxTime;
 
     /// <summary>The term in which a restore or recovery started this history; 0 if it has no predecessor.</summary>

@@ -5,7 +5,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Histories;
 
-/// <summary>What a member says about its log, in the handshake and after every change (docs/protocol/histories.md#claims).</summary>
+/// <summary>
+/// A member's description of its log history, which it sends in the handshake and after every change (docs/protocol/histories.md#claims).
+/// </summary>
 /// <param name="History">The identity of its history; null if it has none yet.</param>
 /// <param name="Candidate">The id that its uncommitted bootstrap entry would give the history; null if it has no such entry.</param>
 /// <param name="HasWrites">Whether the history has, or may have, a write of the application.</param>

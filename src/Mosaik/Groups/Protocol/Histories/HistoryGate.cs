@@ -28,7 +28,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     private GroupMember? _provenRival;
     private bool _isKept;
 
-    /// <summary>What this member says about its log. The instance changes only with its content.</summary>
+    /// <summary>The description of the local log that is sent to peers. The instance changes only with its content.</summary>
     public HistoryClaim Claim { get; private set; } = HistoryClaim.Empty;
 
     /// <summary>The conflict that an operator has to resolve, or null.</summary>
@@ -38,7 +38,10 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     public HistoryYield? Yield { get; private set; }
 
     /// <summary>Whether this member leads a history without an id, and has to call <see cref="Name"/>.</summary>
-    /// <remarks>An existing group waits until all its voters can store the id. Otherwise a later leader would not learn it, and draw another one.</remarks>
+    /// <remarks>
+    /// An existing group waits until all its voters can store the id. Otherwise a later leader would not learn it, and would create
+    /// another.
+    /// </remarks>
     public bool MustName => _history is null && core.Role == RaftRole.Leader && core.Voters.Count > 0
         && (_candidate is not null || (core.Committed.Term == core.Term && core.Voters.All(HasClaim)));
 
@@ -104,7 +107,10 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             Review(now, effects);
     }
 
-    /// <summary>Ends a step: dates the first write and the present quorum, and updates the claim. A restarted member learns both from its leader.</summary>
+    /// <summary>
+    /// Timestamps the first write and the start of the current quorum, and updates the claim. A restarted member learns both times from its
+    /// leader.
+    /// </summary>
     public void EndStep(DateTimeOffset time, TimeSpan now, RaftEffects effects)
     {
         Refresh(now, effects);
@@ -119,7 +125,6 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         Refresh(now, effects);
     }
 
-    /// <summary>Gives the history its id.</summary>
     public void Name(RandomSource random, DateTimeOffset time, TimeSpan now, RaftEffects effects)
     {
         _history = _candidate is { } id ? GroupHistory.Bootstrapped(id, time) : GroupHistory.Assigned(UniqueId.Random(random), time);
@@ -257,7 +262,8 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
 
     private void Connect(Peer peer, bool isAllowed, TimeSpan now, RaftEffects effects)
     {
-        // Raft needs every message of a bond, so a hidden bond is replaced instead of shown again. A peer without claims learns nothing otherwise.
+        // Raft needs every message of a bond, so a hidden bond is reconnected instead of unhidden. A peer that sends no claims is
+        // disconnected instead of hidden, because it would not notice the change otherwise.
         if (isAllowed ? peer.IsHidden : peer is { IsHidden: false, IsNew: false, Claim: null })
             Close(peer, CloseCode.Cancelled, now, effects);
         else if (!isAllowed)

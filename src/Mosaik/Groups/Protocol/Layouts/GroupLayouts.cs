@@ -35,7 +35,7 @@ internal sealed record GroupLayouts(Layout Data)
             : new GroupLayouts(data) { Converters = builder.Converters, Query = LayoutOf(queries), Result = LayoutOf(results) };
     }
 
-    /// <summary>What the commands of this release can contain and a compatible member does not know; null if there is nothing.</summary>
+    /// <summary>Returns the parts of this release's commands that a compatible member cannot read, or null if there are none.</summary>
     public LayoutGap? FindGap(LayoutClaim member) => LayoutGap.Between(Data, Converters, member.Data, CommandRole);
 
     /// <summary>Why a leader would misread this node's queries, or this node its results; null if neither would.</summary>

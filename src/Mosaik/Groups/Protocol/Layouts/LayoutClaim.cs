@@ -4,10 +4,10 @@ using Mosaik.Postcard.Layouts;
 
 namespace Mosaik.Groups.Protocol.Layouts;
 
-/// <summary>What a member says about its types in a bond handshake (docs/protocol/layouts.md#groups).</summary>
-/// <param name="Data">The layout of its release, with the members that it remembers of other releases.</param>
-/// <param name="Progress">What it has of the group.</param>
-/// <param name="Members">How many members it is bonded with, including itself.</param>
+/// <summary>The type layouts that a member announces in a bond handshake (docs/protocol/layouts.md#groups).</summary>
+/// <param name="Data">The layout of the sender's release, including the fields that it has recorded from other releases.</param>
+/// <param name="Progress">Whether the sender has bootstrapped and has log entries.</param>
+/// <param name="Members">The number of members that the sender is bonded with, plus itself.</param>
 internal sealed record LayoutClaim(Layout Data, LocalProgress Progress, int Members)
 {
     /// <inheritdoc cref="GroupLayouts.Query"/>
@@ -40,8 +40,8 @@ internal sealed record LayoutClaim(Layout Data, LocalProgress Progress, int Memb
     }
 
     /// <summary>
-    /// Whether this member has to suspend the group for an incompatible one. The member that has less of the group does. Without a quorum
-    /// both may have bootstrapped it, and then the smaller side does; with a quorum that side has no leader anyway.
+    /// Whether this member must suspend the group because of an incompatible member. The member with less progress yields. Without a
+    /// quorum, both may have bootstrapped, and the smaller side yields. With a quorum, that side has no leader anyway.
     /// </summary>
     public bool YieldsTo(LayoutClaim other, bool countsVoters) =>
         Progress < other.Progress || (Progress == other.Progress && !countsVoters && Members < other.Members);

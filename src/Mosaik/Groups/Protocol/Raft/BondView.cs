@@ -55,13 +55,15 @@ internal sealed class BondView(long number, GroupMember member, bool isExtended,
     /// <summary>The peer's voter count and zone.</summary>
     public MemberProfile Profile { get; init; }
 
-    /// <summary>How far the peer's departure has come. It belongs to the bond, so that a member that restarts from its disk is not affected.</summary>
+    /// <summary>
+    /// The phase of the peer's departure. It is stored per bond, so that a member that restarts from its disk is not affected.
+    /// </summary>
     public DeparturePhase Departure { get; set; }
 
     /// <summary>When the peer's announcement of its departure arrived.</summary>
     public TimeSpan AnnouncedAt { get; set; }
 
-    /// <summary>Whether the leaving peer has said that its time is nearly over.</summary>
+    /// <summary>Whether the leaving peer has reported that its shutdown timeout is about to expire.</summary>
     public bool IsUrgent { get; set; }
 
     /// <summary>Whether the peer has the role Voter and is not leaving.</summary>

@@ -9,7 +9,6 @@ namespace Mosaik.Groups.Protocol.Raft;
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct CommandCompletion(object Token, CommandFailure? Failure, LogRange? Assigned)
 {
-    /// <summary>Whether the call succeeded.</summary>
     public bool IsDone => Failure is null;
 }
 

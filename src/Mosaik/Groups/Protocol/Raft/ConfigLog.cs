@@ -17,7 +17,6 @@ internal sealed class ConfigLog
     /// <summary>The index of the last configuration entry, or 0 if there is none.</summary>
     public ulong LastIndex => _entries.Count > 0 ? _entries[^1].Index : 0;
 
-    /// <summary>The last configuration entry.</summary>
     public ConfigEntry? Last => _entries.Count > 0 ? _entries[^1].Entry : null;
 
     /// <inheritdoc cref="Reduction.IsReduced"/>

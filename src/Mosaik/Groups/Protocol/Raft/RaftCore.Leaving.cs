@@ -6,7 +6,6 @@ namespace Mosaik.Groups.Protocol.Raft;
 // Graceful departure: the node hands over its place in the voter set first, then leadership (docs/protocol/groups.md#leaving).
 internal sealed partial class RaftCore
 {
-    /// <summary>The phase of this node's graceful departure.</summary>
     public DeparturePhase Departure => _departure.Phase;
 
     /// <summary>Whether a leadership transfer would redirect new calls. The driver holds them back until this is false.</summary>

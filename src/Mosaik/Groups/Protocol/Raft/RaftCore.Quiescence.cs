@@ -51,7 +51,7 @@ internal sealed partial class RaftCore
             EndQuiescence();
     }
 
-    // Quiescence.OnAnswer evaluates responses itself, and watermarks concern only the disk.
+    // Quiescence.OnResponse evaluates responses itself, and watermarks concern only the disk.
     private void EndQuiescenceOfLeader(RaftMessageKind kind)
     {
         if (kind is not (RaftMessageKind.AppendEntriesResponse or RaftMessageKind.DurableWatermark))

@@ -164,7 +164,6 @@ internal sealed partial class RaftCore
 
     public bool IsCatchingUp => CatchUp is not null;
 
-    /// <summary>The running catch-up, or null.</summary>
     public CatchUp? CatchUp => _following?.CatchUp;
 
     /// <summary>The candidate this node voted for in the current term.</summary>

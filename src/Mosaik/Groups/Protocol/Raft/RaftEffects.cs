@@ -22,10 +22,8 @@ internal sealed class RaftEffects
     /// <summary>The bonds to close, with their close codes. The core treats them as open until <see cref="RaftCore.BondDown"/>.</summary>
     public List<(long Bond, CloseCode Code)> Closes { get; } = [];
 
-    /// <summary>The calls that completed.</summary>
     public List<CommandCompletion> Commands { get; } = [];
 
-    /// <summary>The queries that completed.</summary>
     public List<QueryCompletion> Queries { get; } = [];
 
     /// <summary>The events to log.</summary>

@@ -8,7 +8,6 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// <remarks>The settable properties depend on the disk's contents. They are set before the core starts, and never afterwards.</remarks>
 internal sealed record RaftSettings
 {
-    /// <summary>The local node.</summary>
     public required PeerId Self { get; init; }
 
     /// <summary>The id of this member's hard state. It is generated at the join, or restored from the disk.</summary>
@@ -56,7 +55,7 @@ internal sealed record RaftSettings
     /// <summary>The minimum time without a leader before a node campaigns.</summary>
     public TimeSpan ElectionTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
-    /// <summary>The election timeout wherever no pre-vote guards against a false alarm. The default is <see cref="ElectionTimeout"/>.</summary>
+    /// <summary>The election timeout when no pre-vote prevents unnecessary elections. The default is <see cref="ElectionTimeout"/>.</summary>
     public TimeSpan FallbackElectionTimeout { get => field > TimeSpan.Zero ? field : ElectionTimeout; init; }
 
     /// <summary>Whether this node holds a pre-vote before it campaigns, if all its bonds support that.</summary>

@@ -18,7 +18,6 @@ internal readonly record struct RaftStatus
 
     public Term Term { get; init; }
 
-    /// <summary>The leader, if one is known.</summary>
     public PeerId? Leader { get; init; }
 
     public bool IsLeader { get; init; }
@@ -52,7 +51,6 @@ internal readonly record struct RaftStatus
     /// <summary>Majority: the target size of the last committed voter set; 0 in Available.</summary>
     public int TargetVoters { get; init; }
 
-    /// <summary>The phase of this node's graceful departure.</summary>
     public DeparturePhase Departure { get; init; }
 
     /// <summary>Whether all voters are known to have a disk.</summary>

@@ -3,7 +3,7 @@ using Mosaik.Groups.Protocol.Raft;
 
 namespace Mosaik.Groups.Protocol.Readiness;
 
-/// <summary>What the readiness of one group depends on.</summary>
+/// <summary>The inputs of the <see cref="ReadinessRule"/> for one group.</summary>
 /// <param name="Core">The status that the group has published last.</param>
 /// <param name="Age">How long the group has been open on this node.</param>
 internal sealed record GroupFacts(RaftStatus Core, TimeSpan Age)

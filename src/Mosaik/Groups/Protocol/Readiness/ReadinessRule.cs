@@ -7,9 +7,9 @@ namespace Mosaik.Groups.Protocol.Readiness;
 
 /// <summary>Decides what a group contributes to the readiness of its node (docs/hosting.md#health).</summary>
 /// <remarks>
-/// A roll-out replaces the next replica when this one is ready. So a group that exists keeps the node unready until the node holds its data
-/// and its vote. A group that only the roll-out can bootstrap must not do that. The second case needs evidence, because an isolated node
-/// sees just as few voters.
+/// A rollout replaces the next replica when this one is ready, so an existing group keeps the node unready until the node has its data and
+/// its vote. A group that can bootstrap only after the rollout must not block readiness. That case needs evidence, because an isolated node
+/// also sees too few voters.
 /// </remarks>
 internal static class ReadinessRule
 {
@@ -53,7 +53,8 @@ internal static class ReadinessRule
     {
         var (core, voters) = (group.Core, group.Core.QuorumStatus);
 
-        // Having been online proves less: a node may follow a leader for a moment after the leader's quorum has closed the group.
+        // This checks HasSettled instead of having been online, because a node may briefly follow a leader whose quorum has already closed
+        // the group.
         if (group.HasSettled || voters.Needed == 0)
             return null;
 
@@ -65,8 +66,8 @@ internal static class ReadinessRule
         var waited = node.TimeToJoin(group.Age);
         var hasHeardMembers = wasAwaiting || (group.HasUnreachedMembers ? node.HasQuorum && waited >= Patience : waited >= Grace);
 
-        // A rollback to a release with a group that the current one has dropped. The roll-out restarts the voters, so they need not run all
-        // the time. The voter set on this node's disk may be outdated, and its quorum then elects nobody.
+        // This handles a downgrade to a release that opens a group which the current release has dropped. The rollout restarts the voters,
+        // so they may be absent at times. The voter set on this node's disk may also be outdated, and then cannot elect a leader.
         var isClosed = group.IsClosedOnPeer || (group.AbsentVotersAreRunning && node.HasQuorum) || (wasClosed && lacksVoters);
         if (isClosed && hasHeardMembers && (lacksVoters || group.LeaderlessFor >= Grace))
             return Closed;
@@ -79,7 +80,9 @@ internal static class ReadinessRule
             : null;
     }
 
-    /// <summary>The message of an exception of the application may contain its data, so only the type is named.</summary>
+    /// <summary>
+    /// The result for a stopped group. It names only the type of an application's exception, because the message may contain user data.
+    /// </summary>
     private static PartVerdict OfTerminated(Exception? failure) => failure switch
     {
         null => PartVerdict.NotReady("is closed, because the node is stopping"),

@@ -29,7 +29,7 @@ internal interface ICatchUpHost : ISyncHost
 
     /// <summary>
     /// Restarts the log after a snapshot that the state machine has loaded, and reports a divergence if committed entries are lost. With
-    /// Safety.Majority, entries after the anchor are kept if the entry at the anchor matches.
+    /// Safety.Majority, entries after the snapshot are kept if the log has the snapshot's last entry.
     /// </summary>
     /// <remarks>
     /// <paramref name="shared"/> is the last entry that both histories can have, or null if the leader has reported no divergence.

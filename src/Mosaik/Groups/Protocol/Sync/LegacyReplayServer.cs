@@ -32,7 +32,7 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> served)
         }
     }
 
-    // A .NET leader serves alone, because only then does it know which range comes next.
+    // Under a .NET leader, only the leader serves legacy peers, so that it knows which range comes next.
     private ulong LastOffered => host.IsLeader || (host.Leader is { } leader && host.Bonds.Find(leader) is { IsExtended: false })
         ? served().End.Value : 0;
 
@@ -116,7 +116,7 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> served)
         host.Send(member, ReplayMessage.AvailabilityResponseFrame(LogRange.Of(served().Start.Value, end), host.LineageToSend));
     }
 
-    // The last entry that fits into an answer that begins with this one.
+    // The last entry that fits into a response that starts at the given index.
     private ulong EndOfAnswer(ulong first)
     {
         var last = LastOffered;
@@ -133,7 +133,7 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> served)
 
     private sealed class Reader
     {
-        /// <summary>The first entry it may lack.</summary>
+        /// <summary>The first entry that the peer may lack.</summary>
         public ulong Next { get; set; } = 1;
 
         /// <summary>The last index that was offered.</summary>
@@ -142,7 +142,7 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> served)
         /// <summary>The request that is held.</summary>
         public LogRange? Asked { get; set; }
 
-        /// <summary>Whether it has ever asked for entries.</summary>
+        /// <summary>Whether the peer has ever requested entries.</summary>
         public bool HasAsked { get; set; }
 
         /// <summary>When the next attempt is due.</summary>

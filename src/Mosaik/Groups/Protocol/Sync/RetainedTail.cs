@@ -7,8 +7,8 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// entries before that tail which a member needs to finish its catch-up (docs/protocol/groups.md#retention-during-a-catch-up).
 /// </summary>
 /// <param name="host">The group.</param>
-/// <param name="maxEntries">The most entries in the fixed tail.</param>
-/// <param name="maxBytes">The most bytes in the fixed tail.</param>
+/// <param name="maxEntries">The maximum number of entries in the fixed tail.</param>
+/// <param name="maxBytes">The maximum size of the fixed tail in bytes.</param>
 /// <param name="catchUpBytes">The bytes kept before the tail for a member that has not received any part of a snapshot.</param>
 internal sealed class RetainedTail(ISyncHost host, int maxEntries, long maxBytes, long catchUpBytes)
 {
@@ -41,7 +41,7 @@ internal sealed class RetainedTail(ISyncHost host, int maxEntries, long maxBytes
         var pruned = host.Log.Available.Start.Value;
         if (_firstHeld <= pruned || committed.Value < _last)
         {
-            // A state was installed: the log begins behind it.
+            // A snapshot was installed, and the log now starts after it.
             (_firstHeld, _first, _last, _heldBytes, _bytes) = (pruned + 1, pruned + 1, pruned, 0, 0);
         }
 
@@ -60,7 +60,7 @@ internal sealed class RetainedTail(ISyncHost host, int maxEntries, long maxBytes
             _heldBytes -= SizeOf(_firstHeld++);
     }
 
-    /// <summary>On the leader: a member has answered. Returns whether held entries can be released now.</summary>
+    /// <summary>Records a member's response on the leader. Returns whether held entries can be released now.</summary>
     /// <param name="member">The member.</param>
     /// <param name="last">The last entry that it has.</param>
     /// <param name="snapshotBytes">The bytes of a snapshot that it has received; null if it is not catching up.</param>

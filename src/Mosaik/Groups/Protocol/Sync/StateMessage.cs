@@ -26,7 +26,7 @@ internal abstract record StateMessage
         Unavailable = 10,
     }
 
-    /// <summary>Whether a StateSync message, without the bond tag, is one of these.</summary>
+    /// <summary>Whether a StateSync message, without the bond tag, belongs to snapshot transfer instead of log replay.</summary>
     public static bool IsOne(ReadOnlySpan<byte> message) =>
         message.Length > 1 && message[1] is >= (byte)Kind.Compare and <= (byte)Kind.Unavailable;
 
@@ -150,7 +150,7 @@ internal abstract record StateMessage
     /// <summary>Asks a member to take a snapshot.</summary>
     internal sealed record Request(ulong Id) : StateMessage;
 
-    /// <summary>Offers a snapshot that ends at the anchor, with its voter configuration if the group has one.</summary>
+    /// <summary>Offers a snapshot that ends at a log position, with its voter configuration if the group has one.</summary>
     internal sealed record Offer(
         ulong Id, LogCursor Anchor, (LogIndex Index, ConfigEntry Entry)? VoterSet, UniqueId? Lineage) : StateMessage
     {

@@ -11,10 +11,10 @@ internal sealed class StateScheme(IStateStore store) : ISyncScheme
 {
     private readonly TermHistory _terms = TermHistory.Since(LogCursor.Zero);
 
-    /// <summary>Committed entries that are kept.</summary>
+    /// <summary>The maximum number of committed entries to retain.</summary>
     public int TailEntries { get; init; } = 100_000;
 
-    /// <summary>The most bytes of committed entries that are kept.</summary>
+    /// <summary>The maximum size of the retained entries in bytes.</summary>
     public long TailBytes { get; init; } = 64L * 1024 * 1024;
 
     /// <inheritdoc/>

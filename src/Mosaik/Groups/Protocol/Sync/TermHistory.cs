@@ -10,7 +10,7 @@ internal sealed class TermHistory
     /// <summary>The TLV whose value starts with a term history.</summary>
     public const ulong TlvType = 0x15;
 
-    /// <summary>The most bytes <see cref="Write"/> takes.</summary>
+    /// <summary>The maximum number of bytes that <see cref="Write"/> writes.</summary>
     public const int MaxLength = 2 + (MaxTerms * 20);
 
     private const int MaxTerms = 256;
@@ -22,7 +22,6 @@ internal sealed class TermHistory
     /// <summary>The last entry of each term, in ascending order. A complete history starts with the zero cursor.</summary>
     public IReadOnlyList<LogCursor> All => _ends;
 
-    /// <summary>The last entry.</summary>
     public LogCursor Last => _ends[^1];
 
     /// <summary>Creates a history that is unknown before an entry.</summary>

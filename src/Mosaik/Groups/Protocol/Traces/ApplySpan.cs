@@ -3,8 +3,8 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Groups.Protocol.Traces;
 
-/// <summary>A span to be made.</summary>
-/// <param name="Parent">The call that it belongs to; default = a trace of its own.</param>
-/// <param name="Batch">What was applied. The times are those of the whole batch, the range is that of the call.</param>
+/// <summary>The data for one tracing span of applied commands.</summary>
+/// <param name="Parent">The span of the originating call, or the default value to start a new trace.</param>
+/// <param name="Batch">The applied commands. The times cover the whole batch, but the range covers only the call.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct ApplySpan(ActivityContext Parent, AppliedBatch Batch);

@@ -3,43 +3,40 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Groups.Protocol.Traces;
 
 /// <summary>
-/// Finds out to which trace belongs what this member has applied. The log has no place for that, so notes of the callers' nodes
-/// say it, mostly a moment after the commands were applied.
+/// Matches applied batches with the traces of their callers. Log entries carry no trace context, so the callers' nodes send it in separate
+/// records, which usually arrive shortly after the commands were applied.
 /// </summary>
 /// <remarks>
-/// <para>Batches and notes are kept for <see cref="Patience"/>. Each pair with common commands gives a span below the call. A batch
-/// that no note was about when its time is over, or when others need its place, is a trace of its own: each batch is
-/// seen, and none twice.</para>
-/// <para>Owned by the group's loop. The owner makes <see cref="Spans"/> and clears them.</para>
+/// <para>Batches and records are kept for <see cref="Patience"/>. Each overlap of a batch and a record yields a child span of the call. A
+/// batch that expires or is evicted without a match yields a root span, so no batch is omitted or reported twice.</para> <para>Only the
+/// group's loop uses this class. The owner emits the <see cref="Spans"/> and clears the list.</para>
 /// </remarks>
 internal sealed class TraceLedger
 {
-    /// <summary>Most batches that are kept.</summary>
+    /// <summary>The maximum number of retained batches.</summary>
     public const int MaxBatches = 4096;
 
-    /// <summary>Most notes that wait for their commands.</summary>
+    /// <summary>The maximum number of records that wait for their commands.</summary>
     public const int MaxNotes = 1024;
 
-    /// <summary>How long batches and notes are kept.</summary>
     public static readonly TimeSpan Patience = TimeSpan.FromSeconds(10);
 
-    // Ascending by position and by time; those before the head are gone.
+    // Ordered by log position and time. The items before the head have been released.
     private readonly List<Kept> _batches = [];
     private int _head;
 
-    // Ascending by time.
+    // Ordered by time.
     private readonly List<(TraceNote Note, TimeSpan Until)> _notes = [];
 
-    /// <summary>What has been found.</summary>
+    /// <summary>The spans that are ready to be emitted.</summary>
     public List<ApplySpan> Spans { get; } = [];
 
-    /// <summary>Notes whose commands did not come in time, were too long ago or found no place.</summary>
+    /// <summary>The number of records that expired, were evicted or arrived too late to match.</summary>
     public long Dropped { get; private set; }
 
-    /// <summary>Whether nothing is kept.</summary>
     public bool IsEmpty => _head == _batches.Count && _notes.Count == 0;
 
-    /// <summary>When <see cref="Advance"/> has something to give up.</summary>
+    /// <summary>When the next batch or record expires.</summary>
     public TimeSpan NextDeadline
     {
         get
@@ -49,11 +46,11 @@ internal sealed class TraceLedger
         }
     }
 
-    /// <summary>This member has applied commands.</summary>
+    /// <summary>Adds an applied batch, and matches it with the waiting records.</summary>
     public void Applied(in AppliedBatch batch, TimeSpan now)
     {
         if (_head < _batches.Count && batch.Range.Start <= _batches[^1].Batch.Range.End)
-            Release(_batches.Count - _head); // the machine was rebuilt, and positions begin anew
+            Release(_batches.Count - _head); // the state machine was rebuilt, so positions repeat
         else if (_batches.Count - _head == MaxBatches)
             Release(1);
         var isClaimed = false;
@@ -66,13 +63,13 @@ internal sealed class TraceLedger
                 continue;
             _notes.RemoveAt(i--);
             if (!isMatch)
-                Dropped++; // of another history
+                Dropped++; // the record belongs to another history
         }
 
         _batches.Add(new Kept(batch, now + Patience) { IsClaimed = isClaimed });
     }
 
-    /// <summary>A caller's node, which may be this one, says to which trace commands belong.</summary>
+    /// <summary>Adds a local or remote record, and matches it with the retained batches.</summary>
     public void Add(in TraceNote note, TimeSpan now)
     {
         var batches = CollectionsMarshal.AsSpan(_batches);
@@ -92,7 +89,7 @@ internal sealed class TraceLedger
             return;
         }
 
-        // The commands, or the last of them, are still to come.
+        // Some of the commands have not been applied yet.
         if (_notes.Count == MaxNotes)
         {
             _notes.RemoveAt(0);
@@ -102,14 +99,14 @@ internal sealed class TraceLedger
         _notes.Add((note, now + Patience));
     }
 
-    /// <summary>The batch with a position, if it is kept.</summary>
+    /// <summary>Returns the retained batch that contains an index, or null.</summary>
     public AppliedBatch? Find(LogIndex index)
     {
         var i = FirstUpTo(index);
         return i < _batches.Count && _batches[i].Batch.Range.Contains(index) ? _batches[i].Batch : null;
     }
 
-    /// <summary>Gives up what has waited long enough.</summary>
+    /// <summary>Removes the expired batches and records.</summary>
     public void Advance(TimeSpan now)
     {
         var due = _head;
@@ -123,14 +120,14 @@ internal sealed class TraceLedger
         Dropped += late;
     }
 
-    /// <summary>Nothing more will be applied.</summary>
+    /// <summary>Releases all batches and records when the group stops.</summary>
     public void End()
     {
         Release(_batches.Count - _head);
         _notes.Clear();
     }
 
-    /// <summary>The first kept batch that ends at a position or behind it.</summary>
+    /// <summary>The first retained batch that ends at or after an index.</summary>
     private int FirstUpTo(LogIndex index)
     {
         var (low, high) = (_head, _batches.Count);
@@ -156,7 +153,7 @@ internal sealed class TraceLedger
         return true;
     }
 
-    /// <summary>Forgets the oldest batches.</summary>
+    /// <summary>Removes the oldest batches, and adds root spans for those without a match.</summary>
     private void Release(int count)
     {
         for (; count > 0; count--)

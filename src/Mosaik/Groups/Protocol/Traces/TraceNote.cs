@@ -4,10 +4,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Traces;
 
-/// <summary>To which trace the commands of a call belong.</summary>
+/// <summary>Associates the commands of a call with the caller's trace context.</summary>
 /// <param name="Group">The group.</param>
 /// <param name="Term">The term of the commands.</param>
-/// <param name="Range">Where they are in the log.</param>
+/// <param name="Range">The log indices of the commands.</param>
 /// <param name="Call">The span of the call.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct TraceNote(GroupId Group, Term Term, LogRange Range, ActivityContext Call);

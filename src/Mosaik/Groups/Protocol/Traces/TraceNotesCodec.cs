@@ -6,18 +6,18 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Traces;
 
 /// <summary>
-/// Notes on the wire (docs/protocol/traces.md#the-message). Bytes after the known fields are ignored, so that later versions can add
-/// to them.
+/// Encodes and decodes trace context records (docs/protocol/traces.md#the-message). Bytes after the known fields are ignored, so that later
+/// versions can add fields.
 /// </summary>
 internal static class TraceNotesCodec
 {
-    /// <summary>Most notes in one message.</summary>
+    /// <summary>The maximum number of records in one message.</summary>
     public const int MaxNotes = 512;
 
     private const int TraceIdLength = 16, SpanIdLength = 8;
     private const int SmallestNote = UniqueId.Length + 3 + TraceIdLength + SpanIdLength;
 
-    /// <summary>Writes up to <see cref="MaxNotes"/> notes.</summary>
+    /// <summary>Encodes up to <see cref="MaxNotes"/> records.</summary>
     public static byte[] Encode(ReadOnlySpan<TraceNote> notes)
     {
         var writer = new PostcardWriter([]);
@@ -35,7 +35,7 @@ internal static class TraceNotesCodec
         return writer.Finish();
     }
 
-    /// <summary>Reads the notes of a peer.</summary>
+    /// <summary>Decodes a message. Returns false if it is malformed.</summary>
     public static bool TryDecode(ReadOnlySpan<byte> payload, [NotNullWhen(true)] out TraceNote[]? notes)
     {
         var reader = new PostcardReader(payload);
@@ -54,7 +54,7 @@ internal static class TraceNotesCodec
             || !reader.TryReadRaw(SpanIdLength, out var span) || !span.ContainsAnyExcept((byte)0))
             return false;
 
-        // Notes are sent of recorded calls only.
+        // Peers send only the contexts of sampled calls.
         var call = new ActivityContext(
             ActivityTraceId.CreateFromBytes(trace), ActivitySpanId.CreateFromBytes(span), ActivityTraceFlags.Recorded, traceState: null, isRemote: true);
         note = new TraceNote(GroupId.FromRaw(group), new Term(term), LogRange.Of(first, first + (count - 1)), call);

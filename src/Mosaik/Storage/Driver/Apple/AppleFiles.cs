@@ -4,13 +4,13 @@ using Microsoft.Win32.SafeHandles;
 
 namespace Mosaik.Storage.Driver.Apple;
 
-/// <summary>The calls of macOS.</summary>
+/// <summary>The macOS system calls with which the storage layer makes files durable.</summary>
 [UnsupportedOSPlatform("windows")]
 internal sealed partial class AppleFiles : UnixFiles
 {
     private const int CloseOnExec = 0x1000000;
 
-    // F_FULLFSYNC: fsync leaves it to the drive when to write (fsync(2)).
+    // F_FULLFSYNC is needed because fsync does not flush the drive's write cache (see fsync(2)).
     private const int FullFsync = 51;
 
     // ENOTTY, ENOTSUP and EOPNOTSUPP.
@@ -20,7 +20,7 @@ internal sealed partial class AppleFiles : UnixFiles
 
     protected override int OverQuota => 69;
 
-    // The descriptor is an int: taken as a handle at once, -1 would not be seen as an error.
+    // open returns an int. If it were marshaled directly as a handle, -1 would not be recognized as an error.
     protected override SafeFileHandle OpenFolder(string path) => Open(path, CloseOnExec) is >= 0 and var number
         ? new SafeFileHandle(number, ownsHandle: true)
         : new SafeFileHandle(-1, ownsHandle: false);
@@ -32,8 +32,8 @@ internal sealed partial class AppleFiles : UnixFiles
     protected override int Lock(SafeFileHandle file, int operation) => LockFile(file, operation);
 
     /// <summary>
-    /// Falls back to fsync on file systems that lack F_FULLFSYNC. It does not after an I/O error: a second flush may report success for
-    /// data that is lost.
+    /// Uses F_FULLFSYNC, or fsync on file systems that lack it. There is no fallback after an I/O error, because a second flush may report
+    /// success for lost data.
     /// </summary>
     private static int FlushFully(SafeFileHandle file)
     {

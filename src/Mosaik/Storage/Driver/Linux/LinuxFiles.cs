@@ -14,7 +14,7 @@ internal sealed partial class LinuxFiles : UnixFiles
 
     protected override int OverQuota => 122;
 
-    // The descriptor is an int: taken as a handle at once, -1 would not be seen as an error.
+    // open returns an int. If it were marshaled directly as a handle, -1 would not be recognized as an error.
     protected override SafeFileHandle OpenFolder(string path) => Open(path, CloseOnExec) is >= 0 and var number
         ? new SafeFileHandle(number, ownsHandle: true)
         : new SafeFileHandle(-1, ownsHandle: false);

@@ -3,7 +3,7 @@ using Microsoft.Win32.SafeHandles;
 
 namespace Mosaik.Storage.Driver.Windows;
 
-/// <summary>The calls of Windows. Files have the rights of their folder.</summary>
+/// <summary>File operations for Windows. Files inherit the permissions of their directory.</summary>
 internal sealed partial class WindowsFiles : FileCalls
 {
     // MOVEFILE_REPLACE_EXISTING and MOVEFILE_WRITE_THROUGH.
@@ -25,7 +25,7 @@ internal sealed partial class WindowsFiles : FileCalls
 
     public override void FlushNames(string folder)
     {
-        // Folders cannot be flushed. Every name that counts is given by a rename, which is written through.
+        // Directories cannot be flushed. Every file name that must be durable is set by a write-through rename instead.
     }
 
     public override void Rename(string from, string to)
@@ -77,7 +77,7 @@ internal sealed partial class WindowsFiles : FileCalls
 
     public override bool IsFull(IOException error) => error.HResult is DiskFull or HandleDiskFull;
 
-    /// <summary>A full path in the form that may have more than 260 characters, as the base class library makes it for its own calls.</summary>
+    /// <summary>Adds the prefix that allows a full path to exceed 260 characters, as the base class library does for its own calls.</summary>
     private static string OfAnyLength(string path) => path switch
     {
         ['\\', '\\', '?' or '.', '\\', ..] => path,

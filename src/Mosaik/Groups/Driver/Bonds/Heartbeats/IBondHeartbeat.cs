@@ -1,23 +1,20 @@
 namespace Mosaik.Groups.Driver.Bonds.Heartbeats;
 
-/// <summary>Shows the peer of a bond that this node lives, and gives the bond up when the peer does not. Thread-safe.</summary>
+/// <summary>Sends heartbeats on a bond, and closes the bond when the peer stops responding. Thread-safe.</summary>
 internal interface IBondHeartbeat
 {
-    /// <summary>That of the bond's connection; null = the bond pings by itself.</summary>
+    /// <summary>The shared heartbeat of the bond's connection, or null if the bond sends its own pings.</summary>
     Pulse? Pulse { get; }
 
-    /// <summary>Whether the peer was silent for at least one heartbeat.</summary>
     bool HasMissedOne { get; }
 
-    /// <summary>The bond runs.</summary>
     void Start();
 
-    /// <summary>A message is to be sent.</summary>
+    /// <summary>Called when a message is queued on the bond.</summary>
     void OnQueued();
 
-    /// <summary>Something was written.</summary>
+    /// <summary>Called after each write to the bond.</summary>
     void OnWritten();
 
-    /// <summary>The bond has ended.</summary>
     ValueTask EndAsync();
 }

@@ -7,8 +7,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver.Bonds.Heartbeats;
 
 /// <summary>
-/// Pings on a bond that is silent, and gives it up when its peer is: on a timer of its own, which neither a blocked write nor a busy
-/// machine stops.
+/// Pings an idle bond, and closes it when the peer stops responding. It has a dedicated timer, so that neither a blocked write nor a busy
+/// state machine delays it.
 /// </summary>
 internal sealed class PingingHeartbeat : IBondHeartbeat
 {
@@ -21,7 +21,6 @@ internal sealed class PingingHeartbeat : IBondHeartbeat
     private long _lastWriteAt;
     private bool _hasEnded;
 
-    /// <summary>The heartbeat of a bond that was formed now.</summary>
     public PingingHeartbeat(GroupContext context, BondConnection bond)
     {
         (_context, _bond) = (context, bond);
@@ -45,12 +44,12 @@ internal sealed class PingingHeartbeat : IBondHeartbeat
     }
 
     /// <inheritdoc/>
-    public void Start() => Tick(); // the first one is immediate
+    public void Start() => Tick(); // the first tick is immediate
 
     /// <inheritdoc/>
     public void OnQueued()
     {
-        // What is written counts.
+        // Only completed writes count as activity.
     }
 
     /// <inheritdoc/>

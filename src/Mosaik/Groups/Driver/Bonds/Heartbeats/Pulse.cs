@@ -4,7 +4,7 @@ using Mosaik.Networking.Driver.Sharing;
 namespace Mosaik.Groups.Driver.Bonds.Heartbeats;
 
 /// <summary>
-/// The one sign of life of all bonds on a connection that have the same interval (docs/protocol/groups.md#pulses). Thread-safe.
+/// A pulse is the heartbeat shared by all bonds on a connection that have the same interval (docs/protocol/groups.md#pulses). Thread-safe.
 /// </summary>
 internal sealed class Pulse(GroupsContext node, SharedConnection connection, ConsensusOptions timing)
 {
@@ -18,10 +18,10 @@ internal sealed class Pulse(GroupsContext node, SharedConnection connection, Con
 
     public TimeSpan Interval => timing.HeartbeatInterval;
 
-    /// <summary>When the peer's last one came.</summary>
+    /// <summary>When the peer's last pulse arrived.</summary>
     public TimeSpan HeardAt => new(Volatile.Read(ref _heardAt));
 
-    /// <summary>When the last one came that said that the peer hears this node.</summary>
+    /// <summary>When a pulse last confirmed that the peer receives this node's messages.</summary>
     public TimeSpan AnsweredAt => new(Volatile.Read(ref _answeredAt));
 
     public void Add(PulsedHeartbeat bond)
@@ -42,7 +42,7 @@ internal sealed class Pulse(GroupsContext node, SharedConnection connection, Con
         }
     }
 
-    /// <summary>A Pong has come on one of the bonds, which may be a pulse.</summary>
+    /// <summary>Handles a Pong from any of the bonds, and ignores it unless it is a pulse.</summary>
     public void OnPong(ReadOnlySpan<byte> message)
     {
         var now = node.Now.Ticks;
@@ -53,7 +53,7 @@ internal sealed class Pulse(GroupsContext node, SharedConnection connection, Con
         Volatile.Write(ref _heardAt, now);
     }
 
-    /// <summary>Looks after the bonds, and sends. Once an interval, by one caller at a time.</summary>
+    /// <summary>Checks each bond for a timeout and sends a pulse. It is called once per interval, never concurrently.</summary>
     public void Beat(TimeSpan now)
     {
         var heardAt = node.TimeOf(connection.HeardAt);
@@ -62,7 +62,7 @@ internal sealed class Pulse(GroupsContext node, SharedConnection connection, Con
         {
             bond.Beat(now, heardAt);
 
-            // On a busy one it would wait behind what a slow line has not taken yet.
+            // Use the bond that has been idle the longest. On a slow link, a busy bond would delay the pulse behind unsent data.
             if (!(bond.QuietBeats <= quietest?.QuietBeats) && bond.Bond.MayCarryPulse)
                 quietest = bond;
         }

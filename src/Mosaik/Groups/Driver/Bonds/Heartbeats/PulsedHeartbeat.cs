@@ -4,7 +4,10 @@ using Mosaik.Networking.Driver.Sharing;
 
 namespace Mosaik.Groups.Driver.Bonds.Heartbeats;
 
-/// <summary>The heartbeat of a bond that lives by the <see cref="Heartbeats.Pulse"/> of its connection: it has no timer, and never pings.</summary>
+/// <summary>
+/// The heartbeat of a bond that relies on its connection's shared heartbeat (<see cref="Heartbeats.Pulse"/>). It has no timer and sends no
+/// pings.
+/// </summary>
 internal sealed class PulsedHeartbeat : IBondHeartbeat
 {
     private readonly GroupContext _context;
@@ -13,7 +16,6 @@ internal sealed class PulsedHeartbeat : IBondHeartbeat
     private bool _hasMissedOne;
     private bool _wasUsed;
 
-    /// <summary>The heartbeat of a bond that was formed now.</summary>
     public PulsedHeartbeat(GroupContext context, BondConnection bond, SharedConnection connection)
     {
         (_context, Bond) = (context, bond);
@@ -29,7 +31,7 @@ internal sealed class PulsedHeartbeat : IBondHeartbeat
     /// <inheritdoc/>
     public bool HasMissedOne => Volatile.Read(ref _hasMissedOne);
 
-    /// <summary>For how many beats the bond has had nothing of its own to send.</summary>
+    /// <summary>The number of consecutive intervals in which the bond has queued no message.</summary>
     public long QuietBeats { get; private set; }
 
     /// <inheritdoc/>
@@ -41,24 +43,25 @@ internal sealed class PulsedHeartbeat : IBondHeartbeat
     /// <inheritdoc/>
     public void OnWritten()
     {
-        // Pulses are sent whatever else is.
+        // Pulses are sent regardless of other traffic.
     }
 
-    /// <summary>Once an interval, by one caller at a time.</summary>
-    /// <param name="now">The time.</param>
-    /// <param name="heardAt">When anything came on the connection.</param>
+    /// <summary>Closes the bond if the peer has timed out. It is called once per interval, never concurrently.</summary>
+    /// <param name="now">The current time.</param>
+    /// <param name="heardAt">When the connection last received any data.</param>
     public void Beat(TimeSpan now, TimeSpan heardAt)
     {
         QuietBeats = Interlocked.Exchange(ref _wasUsed, false) ? 0 : QuietBeats + 1;
 
-        // A bond that is not read holds a part of the connection's window, and has to go before the others suffer.
+        // A bond that has paused reading occupies part of the connection's flow control window. It must time out before it stalls the other
+        // bonds.
         var isLost = _core.IsLostAtPulse(now, Bond.IsHeldUp ? _context.Node.TimeOf(Bond.LastReadAt) : heardAt);
         Volatile.Write(ref _hasMissedOne, _core.Missed > 0);
         var timing = _context.Options.Consensus;
         if (isLost)
             Bond.Close(CloseCode.Timeout);
         else if (_pulse.AnsweredAt + timing.ElectionTimeout <= now)
-            WakeGroup(); // quiescence may end before the next beat
+            WakeGroup(); // quiescence may end before the next tick
     }
 
     public void WakeGroup() => _context.Loop.Wake();

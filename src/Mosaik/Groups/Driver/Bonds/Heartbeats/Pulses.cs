@@ -4,12 +4,12 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver.Bonds.Heartbeats;
 
 /// <summary>
-/// All pulses of a node, on one timer. They beat together: so the node wakes once, and when it dies all its followers have heard it last
-/// at the same moment, as with heartbeats. Thread-safe.
+/// Sends the shared heartbeats (pulses) of all connections from one timer. The node therefore wakes once per interval, and if it fails, all
+/// its followers have last heard from it at the same time, as with Raft heartbeats. Thread-safe.
 /// </summary>
 internal sealed class Pulses(GroupsContext node)
 {
-    /// <summary>Timers count by a coarser clock, and may ring so much too early.</summary>
+    /// <summary>Timers use a coarser clock, and may fire this much too early.</summary>
     private static readonly TimeSpan Tolerance = TimeSpan.FromMilliseconds(16);
 
     private readonly Lock _lock = new();
@@ -17,7 +17,7 @@ internal sealed class Pulses(GroupsContext node)
     private ITimer? _timer;
     private bool _isBeating;
 
-    /// <summary>The pulse of a connection, for one bond more; to be released.</summary>
+    /// <summary>Returns the reference-counted pulse of a connection. The caller must pass it to <see cref="Release"/>.</summary>
     public Pulse Acquire(SharedConnection connection, ConsensusOptions timing)
     {
         lock (_lock)
@@ -37,7 +37,6 @@ internal sealed class Pulses(GroupsContext node)
         }
     }
 
-    /// <summary>A bond has ended.</summary>
     public void Release(Pulse pulse)
     {
         lock (_lock)

@@ -2,6 +2,6 @@ namespace Mosaik.Groups.Protocol.Raft.Durability;
 
 /// <summary>The position in the log that a snapshot covers.</summary>
 /// <param name="Cursor">The last applied entry.</param>
-/// <param name="VoterSet">In Majority, the configuration entry that is in force there, and its index.</param>
+/// <param name="VoterSet">In Majority, the configuration entry that is in effect at that position, and its index.</param>
 /// <param name="IsConsistent">False if the state machine has diverged from the leader's log, or the group has stopped.</param>
 internal readonly record struct SnapshotPoint(LogCursor Cursor, (LogIndex Index, ConfigEntry Entry)? VoterSet, bool IsConsistent);

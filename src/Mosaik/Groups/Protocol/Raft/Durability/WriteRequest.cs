@@ -19,7 +19,6 @@ internal sealed class WriteRequest
     /// <summary>The first entry that was removed from the log of the previous request, or null. It applies before <see cref="Entries"/>.</summary>
     public LogIndex? TruncateFrom { get; private set; }
 
-    /// <summary>The entries to append.</summary>
     public IReadOnlyList<LogEntry> Entries => _entries;
 
     /// <summary>The index of the first of <see cref="Entries"/>, or the index after the end of the log if there are none.</summary>
@@ -28,7 +27,6 @@ internal sealed class WriteRequest
     /// <summary>The position that a snapshot of the state machine would have if it were taken now.</summary>
     public SnapshotPoint Applied { get; private set; }
 
-    /// <summary>Records an entry that was appended to the log.</summary>
     public void Append(LogEntry entry)
     {
         BeginNext();

@@ -21,7 +21,8 @@ internal sealed class Leadership
     private GroupMember? _successor;
     private TimeSpan? _displacedAt;
 
-    // Whether calls wait so that the log becomes fully committed. A minority must not inherit a write, because its quorum would commit it.
+    // Whether calls are held until the log is fully committed. A voter set that is reduced to a minority must not inherit an uncommitted
+    // write, because its smaller quorum would commit it.
     private bool _isDraining;
 
     /// <summary>Creates the state of a newly elected leader. <see cref="Begin"/> announces it to the other members.</summary>

@@ -85,7 +85,7 @@ internal sealed class MajorityProgressTracker : ProgressTracker
         _replacement.OnHeartbeat(committed);
         _quorum.ReportSurplus();
 
-        // A cluster that shuts down passes through a minority, which is not worth a warning.
+        // The voter set briefly becomes a minority while a cluster shuts down, which does not need a warning.
         _minoritySince = _rosters.IsMinority ? _minoritySince ?? _step.Now : null;
         if (_step.Now - _minoritySince >= _settings.FallbackElectionTimeout)
             _quorum.ReportMissingQuorum();

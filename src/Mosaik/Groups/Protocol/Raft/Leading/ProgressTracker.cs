@@ -67,13 +67,12 @@ internal abstract class ProgressTracker
         // Without check-quorum, liveness is not tracked.
     }
 
-    /// <summary>Records a pulse which shows that a member heard the leader at the given time.</summary>
+    /// <summary>Records a shared heartbeat (pulse) which shows that a member heard the leader at the given time.</summary>
     public virtual void OnPulse(BondView bond, TimeSpan at)
     {
         // Without check-quorum, liveness is not tracked.
     }
 
-    /// <summary>Records that a bond has closed.</summary>
     public abstract void OnBondDown(BondView bond);
 
     /// <summary>Records that a periodic heartbeat was sent, with the commit index at that time.</summary>

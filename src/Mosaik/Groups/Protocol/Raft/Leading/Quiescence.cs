@@ -8,7 +8,6 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// </summary>
 internal sealed class Quiescence(RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, ProgressTracker progress, Replicator replicator)
 {
-    /// <summary>Whether the leader is quiescent.</summary>
     public bool IsOn { get; private set; }
 
     /// <summary>When quiescence ends unless pulses arrive.</summary>

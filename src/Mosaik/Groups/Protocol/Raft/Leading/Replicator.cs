@@ -36,7 +36,6 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
     /// <summary>Broadcasts the last heartbeat before quiescence.</summary>
     public void BeginQuiescence() => TellAll(Message(NextRound(), log.Last, [], 0, beginsQuiescence: true), FrameKind.Heartbeat);
 
-    /// <summary>Sends a heartbeat to one member.</summary>
     public void SendHeartbeatTo(BondView bond) => step.Send(bond, Message(NextRound(), log.Last, [], 0), FrameKind.Heartbeat);
 
     /// <summary>

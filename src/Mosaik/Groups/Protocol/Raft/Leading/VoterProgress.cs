@@ -27,7 +27,7 @@ internal sealed class VoterProgress(TimeSpan beganAt)
             entry.FirstRound ??= round;
     }
 
-    /// <summary>Records the time up to which a pulse stands in for responses. The member may have crashed before that time.</summary>
+    /// <summary>Extends the contact time because of a shared heartbeat (pulse). The member may have crashed before that time.</summary>
     public void Cover(GroupMember member, TimeSpan until)
     {
         if (Track(member) is { } entry)

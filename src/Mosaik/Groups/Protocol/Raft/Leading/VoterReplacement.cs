@@ -210,7 +210,7 @@ internal sealed class VoterReplacement(
         return roster.Contains(removed) ? new ConfigEntry(ConfigChangeKind.Remove, removed, roster.Without(removed)) : null;
     }
 
-    // A new disk takes the place of a missing disk first, because any standby can take the place of a voter without one.
+    // A new voter with a disk first replaces a missing voter with a disk, because any standby can replace a voter without one.
     private (GroupMember, VoterRemoval)? NextMissingDisk(GroupMember[] removable)
     {
         foreach (var member in removable)

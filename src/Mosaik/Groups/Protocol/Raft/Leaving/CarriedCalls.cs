@@ -14,10 +14,10 @@ internal sealed class CarriedCalls(RaftSettings settings, StepContext step, Pend
     private Handover? _latest;
     private Handover? _carried;
 
-    /// <summary>When the wait for a successor ends; <see cref="TimeSpan.MaxValue"/> if no handover was announced lately.</summary>
+    /// <summary>The deadline for electing a successor; <see cref="TimeSpan.MaxValue"/> if no handover was announced recently.</summary>
     public TimeSpan Deadline { get; private set; } = TimeSpan.MaxValue;
 
-    /// <summary>Whether a handover was announced lately.</summary>
+    /// <summary>Whether a handover was announced recently.</summary>
     public bool IsAnnounced => _latest is not null;
 
     /// <summary>The term whose calls are carried; null if there are none.</summary>
@@ -55,7 +55,7 @@ internal sealed class CarriedCalls(RaftSettings settings, StepContext step, Pend
         return true;
     }
 
-    /// <summary>Notes where the carried term ends in the log of the successor. Called before the log is pruned.</summary>
+    /// <summary>Records where the carried term ends in the successor's log. It must be called before the log is compacted.</summary>
     public void NoteRemains(EntrySearch? remains)
     {
         if (_carried is { } carried)

@@ -17,7 +17,7 @@ internal sealed class Departure(RaftSettings settings, StepContext step, BondTab
     /// <summary>The rule that chooses voters, which depends on who is leaving.</summary>
     public VoterSelection Selection => field ??= new VoterSelection(settings, bonds, configs, known, this);
 
-    /// <summary>Whether the time of a waiting member is nearly over.</summary>
+    /// <summary>Whether the shutdown timeout of a leaving member is about to expire.</summary>
     public bool IsUrgent => _isUrgent || HasBond(static (_, bond) => bond is { Departure: DeparturePhase.Announced, IsUrgent: true });
 
     /// <summary>The phase of this node's own departure.</summary>
@@ -62,10 +62,11 @@ internal sealed class Departure(RaftSettings settings, StepContext step, BondTab
     /// <summary>Whether a member is in the current voter set or in the last committed one.</summary>
     public bool HasVote(GroupMember member) => configs.Current?.Contains(member) == true || configs.Committed?.Contains(member) == true;
 
-    /// <summary>Announces that this node is leaving.</summary>
     public void Announce() => Reach(DeparturePhase.Announced);
 
-    /// <summary>Announces that this node's time is nearly over, so that the leader no longer postpones a reduction of the voter set.</summary>
+    /// <summary>
+    /// Announces that this node's shutdown timeout is about to expire, so that the leader no longer postpones a reduction of the voter set.
+    /// </summary>
     public void Urge()
     {
         _isUrgent = true;

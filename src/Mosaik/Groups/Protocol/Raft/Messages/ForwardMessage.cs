@@ -13,16 +13,12 @@ internal abstract record ForwardMessage
     /// <summary>The wire tags of the variants.</summary>
     internal enum Kind : uint
     {
-        /// <summary><see cref="ForwardMessage.Command"/>.</summary>
         Command = 0,
 
-        /// <summary><see cref="ForwardMessage.CommandAck"/>.</summary>
         CommandAck = 1,
 
-        /// <summary><see cref="ForwardMessage.Query"/>.</summary>
         Query = 2,
 
-        /// <summary><see cref="ForwardMessage.QueryResponse"/>.</summary>
         QueryResponse = 3,
     }
 

@@ -102,7 +102,6 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
         // The connected members always form a quorum.
     }
 
-    /// <summary>Records a new bond.</summary>
     public virtual void OnBondUp(BondView bond)
     {
         // Only a fixed voter set tracks absences.

@@ -3,8 +3,9 @@ using Mosaik.Groups.Protocol.Raft.Leaving;
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>
-/// Majority: the one rule that chooses voters at the bootstrap, in a handover, for a replacement and when the group is resized
-/// (docs/protocol/groups.md#choosing-voters). A vote never moves from a disk into memory, because the group could then not restart.
+/// Majority: the rules that choose voters at the bootstrap, in a handover, for a replacement and when the group is resized
+/// (docs/protocol/groups.md#choosing-voters). A member without a disk never replaces a voter with a disk, because the group could then not
+/// restart.
 /// </summary>
 internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, ConfigLog configs, KnownMembers known, Departure departure)
 {
@@ -39,7 +40,7 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
     /// <summary>Whether a standby may take a vacant place. As at the bootstrap, a member without a disk gets it only if no disk is available.</summary>
     public bool MayFillVacancy(BondView standby, VoterSet roster)
     {
-        // The addition would undo a reduction to the disks.
+        // The addition would undo a reduction of the set to the voters with disks.
         if (configs.IsReduced && !standby.IsDurable && roster.Members.Any(member => HasDisk(member) && departure.PhaseOf(member) > DeparturePhase.None))
             return false;
         var (reachable, isDiskAvailable) = (roster.Count, false);
@@ -59,8 +60,8 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
     public bool ExpectsStandbyFor(GroupMember voter) => known.ExpectsStandby(HasDisk(voter));
 
     /// <summary>
-    /// Orders this node and bonded members; the lowest is added first and removed last. The leader precedes the zones, because removing it
-    /// costs an election, and a crowded zone always has another voter.
+    /// Ranks this node or a bonded member; the lowest rank is added first and removed last. Leadership has priority over zone balance,
+    /// because removing the leader costs an election, and a crowded zone always has another voter.
     /// </summary>
     public (bool IsLeaving, bool LacksDisk, bool IsFollower, int Crowding, GroupMember Member) Rank(GroupMember member, VoterSet roster) =>
         (departure.PhaseOf(member) > DeparturePhase.None, !HasDisk(member), member != settings.Member, Crowding(member, roster), member);
@@ -93,7 +94,10 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
     public bool Displaces(GroupMember added, GroupMember voter, VoterSet roster) =>
         HasDisk(added) == HasDisk(voter) ? Crowding(voter, roster) > Crowding(added, roster) : HasDisk(added);
 
-    /// <summary>The members that an oversized voter set may lose. A disk is given up only for another disk, or if all voters have one.</summary>
+    /// <summary>
+    /// The members that may be removed from an oversized voter set. Voters with disks qualify only if one has just been added, or if all
+    /// voters have disks.
+    /// </summary>
     public GroupMember[] Removable(VoterSet roster)
     {
         GroupMember[] diskless = [.. roster.Members.Where(member => !HasDisk(member))];
@@ -121,8 +125,9 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
             : null;
     }
 
-    // A voter without a disk never returns, and cannot hand over its vote while there is no quorum. The last quorum therefore leaves behind a set
-    // in which the staying voters or the disks are a quorum. Absent disks go too, because one step of the reduction needs every voter.
+    // A voter without a disk never returns, and cannot hand over its vote while there is no quorum. Before the quorum is lost, the set is
+    // therefore reduced until the staying voters, or those with disks, form a quorum. Absent voters with disks are removed too, because one
+    // step of the reduction needs every voter.
     private GroupMember[] Droppable(VoterSet roster)
     {
         if (!DependsOnMemory || roster.Members.Count(IsStaying) >= configs.Quorum)

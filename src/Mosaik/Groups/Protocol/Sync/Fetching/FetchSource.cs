@@ -37,7 +37,7 @@ internal sealed class FetchSource(FetchLimits limits)
         if (took > limits.Timeout / 2 && bytes > SmallAnswer)
             Batch = Math.Max(1, count / 2);
         else if (count < asked)
-            Batch = count; // no more fit into an answer
+            Batch = count; // a response cannot hold more
         else if (bytes <= SmallAnswer || (took <= limits.Timeout / 4 && bytes < LargeAnswer))
             Batch = (int)Math.Min(Math.Max(Batch, count * 2L), limits.MaxBatch);
     }
