@@ -4,7 +4,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Mosaik.AspNetCore;
 
-// Where every web application already looks.
+// Web applications already import this namespace.
 #pragma warning disable IDE0130
 namespace Microsoft.AspNetCore.Builder;
 #pragma warning restore IDE0130
@@ -57,7 +57,7 @@ public static class MosaikApplicationBuilderExtensions
         var both = endpoints.MapGroup("");
         both.MapHealthChecks(live, new HealthCheckOptions { Predicate = static check => check.Tags.Contains("live") });
         both.MapHealthChecks(ready, new HealthCheckOptions { Predicate = ReadinessProbe.IsOfOthers })
-            .Finally(static endpoint => endpoint.RequestDelegate = new ReadinessProbe(endpoint.RequestDelegate!).InvokeAsync); // mapped with one
+            .Finally(static endpoint => endpoint.RequestDelegate = new ReadinessProbe(endpoint.RequestDelegate!).InvokeAsync); // MapHealthChecks sets the delegate
         return both;
     }
 }

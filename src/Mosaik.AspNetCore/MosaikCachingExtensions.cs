@@ -10,7 +10,7 @@ using Mosaik.Collections;
 using Mosaik.Hosting.Driver;
 using Mosaik.Primitives;
 
-// Where every program that has services to add already looks.
+// Applications that register services already import this namespace.
 #pragma warning disable IDE0130
 namespace Microsoft.Extensions.DependencyInjection;
 #pragma warning restore IDE0130

@@ -8,7 +8,7 @@ using Mosaik.Groups;
 using Mosaik.Hosting;
 using Mosaik.Primitives;
 
-// Where every program that has services to add already looks.
+// Applications that register services already import this namespace.
 #pragma warning disable IDE0130
 namespace Microsoft.Extensions.DependencyInjection;
 #pragma warning restore IDE0130
@@ -59,7 +59,7 @@ public static class MosaikRateLimitExtensions
         return mosaik;
     }
 
-    /// <summary>Before the application's own callback, which may change it, or begin the answer.</summary>
+    /// <summary>Sets the header before the application's callback runs, because the callback may change it or start the response.</summary>
     private static void AddRetryAfter(RateLimiterOptions options)
     {
         var own = options.OnRejected;

@@ -27,7 +27,7 @@ public sealed partial class MosaikRateLimits
     private readonly PermitBatcher _arbiter;
     private readonly ILogger _logger;
 
-    // Which code has made limiters without a name; null = two places have, and the log knows.
+    // The options factory that first created each unnamed limit. Null means that a duplicate has already been logged.
     private readonly ConcurrentDictionary<Limit, MethodInfo?> _makers = new();
 
     // The limiters that unnamed policies have created recently.
@@ -76,15 +76,15 @@ public sealed partial class MosaikRateLimits
 
     /// <param name="key">The partition.</param>
     /// <param name="rule">The limit.</param>
-    /// <param name="name">Its name.</param>
-    /// <param name="maker">The code that has given the options, if it belongs to a policy.</param>
+    /// <param name="name">The name of the limit.</param>
+    /// <param name="maker">The options factory, if the limiter belongs to a policy.</param>
     internal RateLimiter Create(string key, (Limit Limit, int Queue) rule, string name, Delegate? maker = null)
     {
         ArgumentNullException.ThrowIfNull(key);
         ArgumentNullException.ThrowIfNull(name);
         var limit = rule.Limit;
 
-        // By its code units, so that text that is no Unicode is a key like any other.
+        // Hash the UTF-16 code units, so that a malformed string is also a valid key.
         var text = FormattableString.Invariant($"{(int)limit.Kind} {limit.Permits} {limit.Period} {limit.Parts} {name.Length} {name}{key}");
         var hash = UniqueId.Hash(MemoryMarshal.AsBytes(text.AsSpan()));
         var bucket = new BucketKey(BinaryPrimitives.ReadUInt64LittleEndian(hash.AsSpan()), BinaryPrimitives.ReadUInt64LittleEndian(hash.AsSpan()[8..]));
@@ -113,7 +113,9 @@ public sealed partial class MosaikRateLimits
         + "Name each limit, as in GetFixedWindowLimiter(context, key, factory, name: \"login\"). Use the same name if they should share permits.")]
     private static partial void Alike(ILogger logger, int permits);
 
-    /// <summary>ASP.NET Core keeps policies apart by their names, which it does not tell a partition.</summary>
+    /// <summary>
+    /// Warns if two unnamed policies share permits. ASP.NET Core separates policies by name, but does not pass the name to a partition.
+    /// </summary>
     private void WatchMaker(Limit limit, MethodInfo maker, BucketKey bucket, SharedLimiter limiter)
     {
         // Policies that a loop or a helper method adds have the same factory, but each has its own limiter for a key.

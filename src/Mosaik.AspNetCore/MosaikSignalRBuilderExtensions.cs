@@ -2,7 +2,7 @@ using Microsoft.AspNetCore.SignalR;
 using Mosaik.AspNetCore;
 using Mosaik.AspNetCore.SignalR;
 
-// Where every program that has services to add already looks.
+// Applications that register services already import this namespace.
 #pragma warning disable IDE0130
 namespace Microsoft.Extensions.DependencyInjection;
 #pragma warning restore IDE0130

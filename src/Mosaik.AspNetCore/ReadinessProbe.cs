@@ -6,8 +6,8 @@ using Microsoft.Extensions.Options;
 namespace Mosaik.AspNetCore;
 
 /// <summary>
-/// Asks the nodes of the host whether they are ready, before the other checks. It does so past <see cref="HealthCheckService"/>, which logs
-/// every "no" as an error.
+/// Runs Mosaik's readiness checks before the application's checks. It bypasses <see cref="HealthCheckService"/>, which logs every unhealthy
+/// result as an error.
 /// </summary>
 internal sealed class ReadinessProbe(RequestDelegate others)
 {
@@ -24,7 +24,7 @@ internal sealed class ReadinessProbe(RequestDelegate others)
                 .CheckHealthAsync(new HealthCheckContext { Registration = check }, context.RequestAborted).ConfigureAwait(false);
             isReady &= result.Status != HealthStatus.Unhealthy;
 
-            // The checks of single parts repeat sentences of the node's check.
+            // The checks of individual components repeat sentences of the node's check.
             if (result.Status == HealthStatus.Unhealthy && result.Description is { } text)
                 sentences.AddRange(text.TrimEnd('.').Split(". ").Except(sentences, StringComparer.Ordinal).ToArray());
         }

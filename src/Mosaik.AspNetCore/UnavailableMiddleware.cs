@@ -11,12 +11,14 @@ using Mosaik.Primitives;
 
 namespace Mosaik.AspNetCore;
 
-/// <summary>Turns errors that say "not here and now" into 503. What they say stays in the log: it names nodes and groups.</summary>
+/// <summary>
+/// Responds with 503 when Mosaik is unavailable on this replica. The exception's message is only logged, because it names nodes and groups.
+/// </summary>
 internal sealed partial class UnavailableMiddleware(RequestDelegate next, ILogger logger)
 {
     private const string Title = "Service Unavailable", SafeToRepeat = "safeToRepeat";
 
-    /// <summary>Most of an election is over when a call fails.</summary>
+    /// <summary>The delay is short, because an election is usually almost complete by the time a call fails.</summary>
     private const string RetryAfterSeconds = "1";
 
     public async Task InvokeAsync(HttpContext context)
@@ -37,7 +39,7 @@ internal sealed partial class UnavailableMiddleware(RequestDelegate next, ILogge
         }
     }
 
-    /// <summary>What has ended on this node goes on at other replicas.</summary>
+    /// <summary>Includes groups and collections that have stopped on this node, because other replicas still serve them.</summary>
     private static bool IsUnavailability(MosaikException error) =>
         error is { IsTransient: true } or GroupTerminatedException or GroupDivergedException or CollectionClosedException or NetworkClosedException
             or GroupOfflineException { Reason: OfflineReason.Diverged };
@@ -50,7 +52,7 @@ internal sealed partial class UnavailableMiddleware(RequestDelegate next, ILogge
     private static bool IsIdempotent(string method) =>
         HttpMethods.IsGet(method) || HttpMethods.IsHead(method) || HttpMethods.IsPut(method) || HttpMethods.IsDelete(method) || HttpMethods.IsOptions(method);
 
-    /// <summary>In the application's own form of problems, if it has one.</summary>
+    /// <summary>Writes the problem details, using the application's <see cref="IProblemDetailsService"/> if it has one.</summary>
     private static async Task WriteProblemAsync(HttpContext context, bool isSafe)
     {
         var detail = isSafe
@@ -63,7 +65,7 @@ internal sealed partial class UnavailableMiddleware(RequestDelegate next, ILogge
             return;
         }
 
-        // By hand, for a native program has no serializer for problems unless it asks for one.
+        // Write the JSON manually, because a Native AOT application has no serializer for ProblemDetails unless it registers one.
         context.Response.ContentType = "application/problem+json";
         var json = new Utf8JsonWriter(context.Response.BodyWriter);
         await using (json.ConfigureAwait(false))

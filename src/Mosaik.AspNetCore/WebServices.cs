@@ -3,20 +3,20 @@ using Microsoft.Extensions.Hosting;
 
 namespace Mosaik.AspNetCore;
 
-/// <summary>What the pieces of this package need to take their places among a host's services.</summary>
+/// <summary>Dependency injection helpers that the integrations of this package share.</summary>
 internal static class WebServices
 {
-    /// <summary>The host's node.</summary>
+    /// <summary>Returns the host's node, or throws if none is registered.</summary>
     /// <param name="provider">The services.</param>
-    /// <param name="method">Who needs it, for the error.</param>
+    /// <param name="method">The name of the registration method, for the error message.</param>
     public static Network RequireNode(this IServiceProvider provider, string method) => provider.GetService<Network>()
         ?? throw new InvalidOperationException(
             $"{method} requires a Mosaik node. Call services.AddMosaik(\"network name\") before or after it.");
 
-    /// <summary>Puts a singleton in front of the one that is registered. The host goes on making and disposing that one.</summary>
+    /// <summary>Wraps a registered service in a singleton decorator. The container still creates and disposes the inner service.</summary>
     /// <param name="services">The services.</param>
-    /// <param name="method">Who wants that, for errors.</param>
-    /// <param name="decorate">Makes the new one.</param>
+    /// <param name="method">The name of the registration method, for error messages.</param>
+    /// <param name="decorate">Creates the decorator.</param>
     public static void Decorate<TService, TDecorator>(
         this IServiceCollection services, string method, Func<IServiceProvider, TService, TDecorator> decorate)
         where TService : class
@@ -32,7 +32,7 @@ internal static class WebServices
         {
             { ImplementationInstance: { } instance } => new ServiceDescriptor(typeof(TService), key, instance),
             { ImplementationFactory: { } make } => new ServiceDescriptor(typeof(TService), key, (provider, _) => make(provider), inner.Lifetime),
-            _ => new ServiceDescriptor( // the third of three ways
+            _ => new ServiceDescriptor( // without an instance or a factory, ImplementationType is set
                 typeof(TService), key, (provider, _) => ActivatorUtilities.CreateInstance(provider, inner.ImplementationType!), inner.Lifetime),
         });
         services.AddSingleton(provider => decorate(provider, provider.GetRequiredKeyedService<TService>(key)));
@@ -40,7 +40,7 @@ internal static class WebServices
     }
 }
 
-/// <summary>Has a service made when the host starts, so that it takes part in its network before anybody asks for it.</summary>
+/// <summary>Resolves a service when the host starts, so that the service joins the network before its first use.</summary>
 internal sealed class Opening<TService>(IServiceProvider provider, object? key = null) : IHostedService
     where TService : notnull
 {

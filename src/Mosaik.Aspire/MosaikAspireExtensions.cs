@@ -7,7 +7,7 @@ using Mosaik;
 using Mosaik.Aspire;
 using Mosaik.Aspire.Driver;
 
-// Where every AppHost already looks.
+// AppHost projects already import this namespace.
 #pragma warning disable IDE0130
 namespace Aspire.Hosting;
 #pragma warning restore IDE0130

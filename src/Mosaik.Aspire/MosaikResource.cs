@@ -24,9 +24,9 @@ public sealed class MosaikResource : Resource
 
     internal FirstContact Contact { get; }
 
-    /// <summary>The resources that refer to it.</summary>
+    /// <summary>The resources that reference this network.</summary>
     internal List<IResource> Members { get; } = [];
 
-    /// <summary>Where published members find each other; null = at their own names.</summary>
+    /// <summary>The seed addresses of a published deployment. Null uses the members' resource names.</summary>
     internal IReadOnlyList<string>? PublishedPeers { get; set; }
 }

@@ -5,24 +5,24 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli;
 
-/// <summary>A place for a node in what a network keeps in the DHT.</summary>
+/// <summary>One node entry, or one empty slot, of a network's records in the DHT.</summary>
 internal sealed record DhtPlace
 {
     private const long LatestMicroseconds = 253_402_300_799_000_000; // the end of the year 9999
 
-    /// <summary>The node; null where there is none.</summary>
+    /// <summary>The node, or null if the entry is empty or invalid.</summary>
     public EndpointAddress? Node { get; init; }
 
-    /// <summary>Why nobody can be read there, although something is there.</summary>
+    /// <summary>Why the entry is invalid, or null.</summary>
     public string? Problem { get; init; }
 
-    /// <summary>When it was written, by the clock of who wrote it.</summary>
+    /// <summary>The write time, according to the writer's clock.</summary>
     public DateTimeOffset? WrittenAt { get; init; }
 
-    /// <summary>How many peers the node has said to know.</summary>
+    /// <summary>The number of peers that the node reported.</summary>
     public int? Peers { get; init; }
 
-    /// <summary>The nodes in the record that a network shares.</summary>
+    /// <summary>Reads the entries of a network's shared record.</summary>
     public static async Task<DhtPlace[]> ReadSharedAsync(DhtNode dht, NetworkId network, CancellationToken cancellation)
     {
         var record = new SharedRecord(network);
@@ -33,14 +33,14 @@ internal sealed record DhtPlace
             : [new DhtPlace { Problem = "malformed record", WrittenAt = TimeOf(item) }];
     }
 
-    /// <summary>The 16 slots of a network with Rust nodes.</summary>
+    /// <summary>Reads the 16 slots of the Rust-compatible scheme.</summary>
     public static Task<DhtPlace[]> ReadSlotsAsync(DhtNode dht, NetworkId network, CancellationToken cancellation) =>
         Task.WhenAll(SlotRecord.Of(network).Select(async slot =>
         {
             if (await ReadAsync(dht, slot.Key, cancellation) is not { } item)
                 return new DhtPlace();
             var node = slot.Read(item.Value.Span);
-            var hasId = item.Value.Span.IndexOf("\u0003_id"u8) >= 0; // the first label of the name that the id is under
+            var hasId = item.Value.Span.IndexOf("\u0003_id"u8) >= 0; // the first DNS label of the id record
             return new DhtPlace
             {
                 Node = node,
@@ -52,7 +52,9 @@ internal sealed record DhtPlace
     private static async Task<MutableItem?> ReadAsync(DhtNode dht, SecretKey key, CancellationToken cancellation) =>
         await dht.GetMostRecentAsync(key.PeerId.ToByteArray(), cancellation);
 
-    /// <summary>Nodes number what they write by the time. Anybody who knows the name can write another number.</summary>
+    /// <summary>
+    /// Nodes use the write time as the sequence number. Anyone who knows the network name can write any number, so the range is checked.
+    /// </summary>
     private static DateTimeOffset? TimeOf(MutableItem item) => item.Sequence is >= 0 and < LatestMicroseconds
         ? DateTimeOffset.UnixEpoch.AddTicks(item.Sequence * TimeSpan.TicksPerMicrosecond)
         : null;

@@ -1,20 +1,20 @@
 namespace Mosaik.Cli;
 
-/// <summary>What the tool exits with.</summary>
+/// <summary>The exit codes of the CLI.</summary>
 internal static class ExitCode
 {
-    /// <summary>Done; also a command without an end of its own after Ctrl+C.</summary>
+    /// <summary>The command completed, or a long-running command was stopped with Ctrl+C.</summary>
     public const int Success = 0;
 
-    /// <summary>Something failed at run time, or was interrupted before it was done; the message is on stderr.</summary>
+    /// <summary>The command failed or was interrupted before it completed. The message is on stderr.</summary>
     public const int Failure = 1;
 
-    /// <summary>The command line is wrong; one line on stderr says how.</summary>
+    /// <summary>The command line is invalid. The message is on stderr.</summary>
     public const int Usage = 2;
 
-    /// <summary>Of <c>status</c>: the network works, but something is wrong.</summary>
+    /// <summary><c>status</c> found a problem, but the network still works.</summary>
     public const int Impaired = 3;
 
-    /// <summary>Of <c>status</c>: something in the network does not do its work.</summary>
+    /// <summary><c>status</c> found a part of the network that does not work.</summary>
     public const int Broken = 4;
 }

@@ -3,20 +3,24 @@ using System.Text.Unicode;
 
 namespace Mosaik.Cli;
 
-/// <summary>What the process was started with, where the runtime hides a fault in it. Only a system with <c>/proc</c> tells.</summary>
+/// <summary>
+/// Inspects the variables, standard streams and arguments that the process was started with. Detecting the faults that the runtime hides
+/// requires <c>/proc</c>.
+/// </summary>
 internal static class Inheritance
 {
     private const int CloseOnExec = 0x80000;
 
-    /// <summary>The variables that are the tool's.</summary>
+    /// <summary>Returns the <c>MOSAIK_*</c> environment variables.</summary>
     public static Dictionary<string, string> Variables() => Environment.GetEnvironmentVariables().Cast<DictionaryEntry>()
         .Select(static v => (Name: (string)v.Key, Value: v.Value as string ?? ""))
         .Where(static v => v.Name.StartsWith("MOSAIK_", StringComparison.Ordinal))
         .ToDictionary(StringComparer.Ordinal);
 
     /// <summary>
-    /// Whether a standard stream was closed, as by <c>&gt;&amp;-</c>. Its number then belongs to something that the runtime has opened: a read
-    /// would wait for ever, and a write go astray. What is inherited cannot have been marked to be closed on <c>exec</c>.
+    /// Whether a standard stream was closed at startup, as by <c>&gt;&amp;-</c>. The runtime has then reused its descriptor, so a read
+    /// would hang and a write would go to the wrong file. The close-on-exec flag reveals this, because an inherited descriptor cannot have
+    /// it.
     /// </summary>
     public static bool IsClosed(int descriptor)
     {
@@ -32,7 +36,9 @@ internal static class Inheritance
         }
     }
 
-    /// <summary>The position of the first argument whose bytes were no UTF-8: the runtime has put U+FFFD in their place. Null for none.</summary>
+    /// <summary>
+    /// Returns the index of the first argument that was not valid UTF-8, or null. The runtime has replaced the invalid bytes with U+FFFD.
+    /// </summary>
     public static int? FirstDamaged(string[] args)
     {
         const string words = "/proc/self/cmdline";

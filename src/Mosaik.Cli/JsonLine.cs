@@ -4,12 +4,12 @@ using System.Text.Json;
 
 namespace Mosaik.Cli;
 
-/// <summary>One JSON object on one line, for programs that read the tool's output.</summary>
+/// <summary>Formats one JSON object per line, for scripts that read the CLI's output.</summary>
 internal static class JsonLine
 {
     private static readonly JsonWriterOptions Options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
-    /// <summary>An object of the given members; those that are null are left out.</summary>
+    /// <summary>Formats an object with the given properties, omitting null values.</summary>
     public static string Of(params ReadOnlySpan<(string Name, object? Value)> members)
     {
         using var buffer = new MemoryStream();

@@ -3,17 +3,15 @@ using Microsoft.Extensions.Logging.Console;
 
 namespace Mosaik.Cli;
 
-/// <summary>
-/// Log lines on stderr; the level comes from <c>MOSAIK_LOG</c> or <c>-v</c>.
-/// </summary>
+/// <summary>Configures logging to stderr. The level comes from <c>MOSAIK_LOG</c> or <c>-v</c>.</summary>
 internal static class Logging
 {
     /// <summary>The name of the environment variable.</summary>
     public const string Variable = "MOSAIK_LOG";
 
     /// <summary>
-    /// A level, or <c>Category=level</c> pairs separated by commas, overrides what is given: a level, and categories of
-    /// which only warnings are of interest.
+    /// Creates the logger factory, in which the <paramref name="quieter"/> log only warnings and errors. <c>MOSAIK_LOG</c> overrides the
+    /// arguments with a level or with comma-separated <c>Category=level</c> pairs.
     /// </summary>
     public static ILoggerFactory Create(LogLevel level, params IReadOnlyList<string> quieter)
     {

@@ -7,17 +7,15 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli;
 
-/// <summary>
-/// The node that a command runs on: started from the options, and left gracefully.
-/// </summary>
+/// <summary>The node that a command runs on. It starts from the command's options and shuts down gracefully.</summary>
 internal sealed class Node
 {
     private const string DataProperty = "NetworkOptions.DataDirectory";
 
-    /// <summary>How long a command may take to end when it is told to.</summary>
+    /// <summary>How long a cancelled command may take to stop.</summary>
     private static readonly TimeSpan LongestEnd = TimeSpan.FromSeconds(5);
 
-    /// <summary>How long the line with the address waits for a relay to be in it.</summary>
+    /// <summary>How long to wait for a relay connection before printing the address, and how often to check.</summary>
     private static readonly TimeSpan RelayPatience = TimeSpan.FromSeconds(5), Look = TimeSpan.FromMilliseconds(20);
 
     private Node(Network network, ILoggerFactory logging, ParseResult parsed, NodeSettings settings, CancellationToken end)
@@ -37,14 +35,14 @@ internal sealed class Node
 
     public NodeSettings Settings { get; }
 
-    /// <summary>Completes when the address is what others are to be given, and has been printed.</summary>
+    /// <summary>Completes when the address is ready to be shared and has been printed.</summary>
     public Task AddressTold { get; }
 
     public StreamId Stream => Parsed.GetRequiredValue(NodeOptions.Stream);
 
     public bool Json => Parsed.GetValue(NodeOptions.Json);
 
-    /// <summary>Starts the node, prints its address on stderr, runs the command, leaves.</summary>
+    /// <summary>Starts the node, prints its address on stderr, runs the command, and stops the node.</summary>
     public static async Task<int> RunAsync(
         ParseResult parsed,
         NodeSettings settings,
@@ -64,7 +62,7 @@ internal sealed class Node
                 DataDirectory = settings.DataDirectory,
                 BindAddresses = settings.Listen,
                 Peers = settings.BootstrapPeers,
-                OnlineTimeout = TimeSpan.Zero, // a relay that is not there holds up no peer that is
+                OnlineTimeout = TimeSpan.Zero, // an unreachable relay must not delay direct connections
                 Discovery = settings.Discovery,
                 Mdns = settings.Mdns,
                 DhtNodes = settings.DhtNodes,
@@ -116,8 +114,8 @@ internal sealed class Node
     }
 
     /// <summary>
-    /// Runs the command, and ends it with a failure if its node fails: what waits for input or for peers would wait for ever. Told to
-    /// end, the node leaves without a command that does not: one whose output nobody reads cannot be cancelled.
+    /// Runs the command, and fails it if the node fails, because it could otherwise wait indefinitely. A command that ignores cancellation,
+    /// for example because nothing reads its output, is abandoned after <see cref="LongestEnd"/>.
     /// </summary>
     private static async Task<int> WhileItLivesAsync(
         Network network, Func<CancellationToken, Task<int>> command, CancellationToken cancellation)
@@ -130,7 +128,7 @@ internal sealed class Node
         if (!network.Local.Termination.IsCancellationRequested)
             return await work.ConfigureAwait(false);
         await end.CancelAsync().ConfigureAwait(false);
-        await ((Task)work).WaitAsync(tooLate.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // the reason is the node's
+        await ((Task)work).WaitAsync(tooLate.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // report the node's error instead
         try
         {
             await network.Completion.ConfigureAwait(false);

@@ -8,76 +8,70 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli;
 
-/// <summary>What a command's options say about its node.</summary>
+/// <summary>The settings of a command's node, read from the command line.</summary>
 internal sealed record NodeSettings
 {
-    /// <summary>The network.</summary>
     public required NetworkId Network { get; init; }
 
-    /// <summary>What it is called; null = as the command and the host.</summary>
+    /// <summary>The display name. Null uses the command and host name.</summary>
     public string? Name { get; init; }
 
-    /// <summary>The identity as text; null = a new key.</summary>
+    /// <summary>The node identity key as text. Null generates a key.</summary>
     public string? Secret { get; init; }
 
-    /// <summary>The key of the network; null = it has none.</summary>
+    /// <summary>The network key, or null.</summary>
     public string? Key { get; init; }
 
-    /// <summary>The one before, while it is being changed.</summary>
+    /// <summary>The previous network key during a key rotation.</summary>
     public string? PreviousKey { get; init; }
 
-    /// <summary>Where it keeps its identity and its collections; null = nowhere.</summary>
+    /// <summary>The directory for the node's identity and collections. Null disables persistence.</summary>
     public string? DataDirectory { get; init; }
 
     /// <summary>Addresses to bind.</summary>
     public IReadOnlyList<IPEndPoint> Listen { get; init; } = [];
 
-    /// <summary>Peers to contact at the start, and again whenever they were lost: <c>ID@HOST:PORT</c>.</summary>
+    /// <summary>The seed nodes (<c>ID@HOST:PORT</c>), which are contacted at startup and whenever they are lost.</summary>
     public IReadOnlyList<string> BootstrapPeers { get; init; } = [];
 
-    /// <summary>Whether it searches on the local network.</summary>
     public bool Mdns { get; init; }
 
-    /// <summary>Nodes of the DHT to search through; none = not in the DHT.</summary>
+    /// <summary>The DHT bootstrap nodes. An empty list disables DHT discovery.</summary>
     public IReadOnlyList<string> DhtNodes { get; init; } = [];
 
-    /// <summary>What the nodes keep in the DHT.</summary>
     public DhtScheme DhtScheme { get; init; }
 
-    /// <summary>Relays for peers that it cannot reach directly.</summary>
+    /// <summary>The relays for peers that are not directly reachable.</summary>
     public RelayMode Relay { get; init; } = RelayMode.Disabled;
 
-    /// <summary>What these want to see.</summary>
     public string? RelayToken { get; init; }
 
-    /// <summary>Whether everything goes through them.</summary>
     public bool RelayOnly { get; init; }
 
-    /// <summary>Whether its router is asked to forward a port.</summary>
+    /// <summary>Whether to ask the local router to forward a port.</summary>
     public bool PortMapping { get; init; } = true;
 
-    /// <summary>Whether it guesses ports with its peers.</summary>
+    /// <summary>Whether to guess ports to traverse a symmetric NAT.</summary>
     public bool PortGuessing { get; init; } = true;
 
-    /// <summary>How it finds its peers otherwise.</summary>
     public DiscoveryOptions Discovery { get; init; } = new();
 
-    /// <summary>The least severe lines on stderr.</summary>
+    /// <summary>The minimum level that is logged to stderr.</summary>
     public LogLevel LogLevel { get; init; } = LogLevel.Warning;
 
-    /// <summary>Categories of which only warnings are shown.</summary>
+    /// <summary>The log categories that are limited to warnings and errors.</summary>
     public IReadOnlyList<string> Quieter { get; init; } = [];
 
-    /// <summary>Whether its own address is printed at the start.</summary>
+    /// <summary>Whether the node's address is printed at startup.</summary>
     public bool ShowsAddress { get; init; } = true;
 
     /// <summary>
-    /// What has not happened yet while the command runs, to follow "interrupted before". Null for a command without an end of its own, for
-    /// which to be interrupted is a success.
+    /// Completes the error message "interrupted before …". Null for a long-running command, which exits successfully when it is
+    /// interrupted.
     /// </summary>
     public string? Goal { get; init; }
 
-    /// <summary>The settings of a command that has the options of <see cref="NodeOptions.AddTo"/>.</summary>
+    /// <summary>Reads the options that <see cref="NodeOptions.AddTo"/> has added.</summary>
     public static NodeSettings Of(ParseResult parsed) => new()
     {
         Network = NetworkId.From(parsed.GetRequiredValue(NodeOptions.Network)),
@@ -100,8 +94,8 @@ internal sealed record NodeSettings
     };
 
     /// <summary>
-    /// The settings of a command that looks at a network without changing it. A command that has no way to find a node can only be a
-    /// seed node for others, so it joins as a member.
+    /// Reads the settings of a read-only command, whose node is an observer. A node that has no way to discover peers can only be a seed
+    /// node for others, so it joins as a member.
     /// </summary>
     public static NodeSettings OfObserver(ParseResult parsed)
     {
@@ -110,10 +104,10 @@ internal sealed record NodeSettings
         return settings with { Discovery = settings.Discovery with { IsObserver = searches } };
     }
 
-    /// <summary>The same settings for a command that shows the round-trip time to every node.</summary>
+    /// <summary>Returns a copy that measures the round-trip time to every node.</summary>
     public NodeSettings WithRoundTrips() => this with { Discovery = Discovery with { RttProbe = RttProbe.Always } };
 
-    /// <summary>The intervals that were given.</summary>
+    /// <summary>Reads the discovery intervals from the command line.</summary>
     public static DiscoveryOptions DiscoveryOf(ParseResult parsed)
     {
         var options = new DiscoveryOptions();

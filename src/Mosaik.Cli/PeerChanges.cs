@@ -3,28 +3,30 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli;
 
-/// <summary>What is news about peers: a keep-alive is none; a restart is, and another way to them, or none.</summary>
+/// <summary>
+/// Detects the peer changes that are worth printing: a changed peer entry, a restart or a changed path. Keep-alive updates are ignored.
+/// </summary>
 internal sealed class PeerChanges
 {
-    private readonly Dictionary<PeerId, (PeerEntry Entry, string? Way)> _shown = [];
+    private readonly Dictionary<PeerId, (PeerEntry Entry, string? Path)> _shown = [];
 
-    /// <summary>A peer has gone. False if it was never shown.</summary>
+    /// <summary>Removes a peer. Returns false if it was never printed.</summary>
     public bool Forget(PeerId id) => _shown.Remove(id);
 
-    /// <summary>Those that are to be shown, which they count as from then on.</summary>
-    /// <param name="peers">As they are now.</param>
-    /// <param name="wayTo">How a peer is reached now; null = not known, which is no news.</param>
-    public IEnumerable<(PeerInfo Peer, bool IsNew, bool HasOtherEntry, string? NewWay)> Of(IEnumerable<PeerInfo> peers, Func<PeerId, string?> wayTo)
+    /// <summary>Returns the peers that have changed, and records them as printed.</summary>
+    /// <param name="peers">The current peers.</param>
+    /// <param name="wayTo">Describes the current path to a peer. Null means unknown, which is not a change.</param>
+    public IEnumerable<(PeerInfo Peer, bool IsNew, bool HasEntryChanged, string? NewPath)> Of(IEnumerable<PeerInfo> peers, Func<PeerId, string?> wayTo)
     {
         foreach (var peer in peers)
         {
             var isKnown = _shown.TryGetValue(peer.Id, out var before);
-            var way = wayTo(peer.Id) ?? before.Way;
+            var way = wayTo(peer.Id) ?? before.Path;
             var hasOtherEntry = !isKnown || !before.Entry.ContentEquals(peer.Entry) || before.Entry.StartedAt != peer.StartedAt;
-            if (!hasOtherEntry && way == before.Way)
+            if (!hasOtherEntry && way == before.Path)
                 continue;
             _shown[peer.Id] = (peer.Entry, way);
-            yield return (peer, !isKnown, hasOtherEntry, way == before.Way ? null : way);
+            yield return (peer, !isKnown, hasOtherEntry, way == before.Path ? null : way);
         }
     }
 }

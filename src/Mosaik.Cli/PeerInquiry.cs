@@ -8,13 +8,18 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli;
 
-/// <summary>Says why nobody was found. A command gives up sooner than a connection does, so the log has no reason yet for a peer that is silent.</summary>
+/// <summary>
+/// Diagnoses why no peer was found. A command times out sooner than a connection attempt, so the log does not explain an unresponsive peer
+/// yet.
+/// </summary>
 internal static class PeerInquiry
 {
-    /// <summary>The peers have had their time: this is for those that have something else to say than nothing.</summary>
+    /// <summary>The timeout is short because the command has already waited. The probe only looks for an explicit error.</summary>
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
 
-    /// <summary>The error of a command that has found no peer: what each <c>--peer</c> does, or else how to name one.</summary>
+    /// <summary>
+    /// Creates the error for a command that found no peer, with the result of probing each <c>--peer</c> or advice on how to specify one.
+    /// </summary>
     public static async Task<ToolException> NobodyFoundAsync(Node node, TimeSpan wait, CancellationToken cancellation)
     {
         var settings = node.Settings;

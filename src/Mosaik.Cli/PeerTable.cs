@@ -11,18 +11,17 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli;
 
-/// <summary>Peers as people and scripts read them: what their entries say, and what asking them has shown.</summary>
-/// <param name="local">Knows the paths.</param>
-/// <param name="picture">Knows the names, and who answers.</param>
+/// <summary>Formats peers as a table or as JSON, from their peer entries and status reports.</summary>
+/// <param name="local">Provides the network paths.</param>
+/// <param name="picture">Provides the names and reachability.</param>
 internal sealed class PeerTable(LocalNode local, Picture picture)
 {
     private readonly Dictionary<PeerId, NodeView> _nodes = picture.Nodes.ToDictionary(static node => node.Id);
     private readonly DateTimeOffset _now = DateTimeOffset.UtcNow;
 
-    /// <summary>A peer that is gone.</summary>
     public static string JsonOfRemoved(PeerId id) => JsonLine.Of(("event", "removed"), ("id", id));
 
-    /// <summary>One line each, columns as wide as needed.</summary>
+    /// <summary>Formats a table with one row per peer.</summary>
     public string Of(IEnumerable<PeerInfo> peers)
     {
         var table = new TextTable(("ID", 0), ("NAME", 0), ("TAGS", 0), ("STREAMS", 0), ("GROUPS", 0), ("RTT", 0), ("AGE", 0), ("ADDRESS", 0), ("PATH", 0));
@@ -45,7 +44,7 @@ internal sealed class PeerTable(LocalNode local, Picture picture)
         return string.Join('\n', table.Lines(int.MaxValue, table.Count));
     }
 
-    /// <summary>The same as one JSON object; ids are whole.</summary>
+    /// <summary>Formats one peer as a JSON object, with full ids.</summary>
     public string JsonOf(PeerInfo peer, string? happened = null) => JsonLine.Of(
         ("event", happened),
         ("id", peer.Id),
@@ -62,7 +61,7 @@ internal sealed class PeerTable(LocalNode local, Picture picture)
         ("silentSince", PictureJson.TextOf(SilenceOf(peer.Id)?.Since)),
         ("why", SilenceOf(peer.Id) is { } silence ? Words.Reason(silence.Why) : null));
 
-    /// <summary>What a peer is called and how it is reached, or why it is not; null while that is not known.</summary>
+    /// <summary>Describes the path to a peer, or why it is unreachable. Returns null while that is unknown.</summary>
     public string? WayTo(PeerId peer) => _nodes.GetValueOrDefault(peer) switch
     {
         null or { State: NodeState.Unknown } => null,
@@ -90,6 +89,6 @@ internal sealed class PeerTable(LocalNode local, Picture picture)
 
     private TransportAddress? PathTo(PeerId peer) => SilenceOf(peer) is null ? local.PathTo(peer) : null;
 
-    /// <summary>Time since it last published its entry; another clock may be ahead of ours.</summary>
+    /// <summary>Returns the age of a peer entry, clamped to zero in case of clock skew.</summary>
     private TimeSpan AgeOf(PeerInfo peer) => _now > peer.UpdatedAt ? _now - peer.UpdatedAt : TimeSpan.Zero;
 }

@@ -11,23 +11,23 @@ using Mosaik.Quic;
 
 namespace Mosaik.Cli;
 
-/// <summary>The <c>mosaik</c> tool: results on stdout, everything for people on stderr.</summary>
+/// <summary>The entry point of the <c>mosaik</c> CLI. Results go to stdout, and diagnostics to stderr.</summary>
 internal static class Program
 {
-    // A word that begins with @ is one like all others: a name, a secret, an element.
+    // Response files are disabled, because a name, secret or element may start with @.
     private static readonly ParserConfiguration Words = new() { ResponseFileTokenReplacer = null };
 
-    // Where a command takes an argument these are paths, such as an element of a set; elsewhere they ask for help.
+    // These request help, unless the command accepts them as an argument, such as a path in a set.
     private static readonly string[] HelpWithSlash = ["/?", "/h"];
 
     private static readonly RootCommand Root = CreateRoot();
 
-    /// <summary>Runs a command line. All that can go wrong ends here, as one line and an exit code.</summary>
+    /// <summary>Runs a command line, and converts each expected error to one line on stderr and an exit code.</summary>
     /// <param name="args">The command line.</param>
     /// <param name="variables">The environment.</param>
-    /// <param name="output">For help, and for results that need no node.</param>
-    /// <param name="errors">For the line.</param>
-    /// <param name="stop">Asks for a graceful end.</param>
+    /// <param name="output">Receives help, and results that need no node.</param>
+    /// <param name="errors">Receives error messages.</param>
+    /// <param name="stop">Requests a graceful shutdown.</param>
     public static async Task<int> RunAsync(
         string[] args, IReadOnlyDictionary<string, string> variables, TextWriter output, TextWriter errors, CancellationToken stop)
     {
@@ -53,7 +53,7 @@ internal static class Program
         }
         catch (IOException error) when (StandardOutput.HasNoReader(error))
         {
-            return ExitCode.Success; // who reads has seen enough
+            return ExitCode.Success; // the reader closed the pipe, as `head` does
         }
         catch (Exception error) when (error is ToolException or MosaikException or IOException or UnauthorizedAccessException)
         {
@@ -115,7 +115,7 @@ internal static class Program
         return root;
     }
 
-    /// <summary>The words that name a command: <c>map</c>, <c>set</c>.</summary>
+    /// <summary>Returns the names of a command and its parents, such as <c>map</c>, <c>set</c>.</summary>
     private static IEnumerable<string> PathOf(Command command) =>
         command is RootCommand ? [] : PathOf(command.Parents.OfType<Command>().First()).Append(command.Name);
 }

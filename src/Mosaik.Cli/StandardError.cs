@@ -2,10 +2,7 @@ using Mosaik.Cli.Consoles;
 
 namespace Mosaik.Cli;
 
-/// <summary>
-/// Standard error as a stream that never fails: a message that nobody can read, because the terminal was closed or the disk is full,
-/// must not end the program in another way than it was about to.
-/// </summary>
+/// <summary>Wraps stderr and ignores write errors, so that a closed terminal or a full disk does not change how the program exits.</summary>
 internal sealed class StandardError(Stream stream) : Stream
 {
     private const int DescriptorOfErrors = 2;
@@ -24,7 +21,7 @@ internal sealed class StandardError(Stream stream) : Stream
         set => throw new NotSupportedException();
     }
 
-    /// <summary>Has <see cref="Console"/> write its messages to such a stream.</summary>
+    /// <summary>Redirects <see cref="Console.Error"/> through this wrapper.</summary>
     public static void Install()
     {
         try
@@ -35,7 +32,7 @@ internal sealed class StandardError(Stream stream) : Stream
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            Console.SetError(TextWriter.Null); // it is closed
+            Console.SetError(TextWriter.Null); // stderr is closed
         }
     }
 
@@ -49,13 +46,13 @@ internal sealed class StandardError(Stream stream) : Stream
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            // There is no other place to tell it.
+            // There is nowhere else to report the error.
         }
     }
 
     public override void Flush()
     {
-        // Nothing is kept here.
+        // This stream has no buffer.
     }
 
     public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();

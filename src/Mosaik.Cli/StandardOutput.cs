@@ -4,15 +4,15 @@ using Mosaik.Cli.Consoles;
 namespace Mosaik.Cli;
 
 /// <summary>
-/// Standard output that tells when its reader has gone, so that <c>mosaik sub … | head -1</c> ends: the stream of
-/// <see cref="Console"/> takes what is written to a closed pipe as if it had been read.
+/// Opens stdout so that a write to a closed pipe fails, which lets <c>mosaik sub … | head -1</c> exit. The stream of <see cref="Console"/>
+/// silently ignores such writes.
 /// </summary>
 internal static class StandardOutput
 {
     private const int DescriptorOfOutput = 1;
 
-    /// <summary>The stream, unbuffered.</summary>
-    /// <remarks>One that is closed fails when it is written to: commands that have no results do not need it.</remarks>
+    /// <summary>Opens stdout without a buffer.</summary>
+    /// <remarks>A closed stdout fails only on a write, because some commands have no output.</remarks>
     public static Stream Open()
     {
         try
@@ -26,8 +26,8 @@ internal static class StandardOutput
     }
 
     /// <summary>
-    /// Has <see cref="Console"/> write to that stream if it is no terminal, and in UTF-8: the encoding of a terminal can be another one.
-    /// Lines end with a line feed alone, so that results are the same bytes on every system.
+    /// If stdout is redirected, makes <see cref="Console"/> use <see cref="Open"/> with UTF-8 and LF line endings, so that the output is
+    /// identical on every platform. A terminal keeps its own encoding.
     /// </summary>
     public static void Install()
     {
@@ -35,12 +35,12 @@ internal static class StandardOutput
             Console.SetOut(new StreamWriter(Open(), new UTF8Encoding(encoderShouldEmitUTF8Identifier: false)) { AutoFlush = true, NewLine = "\n" });
     }
 
-    /// <summary>Whether a write failed because nobody reads any more.</summary>
+    /// <summary>Whether a write failed because the pipe or terminal was closed.</summary>
     public static bool HasNoReader(Exception error) => error is IOException failure && SystemConsole.Own.HasNoReader(failure);
 
     /// <summary>
-    /// Null for what has no reader that can go. A file is among them: it may be shared with other programs, and a
-    /// <see cref="FileStream"/> would write over what they have appended.
+    /// Returns null unless stdout is a pipe. A file may be shared with other programs, and a <see cref="FileStream"/> would overwrite what
+    /// they append.
     /// </summary>
     private static FileStream? OpenPipe()
     {

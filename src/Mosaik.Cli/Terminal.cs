@@ -2,10 +2,10 @@ using Mosaik.Cli.Consoles;
 
 namespace Mosaik.Cli;
 
-/// <summary>What stdout is.</summary>
+/// <summary>Detects the capabilities of stdout.</summary>
 internal static class Terminal
 {
-    /// <summary>Whether it is a terminal whose cursor can be moved. One that calls itself dumb, as in an editor, gets what a file gets.</summary>
+    /// <summary>Whether stdout is a terminal with cursor control. A dumb terminal, as in an editor, is treated like a file.</summary>
     public static bool CanDraw =>
         !Console.IsOutputRedirected && Environment.GetEnvironmentVariable("TERM") != "dumb" && SystemConsole.Own.TryUseEscapes();
 }

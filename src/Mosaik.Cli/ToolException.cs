@@ -1,4 +1,4 @@
 namespace Mosaik.Cli;
 
-/// <summary>Something went wrong that the user can act on; the message says what and how.</summary>
+/// <summary>An error that the user can act on. The CLI prints its message without a stack trace.</summary>
 internal sealed class ToolException(string message) : Exception(message);

@@ -2,11 +2,11 @@ using System.CommandLine;
 
 namespace Mosaik.Cli;
 
-/// <summary>The command line, or a variable or file in place of an option, is wrong; the message says how.</summary>
+/// <summary>The command line, or an environment variable or file that sets an option, is invalid.</summary>
 internal sealed class UsageException(string message) : Exception(message)
 {
-    /// <summary>The first thing that the parser has found, on one line.</summary>
+    /// <summary>Returns the first parse error as one line.</summary>
     public static string ProblemOf(ParseResult parsed) => parsed.UnmatchedTokens is [var token, ..]
         ? $"'{token}' is not a command or option"
-        : string.Join(' ', parsed.Errors[0].Message.Split(["\r\n", "\n", "\t"], StringSplitOptions.RemoveEmptyEntries)); // some are lists
+        : string.Join(' ', parsed.Errors[0].Message.Split(["\r\n", "\n", "\t"], StringSplitOptions.RemoveEmptyEntries)); // some errors span lines
 }

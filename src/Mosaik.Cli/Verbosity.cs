@@ -4,7 +4,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Mosaik.Cli;
 
-/// <summary>How much a command says that runs until it is stopped: its steps, more with -v and -vv, nothing with -q.</summary>
+/// <summary>The log level options of long-running commands: information by default, debug with -v, trace with -vv, and none with -q.</summary>
 internal static class Verbosity
 {
     public static readonly Option<bool> Verbose = new("--verbose", "-v")
@@ -32,7 +32,6 @@ internal static class Verbosity
 
     public static bool IsQuiet(ParseResult parsed) => parsed.GetValue(Quiet);
 
-    /// <summary>Whether steps of the protocol are logged.</summary>
     public static bool IsVerbose(ParseResult parsed) => CountOf(parsed.GetResult(Verbose)) > 0;
 
     public static LogLevel LevelOf(ParseResult parsed) => IsQuiet(parsed) ? LogLevel.None : CountOf(parsed.GetResult(Verbose)) switch

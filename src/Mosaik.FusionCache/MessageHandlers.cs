@@ -3,8 +3,8 @@ using Mosaik.Waiting;
 namespace Mosaik.FusionCache;
 
 /// <summary>
-/// Runs the handlers of incoming messages concurrently, because a handler may read the second level. Handlers for one key run in order, so
-/// that a slow read cannot restore an entry that a later message has removed. One loop starts them.
+/// Runs the handlers of incoming messages concurrently, because a handler may read the L2 cache. Handlers for one key run in order, so that
+/// a slow read cannot restore an entry that a later message has removed. Only one caller may start handlers.
 /// </summary>
 internal sealed class MessageHandlers(TimeProvider time)
 {

@@ -9,7 +9,7 @@ using ZiggyCreatures.Caching.Fusion.Backplane;
 
 namespace Mosaik.FusionCache;
 
-/// <summary>The messages of one FusionCache, in its own format, on a broadcast.</summary>
+/// <summary>The backplane of one FusionCache. It broadcasts messages in FusionCache's own format.</summary>
 internal sealed partial class MosaikBackplane(Network network, TimeProvider time, ILogger logger) : IFusionCacheBackplane, IAsyncDisposable, IDisposable
 {
     private static readonly TimeSpan ForgetWithin = TimeSpan.FromSeconds(5);
@@ -18,7 +18,7 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
     private Subscription? _subscription;
     private Task _ended = Task.CompletedTask;
 
-    /// <summary>The cache, once it is built; before that it has nothing to forget.</summary>
+    /// <summary>The cache, or null while it is being built and has no entries to expire.</summary>
     public IFusionCache? Cache { get; set; }
 
     public void Subscribe(BackplaneSubscriptionOptions options)
@@ -43,7 +43,7 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
         return default;
     }
 
-    /// <summary>The broadcast is given up at once, and sends what it has accepted by itself.</summary>
+    /// <summary>Returns immediately. The broadcast sends its queued messages in the background.</summary>
     public void Unsubscribe()
     {
         lock (_lock)
@@ -91,11 +91,11 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
         }
         catch (ChannelClosedException)
         {
-            // The node has failed, and ends the host.
+            // The node has failed, which stops the host.
         }
     }
 
-    /// <summary>FusionCache's reader throws whatever bad bytes make it throw.</summary>
+    /// <summary>Catches all exceptions, because FusionCache's parser can throw any type for malformed input.</summary>
     private BackplaneMessage? Parse(Subscription subscription, byte[] bytes)
     {
         try
@@ -124,7 +124,10 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
         }
     }
 
-    /// <summary>FusionCache can only expire all entries at once, so the servers take turns: each has its own moment, which follows from its id.</summary>
+    /// <summary>
+    /// Expires all entries after missed messages. FusionCache cannot do that gradually, so each server waits for a delay that is derived
+    /// from its id.
+    /// </summary>
     private async Task ForgetAsync(Subscription subscription)
     {
         var (delay, pause, end) = (ForgetWithin * (network.Local.Id.AsSpan()[0] / 256.0), new Signal(timeProvider: time), subscription.End.Token);
@@ -136,7 +139,7 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
                 await subscription.Gap.WaitAsync(end).ConfigureAwait(false);
                 Forgets(logger, subscription.Options.CacheName, subscription.MissedOf, delay);
                 await pause.WaitAsync(delay, end).ConfigureAwait(false);
-                await subscription.Gap.WaitAsync(TimeSpan.Zero, end).ConfigureAwait(false); // gaps up to now are made up for as well
+                await subscription.Gap.WaitAsync(TimeSpan.Zero, end).ConfigureAwait(false); // this pass also covers gaps during the delay
                 subscription.Options.ConnectHandler?.Invoke(new BackplaneConnectionInfo(isReconnection: true));
                 if (Cache is { } cache)
                     await cache.ClearAsync(allowFailSafe: true, hereOnly, end).ConfigureAwait(false);

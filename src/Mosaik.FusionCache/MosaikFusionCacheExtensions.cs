@@ -5,7 +5,7 @@ using Mosaik;
 using Mosaik.FusionCache;
 using ZiggyCreatures.Caching.Fusion;
 
-// Where every program that has services to add already looks.
+// Applications that register services already import this namespace.
 #pragma warning disable IDE0130
 namespace Microsoft.Extensions.DependencyInjection;
 #pragma warning restore IDE0130
@@ -42,7 +42,7 @@ public static class MosaikFusionCacheExtensions
 
         cache.Services.AddSingleton<IHostedService>(provider => new CacheOpening(provider.GetRequiredService<IFusionCacheProvider>(), cache.CacheName));
 
-        // Subscribing waits for nobody. In the background, a cache could have entries before it hears of their removal.
+        // Subscribing does not block. With a background subscription, the cache could have entries before it receives invalidations.
         return cache
             .WithOptions(static options => options.WaitForInitialBackplaneSubscribe = true)
             .WithBackplane(provider => provider.GetRequiredKeyedService<MosaikBackplane>(key))

@@ -3,7 +3,7 @@ using Microsoft.Extensions.ServiceDiscovery;
 using Mosaik.ServiceDiscovery.Driver;
 using Mosaik.ServiceDiscovery.Protocol;
 
-// Where every program that has services to add already looks.
+// Applications that register services already import this namespace.
 #pragma warning disable IDE0130
 namespace Microsoft.Extensions.DependencyInjection;
 #pragma warning restore IDE0130

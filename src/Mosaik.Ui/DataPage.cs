@@ -10,7 +10,7 @@ namespace Mosaik.Ui;
 
 /// <summary>Renders the data browser. The page has no script, and every text that comes from data or from the request is encoded.</summary>
 /// <param name="names">The collections that can be browsed.</param>
-/// <param name="name">The selected one.</param>
+/// <param name="name">The selected collection.</param>
 /// <param name="search">The search text.</param>
 internal sealed class DataPage(IReadOnlyList<string> names, string name, string search)
 {
@@ -26,10 +26,10 @@ internal sealed class DataPage(IReadOnlyList<string> names, string name, string 
     /// <summary>The content security policy, which allows nothing but the page's own style and form.</summary>
     public static string Policy { get; } = Page.PolicyOf(Style, "form-action 'self'");
 
-    /// <summary>The page with a message in place of rows.</summary>
+    /// <summary>Renders the page with a message instead of rows.</summary>
     public string Of(string message) => Frame($"<p>{Html.Encode(message)}</p>");
 
-    /// <summary>The page with the rows from a position on.</summary>
+    /// <summary>Renders the page with the rows that begin at <paramref name="start"/>.</summary>
     public string Of(ItemTable table, CollectionState state, int start)
     {
         var (rows, next) = table.Read(state, start, search);

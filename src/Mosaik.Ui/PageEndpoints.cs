@@ -8,8 +8,8 @@ using Mosaik.Networking;
 
 namespace Mosaik.Ui;
 
-/// <summary>Answers the three requests of the page.</summary>
-/// <param name="key">Of the node among the services.</param>
+/// <summary>Handles the dashboard's three endpoints: the page, its event stream and <c>state.json</c>.</summary>
+/// <param name="key">The service key of the node.</param>
 internal sealed class PageEndpoints(string? key)
 {
     private static readonly TimeSpan FirstLook = TimeSpan.FromSeconds(5);
@@ -25,7 +25,7 @@ internal sealed class PageEndpoints(string? key)
         await context.Response.WriteAsync(PictureJson.Of(picture), context.RequestAborted).ConfigureAwait(false);
     }
 
-    /// <summary>An answer for those who may have it.</summary>
+    /// <summary>Wraps a handler with the access check.</summary>
     public RequestDelegate Guarded(Func<HttpContext, SharedWatcher, Task> answer) => async context =>
     {
         (context.Response.Headers.CacheControl, context.Response.Headers.XContentTypeOptions) = ("no-store", "nosniff");
@@ -48,13 +48,13 @@ internal sealed class PageEndpoints(string? key)
 
     public async Task ShowAsync(HttpContext context, SharedWatcher shared)
     {
-        shared.Use(); // so that there is something to show when the page asks
+        shared.Use(); // start monitoring now, so that data is ready when the page requests it
         context.Response.ContentType = "text/html; charset=utf-8";
         (context.Response.Headers.ContentSecurityPolicy, context.Response.Headers["Referrer-Policy"]) = (_page.Policy, "no-referrer");
         await context.Response.Body.WriteAsync(_page.Bytes, context.RequestAborted).ConfigureAwait(false);
     }
 
-    /// <summary>A message per picture, until the page is closed. An open page does not hold up a host that stops.</summary>
+    /// <summary>Sends one event per update until the browser disconnects or the host begins to stop.</summary>
     public async Task FollowAsync(HttpContext context, SharedWatcher shared)
     {
         var stopping = context.RequestServices.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? default;
@@ -69,7 +69,7 @@ internal sealed class PageEndpoints(string? key)
 
             var watcher = shared.Use();
             var feed = new PageFeed(watcher.History);
-            (context.Response.ContentType, context.Response.Headers["X-Accel-Buffering"]) = ("text/event-stream", "no"); // or nginx holds it back
+            (context.Response.ContentType, context.Response.Headers["X-Accel-Buffering"]) = ("text/event-stream", "no"); // disables nginx buffering
             context.Features.Get<IHttpResponseBodyFeature>()?.DisableBuffering();
             for (var picture = watcher.Picture; ; picture = await shared.Use().NextAsync(end.Token).ConfigureAwait(false))
             {
@@ -79,7 +79,7 @@ internal sealed class PageEndpoints(string? key)
         }
         catch (OperationCanceledException) when (end.IsCancellationRequested)
         {
-            // The page is closed, or says that it is cut off.
+            // The browser has disconnected, or the host is stopping.
         }
         finally
         {

@@ -27,7 +27,7 @@ using Mosaik.Streams.Driver;
 
 namespace Mosaik;
 
-/// <content>What a node is made of.</content>
+/// <content>Creates the node's transport and subsystems.</content>
 public sealed partial class Network
 {
     private IEnumerable<(EndpointAddress Known, IReadOnlyList<DnsEndPoint> Hosts)> NamedPeers =>
@@ -69,10 +69,10 @@ public sealed partial class Network
         }
     }
 
-    /// <summary>The subsystems of a node in the order in which they start.</summary>
+    /// <summary>Creates a node's subsystems in startup order.</summary>
     private static IEnumerable<ISubsystem> Compose(Network network) => Compose(network, static n => n.MakeGossip());
 
-    /// <summary>The same with another gossip, or (null) without: then peers are kept alive by syncs.</summary>
+    /// <summary>Creates the subsystems with a custom gossip. If the factory returns null, catalog syncs keep peers alive instead.</summary>
     internal static IEnumerable<ISubsystem> Compose(Network network, Func<Network, IGossip?> makeGossip) =>
     [
         network.AddDiscovery(network._options.Discovery.IsObserver ? null : makeGossip(network)), .. network.AddSearches(), network.AddStreams(),
@@ -109,12 +109,12 @@ public sealed partial class Network
         return driver;
     }
 
-    /// <summary>Who may turn up though the node was not told of it.</summary>
+    /// <summary>Registers the ways in which peers that are not configured may appear after startup.</summary>
     private void ExpectOthers(FirstContacts contacts)
     {
         contacts.LooksForPeers = _options.Mdns || _options.DhtNodes.Count > 0 || SharedNames.Any();
 
-        // The first question on the local network is asked after 0.7 s, and may be lost.
+        // The first mDNS query is sent after 0.7 s, and may be lost.
         if (_options.Mdns || _options.DhtNodes.Count > 0)
             contacts.ExpectSearch(_options.DhtNodes.Count > 0 ? FirstContacts.Patience : TimeSpan.FromSeconds(2.5));
         var keepsName = _options.SecretKey is not null || _data is not null;
@@ -124,7 +124,7 @@ public sealed partial class Network
             contacts.ExpectCallers();
     }
 
-    /// <summary>The ways to find a first peer that were asked for.</summary>
+    /// <summary>Creates the configured seed searches: DNS, mDNS and the DHT.</summary>
     private IEnumerable<ISubsystem> AddSearches()
     {
         (PeerId, DnsEndPoint)[] hosts = [.. NamedPeers.SelectMany(static p => p.Hosts.Select(host => (p.Known.Id, host))).Distinct()];
@@ -156,7 +156,7 @@ public sealed partial class Network
             : new SharedRecordSearch(Local, Discovery.Driver, dht, LoggerOf("Discovery"));
     }
 
-    /// <summary>An interface may come later, so a name that nobody has is no error.</summary>
+    /// <summary>Only logs unknown interface names, because an interface may appear later.</summary>
     private void CheckInterfaces(IReadOnlyList<string> wanted)
     {
         if (wanted.Count == 0 || LocalInterfaces.Names() is not { Count: > 0 } names)

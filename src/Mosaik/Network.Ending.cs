@@ -4,10 +4,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik;
 
-/// <content>How a node ends.</content>
+/// <content>Shuts the node down.</content>
 public sealed partial class Network
 {
-    /// <summary>Parts of <see cref="NetworkOptions.ShutdownTimeout"/> after which the next step begins anyway.</summary>
+    /// <summary>The fractions of <see cref="NetworkOptions.ShutdownTimeout"/> after which the next step starts regardless.</summary>
     private const double LingerShare = 0.4, VoteHandoverShare = 0.5, FarewellShare = 0.8, EndingShare = 0.95;
 
     private void Fail(string what, Exception cause)
@@ -33,19 +33,17 @@ public sealed partial class Network
             return _stop ?? Task.CompletedTask;
     }
 
-    /// <summary>
-    /// Goodbyes first, while links still work; then everything ends in the opposite order of the start.
-    /// </summary>
+    /// <summary>Notifies peers while the links still work, and then stops the subsystems in reverse startup order.</summary>
     /// <remarks>
-    /// Code of the application may be in the way, such as a rule that waits for a database. So each step has a task of its
-    /// own, the last steps keep a part of the time, and what has not ended when it is over is left behind.
+    /// Application code may block a step, for example a predicate that waits for a database. Each step therefore runs in its own task, part
+    /// of the timeout is reserved for the last steps, and unfinished steps are abandoned.
     /// </remarks>
     private async Task StopAsync(bool isGraceful, Exception? cause)
     {
         var startedAt = _options.TimeProvider.GetTimestamp();
         if (isGraceful && _streams is { } streams && streams.MustLinger())
         {
-            // Listeners connect to the sender, so this wait precedes the end of accepting.
+            // Broadcast listeners connect to the sender, so wait for them while connections are still accepted.
             using var lingering = Until(VoteHandoverShare, _abort.Token);
             await Bounded(Guard("broadcasts", () => streams.LingerAsync(_options.ShutdownTimeout * LingerShare)), lingering.Token).ConfigureAwait(false);
         }
@@ -57,7 +55,7 @@ public sealed partial class Network
             Local.BeginLeaving();
             using var leaving = Until(FarewellShare, _abort.Token);
 
-            // Peers hang up when they hear the farewell: it waits until producers have sent what they had accepted.
+            // Peers disconnect when they receive the leave notification, so producers must drain their queues first.
             var farewell = _subsystems.OfType<DiscoveryDriver>().ToArray();
             var total = (_options.ShutdownTimeout * FarewellShare) - _options.TimeProvider.GetElapsedTime(startedAt);
             var window = farewell.Length == 0 ? TimeSpan.Zero : _options.Discovery.GracefulDepartureWindow;
@@ -116,7 +114,7 @@ public sealed partial class Network
         await _tasks.WhenEmptyAsync().ConfigureAwait(false);
     }
 
-    /// <summary>Runs a step of the end in a task of its own, for it may block.</summary>
+    /// <summary>Runs a shutdown step in its own task, because it may block.</summary>
     private Task Guard(string name, Func<ValueTask> step)
     {
         lock (_lock)
@@ -129,7 +127,7 @@ public sealed partial class Network
             }
             catch (OperationCanceledException)
             {
-                // Out of time, which is reported once for all.
+                // The step timed out. StopAsync logs the timeout once for all steps.
             }
             catch (Exception e)
             {
@@ -155,7 +153,7 @@ public sealed partial class Network
         }
         catch (OperationCanceledException)
         {
-            // What is left ends with the transport, or when the application lets it.
+            // The abandoned step finishes when the transport closes or the application code returns.
         }
     }
 }

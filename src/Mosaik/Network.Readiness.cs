@@ -19,7 +19,7 @@ public sealed partial class Network
     /// <returns>The state at this moment.</returns>
     public NodeReadiness CheckReadiness() => CheckReadiness(static _ => true);
 
-    /// <summary>The same for some of the parts.</summary>
+    /// <summary>Checks the readiness of the selected components.</summary>
     internal NodeReadiness CheckReadiness(Func<IReadinessPart, bool> isIncluded)
     {
         if (Local.Termination.IsCancellationRequested)
@@ -44,7 +44,10 @@ public sealed partial class Network
             isReady, reasons, [.. findings.Where(static f => f.State == PartState.NeedsRestart).Take(MaxReasons).Select(static f => f.Text)]);
     }
 
-    /// <summary>The faults of this node's own settings that may explain why it is not ready. Anybody can be a refused caller.</summary>
+    /// <summary>
+    /// Returns the configuration faults that may explain why this node is not ready. Refused clients are excluded, because anyone can
+    /// connect.
+    /// </summary>
     private IEnumerable<string> CausesOf(Surroundings node, bool missesPeers)
     {
         var faults = Local.Faults.Current

@@ -40,7 +40,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     private readonly Completion _completion;
     private readonly TaskSet _tasks;
     private readonly List<ISubsystem> _subsystems = [];
-    private readonly List<string> _ending = []; // steps of the end that are under way
+    private readonly List<string> _ending = []; // the shutdown steps that are running
     private readonly ITransport _transport;
     private readonly DataFolder? _data;
     private readonly long _boundAt;
@@ -66,7 +66,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
 
         var metrics = new NetworkMetrics(MosaikDiagnostics.MeterOf(options.MeterFactory), networkId);
         var secretKey = data?.Key ?? options.SecretKey ?? SecretKey.Random(options.Random);
-        using (CallerContext.Leave()) // its threads and its watch over the machine's addresses outlive the call
+        using (CallerContext.Leave()) // the transport's threads and address monitor outlive this call
             _transport = Bind(options, secretKey, _loggers);
         _boundAt = options.TimeProvider.GetTimestamp();
         var links = new LinkContext(options.TimeProvider, options.Scheduler, metrics, _logger, _termination.Token);
@@ -191,7 +191,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
         }
     }
 
-    /// <summary>Binds the sockets; metrics are collected before anything is recorded.</summary>
+    /// <summary>Creates the node and binds its sockets. The metrics endpoint opens first, so that it misses no measurement.</summary>
     private static async ValueTask<Network> CreateAsync(NetworkId networkId, NetworkOptions options)
     {
         var metrics = options.PrometheusEndpoint is { } endPoint
@@ -246,7 +246,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     /// <summary>Blocks on <see cref="DisposeAsync"/>, for service providers that are disposed synchronously.</summary>
     void IDisposable.Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
 
-    /// <summary>Starts the subsystems in order, then accepting, and waits until the node is online.</summary>
+    /// <summary>Starts the subsystems in order, starts to accept connections, and waits until the node is online.</summary>
     private async ValueTask StartAsync(Func<Network, IEnumerable<ISubsystem>> compose, CancellationToken cancellationToken)
     {
         using var start = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _termination.Token);
@@ -258,7 +258,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
                 await subsystem.StartAsync(start.Token).ConfigureAwait(false);
             }
 
-            // A transport of the application's own knows nothing of relays.
+            // A custom transport does not support relays.
             var hasRelays = _options.Relay.Urls.Count > 0 && _options.TransportFactory is null;
             if (hasRelays)
                 Local.WaitForRelay();
@@ -287,8 +287,8 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     }
 
     /// <summary>
-    /// Online is: installed, bound, an address and, if there are to be relays, one of them. The wait is bounded from the moment of
-    /// binding, and so is that for a relay; announcing begins whenever the node gets online.
+    /// Waits until the node has started, has an address and, if relays are configured, is connected to one. The timeout is measured from
+    /// binding. The node starts to announce itself when it comes online, even after the timeout.
     /// </summary>
     private async ValueTask WaitUntilOnlineAsync(CancellationToken cancellationToken)
     {
@@ -304,7 +304,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
             }
             catch (Exception e) when (e is OperationCanceledException or NetworkClosedException)
             {
-                online.TrySetResult(); // stopped before; the token of the start says so too
+                online.TrySetResult(); // the node stopped first, which also cancels the start
             }
             catch (Exception e)
             {
@@ -321,7 +321,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
         }
         catch (OperationCanceledException) when (deadline.IsExpired)
         {
-            // A relay that was given no time is not late. It tells by itself when it cannot be used.
+            // With a zero timeout, do not warn that the relay is late. The relay client logs its own failures.
             var awaitedRelay = Local.StopWaitingForRelay();
             if (awaitedRelay && _options.OnlineTimeout == TimeSpan.Zero)
                 return;

@@ -262,19 +262,19 @@ public sealed record NetworkOptions
     /// </summary>
     public Func<IPEndPoint, IDatagramSocket>? SocketFactory { get; init; }
 
-    /// <summary>How relays are reached; null = over WebSockets. Tests have relays in memory.</summary>
+    /// <summary>Replaces the WebSocket connections to relays, for tests with in-memory relays.</summary>
     internal IRelayNetwork? RelayNetwork { get; init; }
 
-    /// <summary>What the node is called without a <see cref="Name"/>; null = as its host.</summary>
+    /// <summary>The display name if <see cref="Name"/> is not set. Null uses the host name.</summary>
     internal string? DefaultName { get; init; }
 
-    /// <summary>How names of hosts are looked up. Tests have names of their own.</summary>
+    /// <summary>Resolves host names. Tests replace it.</summary>
     internal Func<string, CancellationToken, Task<IPAddress[]>> HostLookup { get; init; } = Dns.GetHostAddressesAsync;
 
     /// <summary>Replaces the probe for closed ports, for tests whose nodes have no sockets.</summary>
     internal Func<IPEndPoint, CancellationToken, Task<bool>>? PortProbe { get; init; }
 
-    /// <summary>Tests have disks in memory, and small limits.</summary>
+    /// <summary>The disk and its limits. Tests use in-memory disks and small limits.</summary>
     internal DiskSetup Disk { get; init; } = new();
 
     /// <summary>
@@ -294,7 +294,7 @@ public sealed record NetworkOptions
     {
         text = SettingText.Trim(text);
 
-        // To the base class library a number alone is an address: 7001 would be 0.0.27.89.
+        // IPEndPoint.TryParse would read a bare number as an address: 7001 would be 0.0.27.89.
         if (ushort.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out _))
             throw new FormatException($"\"{text}\" is a port without an address; write 0.0.0.0:{text}, or [::]:{text} for IPv6 too");
         return IPEndPoint.TryParse(text, out var endPoint)

@@ -18,7 +18,7 @@ public sealed class NodeReadiness
     /// </summary>
     public IReadOnlyList<string> Reasons { get; }
 
-    /// <summary>Those of the reasons that need a restart.</summary>
+    /// <summary>The subset of <see cref="Reasons"/> that require a restart.</summary>
     internal IReadOnlyList<string> RestartReasons { get; }
 
     /// <summary>Returns "Ready." or "Not ready.", followed by the reasons.</summary>

@@ -4,7 +4,10 @@ using System.Text;
 
 namespace Mosaik.AspNetCore.Caching;
 
-/// <summary>Keys and tags often contain end users' input, which may be very long or cut in the middle of a surrogate pair.</summary>
+/// <summary>
+/// Validates and shortens keys and tags. They often contain end users' input, which may be very long or cut in the middle of a surrogate
+/// pair.
+/// </summary>
 internal static class CacheText
 {
     /// <summary>Whether a string can be encoded as UTF-8 without loss.</summary>
@@ -19,7 +22,10 @@ internal static class CacheText
         return true;
     }
 
-    /// <summary>Returns the string itself if it is well-formed and within a size in UTF-8, and otherwise a short digest of it.</summary>
+    /// <summary>
+    /// Returns the string itself if it is well-formed and at most <paramref name="maxBytes"/> long in UTF-8, and otherwise a short digest
+    /// of it.
+    /// </summary>
     public static string Bounded(string text, int maxBytes) =>
         text.Length <= maxBytes && IsWellFormed(text) && (text.Length <= maxBytes / 3 || Encoding.UTF8.GetByteCount(text) <= maxBytes)
             ? text

@@ -5,15 +5,20 @@ using Mosaik.Waiting;
 
 namespace Mosaik.AspNetCore.Caching;
 
-/// <summary><see cref="IDistributedCache"/> on a cache of strings and bytes, and whether it is ready.</summary>
-/// <remarks>The synchronous methods promise what the asynchronous ones do, and so block where those wait.</remarks>
+/// <summary>Implements <see cref="IDistributedCache"/> on a replicated Mosaik cache.</summary>
+/// <remarks>The synchronous methods give the same guarantees as the asynchronous methods, so they may block.</remarks>
 internal sealed class MosaikDistributedCache(NetworkCollections collections, string name, CacheOptions settings, TimeProvider time, bool expectsTags)
     : IBufferDistributedCache, IAsyncDisposable, IDisposable
 {
     private readonly Cache<string, byte[]> _cache = collections.Cache<string, byte[]>(name, settings);
 
-    /// <summary>FusionCache takes a missing record of a tag for "never removed", so its records have a second copy that values cannot evict.</summary>
-    /// <remarks>Where they are expected, it opens at startup: a rolling update would lose them to replicas that have served no request yet.</remarks>
+    /// <summary>
+    /// A second copy of FusionCache's tag records, which values cannot evict. FusionCache treats a missing record as "never removed".
+    /// </summary>
+    /// <remarks>
+    /// If FusionCache is registered, this cache opens at startup. Otherwise a rolling update could lose the records, because idle replicas
+    /// would not copy them.
+    /// </remarks>
     private readonly Lazy<Cache<string, byte[]>> _tags = expectsTags
         ? new(collections.Cache<string, byte[]>($"{name}/tags", settings))
         : new(() => collections.Cache<string, byte[]>($"{name}/tags", settings with { AffectsReadiness = false }));
@@ -51,7 +56,7 @@ internal sealed class MosaikDistributedCache(NetworkCollections collections, str
         if (lifetime is null || untilEnd < lifetime)
             lifetime = untilEnd;
 
-        // A value that has expired already still replaces the one before it.
+        // A value that has already expired must still replace the previous value.
         return lifetime <= TimeSpan.Zero ? RemoveAsync(key, token) : WriteAsync(KeyOf(key), (cache, k) => cache.SetAsync(k, value, lifetime, options.SlidingExpiration, token));
     }
 
@@ -79,7 +84,7 @@ internal sealed class MosaikDistributedCache(NetworkCollections collections, str
     private Task WriteAsync(string key, Func<Cache<string, byte[]>, string, ValueTask> write) =>
         IsTagRecord(key) ? Task.WhenAll(write(_cache, key).AsTask(), write(_tags.Value, key).AsTask()) : write(_cache, key).AsTask();
 
-    /// <summary>Keys that a cache would refuse are replaced by their digests, because the interface accepts any string.</summary>
+    /// <summary>Replaces a key that the Mosaik cache would reject with its digest, because the interface accepts any string.</summary>
     private static string KeyOf(string key)
     {
         const int MaxKeyBytes = (16 * 1024) - 2; // an encoded key starts with its length

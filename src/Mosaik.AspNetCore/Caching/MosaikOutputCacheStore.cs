@@ -5,8 +5,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.AspNetCore.Caching;
 
-/// <summary>Stands in front of the store of this server, and has all servers evict what one of them evicts.</summary>
-/// <remarks>A store is not told when the request of a response began, so it notes that itself, first of all middleware.</remarks>
+/// <summary>Wraps this server's output cache store, and propagates evictions to all servers.</summary>
+/// <remarks>
+/// The store API does not provide the start of a request, so this class records it in a middleware that runs before all others.
+/// </remarks>
 internal sealed class MosaikOutputCacheStore : IOutputCacheStore, IStartupFilter, IAsyncDisposable, IDisposable
 {
     /// <summary>Longer tags are replaced by their digests.</summary>
@@ -37,7 +39,8 @@ internal sealed class MosaikOutputCacheStore : IOutputCacheStore, IStartupFilter
             return;
         await _inner.SetAsync(key, value, all, validFor, cancellationToken).ConfigureAwait(false);
 
-        // An eviction between these two lines has not found the entry. A store removes by tag only: the last one is that of its part.
+        // An eviction between the check and the write missed the entry. A store removes only by tag, so evict the last tag, which is the
+        // entry's shard.
         if (_removals.Book.IsRemovedSince(since, all))
             await _inner.EvictByTagAsync(all[^1], CancellationToken.None).ConfigureAwait(false);
     }

@@ -1,8 +1,8 @@
 namespace Mosaik.AspNetCore.Caching;
 
 /// <summary>
-/// Whether a tag was removed since some moment: a value that was read from its source before that must not be stored after it.
-/// Names share slots, so that the book has a fixed size. It errs only by saying yes, which costs one value that is not kept.
+/// Tracks whether a tag was evicted after a given version, because a value that was computed before an eviction must not be stored after
+/// it. Tags are hashed into a fixed number of slots. A collision causes only a false positive, so one value is not cached.
 /// </summary>
 internal sealed class RemovalBook
 {
@@ -12,7 +12,7 @@ internal sealed class RemovalBook
     private readonly long[] _lastRemoval = new long[Slots];
     private long _count;
 
-    /// <summary>The present moment: how many removals there have been.</summary>
+    /// <summary>The number of evictions so far, used as a logical clock.</summary>
     public long Now => Volatile.Read(ref _count);
 
     public void Note(string tag)
@@ -24,7 +24,6 @@ internal sealed class RemovalBook
         }
     }
 
-    /// <summary>Whether one of an entry's tags was removed since a moment.</summary>
     public bool IsRemovedSince(long moment, string[] tags) => Now != moment && tags.Any(tag => Volatile.Read(ref SlotOf(tag)) > moment);
 
     private ref long SlotOf(string tag) => ref _lastRemoval[tag.GetHashCode(StringComparison.Ordinal) & (Slots - 1)];

@@ -9,13 +9,13 @@ using Mosaik.Waiting;
 
 namespace Mosaik.AspNetCore.Caching;
 
-/// <summary>What has happened to a key or a tag. A message is this letter and the name.</summary>
+/// <summary>The kind of an invalidation message. A message consists of this letter followed by the key or tag.</summary>
 internal enum Removal
 {
     /// <summary>A key was removed.</summary>
     Key = 'k',
 
-    /// <summary>A key has got another value, or the second level has lost one that was written too late.</summary>
+    /// <summary>A key has a new value, or a late write was removed from the L2 cache.</summary>
     Replaced = 'r',
 
     /// <summary>A tag was removed.</summary>
@@ -23,8 +23,8 @@ internal enum Removal
 }
 
 /// <summary>
-/// The tags that the servers of an output cache remove: tells the others, hears them, and remembers what was removed lately. Each entry has one of 16 tags of
-/// this class; after a gap they are removed one after the other, so that not all values are made anew at once.
+/// Exchanges the tag evictions of an output cache with the other servers. Each entry also has one of 16 shard tags. After a gap in the
+/// broadcast, the shards are evicted one at a time, so that not all responses are regenerated simultaneously.
 /// </summary>
 internal sealed partial class Removals : IAsyncDisposable
 {
@@ -39,9 +39,9 @@ internal sealed partial class Removals : IAsyncDisposable
     private Task _loops = Task.CompletedTask;
     private int _partsLeft;
 
-    /// <summary>Joins the others.</summary>
+    /// <summary>Joins the broadcast.</summary>
     /// <param name="provider">The host's services.</param>
-    /// <param name="method">What has added the cache, for errors.</param>
+    /// <param name="method">The name of the registration method, for error messages.</param>
     /// <param name="channel">The name of the broadcast.</param>
     public Removals(IServiceProvider provider, string method, string channel)
     {
@@ -51,10 +51,10 @@ internal sealed partial class Removals : IAsyncDisposable
         _others = provider.RequireNode(method).Streams.Broadcast<string>(channel, new BroadcastOptions { Format = DatumFormat.Postcard });
     }
 
-    /// <summary>The removals of all servers.</summary>
+    /// <summary>Tracks the evictions of all servers.</summary>
     public RemovalBook Book { get; } = new();
 
-    /// <summary>The tags of an entry, and that of its part. Not to be changed: it may be shared.</summary>
+    /// <summary>Returns an entry's tags followed by its shard tag. The array may be shared and must not be modified.</summary>
     public static string[] WithPart(string? key, IEnumerable<string>? tags)
     {
         var hash = 0u;
@@ -64,15 +64,17 @@ internal sealed partial class Removals : IAsyncDisposable
         return tags is null ? part : [.. tags, part[0]];
     }
 
-    /// <summary>Begins to listen.</summary>
-    /// <param name="forget">Carries out on this server what another one has done.</param>
+    /// <summary>Starts to receive evictions.</summary>
+    /// <param name="forget">Applies another server's eviction to the local store.</param>
     public void Start(Func<string, ValueTask> forget)
     {
         _forget = forget;
         _loops = Task.WhenAll(TaskScheduler.Default.StartForApplication(ListenAsync), TaskScheduler.Default.StartForApplication(ForgetPartsAsync));
     }
 
-    /// <summary>Changes something here, and tells the others: also if it fails, for it may have been done in part.</summary>
+    /// <summary>
+    /// Evicts a tag locally and notifies the other servers, even after a failure, because the eviction may be partially applied.
+    /// </summary>
     public async ValueTask MakeAsync(string tag, Func<ValueTask> change)
     {
         Book.Note(tag);
@@ -118,7 +120,7 @@ internal sealed partial class Removals : IAsyncDisposable
                     continue;
                 }
 
-                // What a later version says may be a removal, too.
+                // An unknown message from a later release may also be an eviction, so it is treated as a gap.
                 if (Interlocked.Exchange(ref _partsLeft, Parts.Length) <= 0)
                     Forgets(_logger, _others.Name, message.From, ForgetWithin);
                 _gap.Set();
@@ -126,11 +128,11 @@ internal sealed partial class Removals : IAsyncDisposable
         }
         catch (ChannelClosedException)
         {
-            // The node has failed, and ends the host.
+            // The node has failed, which stops the host.
         }
     }
 
-    /// <summary>Goes round: a further gap has all parts removed once more, and holds up none.</summary>
+    /// <summary>Evicts the shards round-robin. Another gap restarts the count but not the position, so no shard is starved.</summary>
     private async Task ForgetPartsAsync()
     {
         try
@@ -146,7 +148,7 @@ internal sealed partial class Removals : IAsyncDisposable
         }
         catch (OperationCanceledException) when (_end.IsCancellationRequested)
         {
-            // The host ends.
+            // The host is stopping.
         }
     }
 
@@ -155,7 +157,7 @@ internal sealed partial class Removals : IAsyncDisposable
         Book.Note(tag);
         try
         {
-            // A store that does not answer must not hold up the end of the host.
+            // An unresponsive store must not block the host's shutdown.
             await _forget(tag).AsTask().WaitAsync(_end.Token).ConfigureAwait(false);
         }
         catch (Exception e)

@@ -3,8 +3,8 @@ using Microsoft.AspNetCore.DataProtection.KeyManagement;
 namespace Mosaik.AspNetCore.Keys;
 
 /// <summary>
-/// Has the key ring read again whenever the keys have changed on any server. By itself Data Protection looks once a day, and for so long
-/// would not know a new key, or accept a revoked one.
+/// Reloads the key ring whenever the keys change on any server. By default, Data Protection reloads once a day, and until then it would
+/// miss a new key or accept a revoked key.
 /// </summary>
 internal sealed class FollowingKeyManager(IKeyManager inner, KeyRepository keys) : IDeletableKeyManager
 {

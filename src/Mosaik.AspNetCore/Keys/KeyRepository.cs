@@ -16,10 +16,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.AspNetCore.Keys;
 
-/// <summary>The keys and revocations of Data Protection in a map, each under the hash of its text, so that no write replaces another.</summary>
+/// <summary>Stores Data Protection keys and revocations in a map, each under the hash of its XML, so that no write replaces another.</summary>
 /// <remarks>
-/// Of servers that find the ring empty one wins the entry <c>first</c>; the others drop their keys, and find that one when they look again.
-/// The winner also writes it under its hash: servers that began apart have one <c>first</c> after they have met, and both keys.
+/// Servers that find the ring empty compete for the entry <c>first</c>. The losers discard their keys and read the winner's key. The winner
+/// also writes its key under the hash, so both keys survive if servers that bootstrapped separately merge their maps.
 /// </remarks>
 internal sealed partial class KeyRepository(IServiceProvider provider, string name, Func<CollectionOptions, CollectionOptions>? configure)
     : IDeletableXmlRepository, IHostedLifecycleService, IAsyncDisposable, IDisposable
@@ -48,7 +48,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     /// <summary>The repository that the application had configured before this one, if any.</summary>
     public IXmlRepository? Replaced { get; set; }
 
-    /// <summary>Opened when it is first needed: the options of Data Protection name this object, and say whether keys are encrypted.</summary>
+    /// <summary>The map, opened lazily because opening reads the Data Protection options, which in turn refer to this repository.</summary>
     private Map<string, string> Map
     {
         get
@@ -58,10 +58,13 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         }
     }
 
-    /// <summary>A map that has nothing yet is not read: it would warn of that in the log.</summary>
+    /// <summary>Checks the revision first, because reading a map that has no state yet logs a warning.</summary>
     private bool HasKeys => Map.Revision != default && Entries.Count > 0;
 
-    /// <summary>If the map fails or is suspended, for example with its disk, the keys that it had last stay in use, so that users stay logged in.</summary>
+    /// <summary>
+    /// The current entries. If the map fails or is suspended, for example by a disk error, its last entries are used, so that users stay
+    /// logged in.
+    /// </summary>
     private MapSnapshot<string, string> Entries
     {
         get
@@ -79,7 +82,9 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
 
     private KeyManagementOptions Management => provider.GetRequiredService<IOptions<KeyManagementOptions>>().Value;
 
-    /// <summary>What the own disk has will do. But an empty map says nothing before it is online, and to believe it would begin a second ring.</summary>
+    /// <summary>
+    /// Keys on the local disk are sufficient. An empty map must come online first, or this server could create a second key ring.
+    /// </summary>
     public IReadOnlyCollection<XElement> GetAllElements()
     {
         try
@@ -122,11 +127,11 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         }
         catch (Exception error) when (error is MosaikException or ObjectDisposedException)
         {
-            // The host stops, or the map has failed or is suspended, which it logs.
+            // The host is stopping, or the map has failed or is suspended and logs that itself.
         }
     });
 
-    /// <summary>The old source is not disposed: key rings hold its token, and it has no timer.</summary>
+    /// <summary>Cancels <see cref="Changed"/>. The old token source is not disposed: key rings hold its token, and it has no timer.</summary>
     public void TellChange() => Interlocked.Exchange(ref _changed, new CancellationTokenSource()).Cancel();
 
     public void StoreElement(XElement element, string friendlyName)
@@ -145,14 +150,16 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         var elements = Read(entries);
         chooseElements(elements);
 
-        // All at once, which keeps whatever order was asked for.
+        // One atomic removal satisfies any requested deletion order.
         var chosen = elements.Where(static e => e.DeletionOrder is not null).Select(static e => e.Text).ToHashSet(StringComparer.Ordinal);
         NodeWork.Block(() => Map.RemoveManyAsync(entries.Where(e => chosen.Contains(e.Value)).Select(static e => e.Key)).AsTask());
         TellChange();
         return true;
     }
 
-    /// <summary>Before Data Protection's own service, which would only log what is wrong with the settings.</summary>
+    /// <summary>
+    /// Opens the map before Data Protection's hosted service starts, because that service would only log a configuration error.
+    /// </summary>
     public Task StartingAsync(CancellationToken cancellationToken)
     {
         _ = Map;
@@ -234,7 +241,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         var (map, start) = (Map, TimeProvider.System.GetTimestamp());
         while (!HasKeys && !map.When.Online().IsMet)
         {
-            // During a roll-out this would hold up the start of the host, and then a thread for every request.
+            // During a roll-out, waiting would block the host's startup, and later a thread for every request.
             if (NodeHealth.IsAwaitingReplicas(map))
                 throw new KeysUnavailableException($"The map \"{name}\" has no Data Protection keys, because too few replicas have opened it: {map.MissingVoters}.");
             if (TimeProvider.System.GetElapsedTime(start) >= _patience)
@@ -295,7 +302,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
             }
             catch (XmlException e)
             {
-                NoXml(_logger, name, key, e.LinePosition); // its message may quote a secret
+                NoXml(_logger, name, key, e.LinePosition); // the exception's message may quote a secret
             }
         }
 
@@ -315,7 +322,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         }
         catch (NetworkClosedException)
         {
-            // The host ends; or the map has failed, which it logs, and keeps the keys that it has.
+            // The host is stopping, or the map has failed and logs that itself. The last known keys stay in use.
         }
     }
 

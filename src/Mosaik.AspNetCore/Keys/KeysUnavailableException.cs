@@ -2,7 +2,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.AspNetCore.Keys;
 
-/// <summary>The map of the Data Protection keys waits for a roll-out to reach enough replicas.</summary>
+/// <summary>Thrown while the map of Data Protection keys is waiting for a roll-out to reach enough replicas.</summary>
 internal sealed class KeysUnavailableException(string message) : MosaikException(message)
 {
     public override bool IsTransient => true;

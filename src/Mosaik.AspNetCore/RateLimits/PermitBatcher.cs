@@ -7,8 +7,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.AspNetCore.RateLimits;
 
-/// <summary>Has the group of all servers decide about permits, or says in time that it cannot.</summary>
-/// <remarks>One call is under way at a time, and what is asked meanwhile is the next: a message costs as much as a hundred requests in it.</remarks>
+/// <summary>Submits permit requests to the rate limit group in batches, with a timeout.</summary>
+/// <remarks>
+/// One batch is in flight at a time, and requests that arrive meanwhile form the next. A message costs as much as a hundred requests in it.
+/// </remarks>
 internal sealed partial class PermitBatcher(
     Group<Take, Unit, int, Decision> group, TimeSpan answerTimeout, TimeProvider time, TaskScheduler scheduler, ILogger logger)
 {
@@ -25,8 +27,13 @@ internal sealed partial class PermitBatcher(
 
     public TimeProvider Time => time;
 
-    /// <summary>Null = there is no leader, or it has not answered in time. The permits may be taken all the same.</summary>
-    /// <remarks>A missing leader is waited for until that has been in vain once: so a quick change gives no permits away, and a slow one delays few.</remarks>
+    /// <summary>
+    /// Returns the group's decision, or null if there is no leader or it did not respond in time. The permits may be consumed even then.
+    /// </summary>
+    /// <remarks>
+    /// Requests wait for a missing leader until one batch has failed. A quick failover thus grants no extra permits, and a slow one delays
+    /// few requests.
+    /// </remarks>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<Decision?> TryDecideAsync(Take take, CancellationToken cancellationToken)
     {
@@ -59,7 +66,10 @@ internal sealed partial class PermitBatcher(
         return place;
     }
 
-    /// <summary>Behind all that waits for a thread, so that those who are about to ask come along; and without the context of a request.</summary>
+    /// <summary>
+    /// Queues the send behind all pending thread pool work, so that imminent requests join the batch. The request's execution context does
+    /// not flow.
+    /// </summary>
     private void Schedule()
     {
         using (ExecutionContext.SuppressFlow())

@@ -2,12 +2,12 @@ using System.Threading.RateLimiting;
 
 namespace Mosaik.AspNetCore.RateLimits;
 
-/// <summary>Yes or no. Permits come back with time, so there is nothing to give back.</summary>
+/// <summary>The result of an acquisition. Permits are replenished over time, so disposing the lease releases nothing.</summary>
 internal sealed class SharedLease(bool isAcquired, TimeSpan? retryAfter) : RateLimitLease
 {
     public static SharedLease Acquired { get; } = new(isAcquired: true, null);
 
-    /// <summary>No, and nobody can say for how long.</summary>
+    /// <summary>A rejection whose retry delay is unknown.</summary>
     public static SharedLease Refused { get; } = new(isAcquired: false, null);
 
     public TimeSpan? RetryAfter => retryAfter;

@@ -5,10 +5,11 @@ using Mosaik.Waiting;
 
 namespace Mosaik.AspNetCore.RateLimits;
 
-/// <summary>One bucket that all servers share.</summary>
+/// <summary>A rate limiter for one bucket that all servers share.</summary>
 /// <remarks>
-/// It keeps the bucket as the group has told it last. Others only take from it, so what that copy refuses needs no question: a flood costs
-/// the group nothing. While the group cannot answer, the copy also says yes.
+/// The limiter caches the bucket from the group's last decision. Other servers only consume permits, so a request that the cached bucket
+/// rejects is rejected locally, and a flood puts no load on the group. While the group is unavailable, the cached bucket also grants
+/// permits.
 /// </remarks>
 internal sealed class SharedLimiter : RateLimiter
 {
@@ -35,7 +36,7 @@ internal sealed class SharedLimiter : RateLimiter
         _usedAt = _knownAt = _time.GetTimestamp();
     }
 
-    /// <summary>An idle limiter is thrown away, which is harmless unless it knows of permits that the group does not.</summary>
+    /// <summary>An idle limiter gets disposed, so this limiter is not idle while it tracks permits that it granted without the group.</summary>
     public override TimeSpan? IdleDuration
     {
         get
@@ -45,7 +46,7 @@ internal sealed class SharedLimiter : RateLimiter
         }
     }
 
-    /// <summary>Under the lock: the agreed time, or a little less.</summary>
+    /// <summary>A lower bound of the group's agreed time. The caller must hold the lock.</summary>
     private long Now => _known.Time + _time.GetElapsedTime(_knownAt).Ticks;
 
     public override RateLimiterStatistics GetStatistics()
@@ -62,7 +63,7 @@ internal sealed class SharedLimiter : RateLimiter
         }
     }
 
-    /// <summary>Only the group can say yes, and that takes a moment. ASP.NET Core asks again, and waits then.</summary>
+    /// <summary>Always fails, because a grant requires a round trip to the group. ASP.NET Core then retries asynchronously.</summary>
     protected override RateLimitLease AttemptAcquireCore(int permitCount)
     {
         Check(permitCount);
@@ -77,7 +78,7 @@ internal sealed class SharedLimiter : RateLimiter
 
     public bool IsDisposed => _isDisposed;
 
-    /// <summary>Those in the queue are refused, one after the other. <see cref="RateLimiter.DisposeAsync"/> ends here too.</summary>
+    /// <summary>Rejects the queued requests in order. <see cref="RateLimiter.DisposeAsync"/> also calls this method.</summary>
     protected override void Dispose(bool disposing)
     {
         _isDisposed = true;
@@ -119,7 +120,7 @@ internal sealed class SharedLimiter : RateLimiter
         }
     }
 
-    /// <summary>0 = taken; else how long to wait.</summary>
+    /// <summary>Returns 0 if the permits were granted, and otherwise the ticks to wait.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<long> TakeAsync(int permits, CancellationToken cancellationToken)
     {
@@ -152,7 +153,7 @@ internal sealed class SharedLimiter : RateLimiter
         }
     }
 
-    /// <summary>Null = the limiter was disposed first.</summary>
+    /// <summary>Waits in the queue for the permits. Returns 0, or null if the limiter was disposed first.</summary>
     private async Task<long?> TakeInTurnAsync(LinkedListNode<Signal> place, int permits, CancellationToken cancellationToken)
     {
         try
@@ -181,7 +182,7 @@ internal sealed class SharedLimiter : RateLimiter
         }
     }
 
-    /// <summary>There is room in the queue when its first has had its turn, at the earliest.</summary>
+    /// <summary>Estimates the retry delay when the queue is full: no slot is free before the first queued request is served.</summary>
     private long WaitBehindQueue(int permits)
     {
         lock (_lock)

@@ -6,8 +6,8 @@ namespace Mosaik.AspNetCore.RateLimits;
 
 /// <summary>Wraps the application's global limiter so that it counts a request once, even if the endpoint has a shared limiter.</summary>
 /// <remarks>
-/// The middleware tries both limiters synchronously and, if one refuses, acquires from both again asynchronously. A shared limiter
-/// always refuses the first attempt, and a window or token bucket does not take back the permit of that attempt.
+/// The middleware tries both limiters synchronously and, if one rejects, acquires from both again asynchronously. A shared limiter always
+/// rejects the first attempt, and a window or token bucket does not refund the permit of that attempt.
 /// </remarks>
 internal sealed class SinglePassLimiter(PartitionedRateLimiter<HttpContext> inner) : PartitionedRateLimiter<HttpContext>
 {

@@ -8,13 +8,15 @@ internal sealed partial class Backplane
 {
     private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>The most by which transfers to or from a server extend the wait for its answer.</summary>
+    /// <summary>The maximum time by which transfers to or from a server extend its response timeout.</summary>
     private static readonly TimeSpan MaxExtension = TimeSpan.FromMinutes(10);
 
     /// <summary>The connected servers that may have the connection, and whether they were last known to have it.</summary>
     public List<(PeerId Peer, bool IsLikely)> ServersOf(string connection) => _talk.SubscribersOf(HubNames.TopicOf(HubDatumKind.Connections, connection));
 
-    /// <summary>Opens a question to the servers that may have the connection, including those that are still connecting to this one.</summary>
+    /// <summary>
+    /// Registers a request to the servers that may have the connection, including those that are still connecting to this server.
+    /// </summary>
     public async ValueTask<Question> OpenQuestionAsync(string connection, CancellationToken cancellationToken)
     {
         await _talk.WaitForFirstContactAsync(cancellationToken).ConfigureAwait(false);
@@ -64,7 +66,9 @@ internal sealed partial class Backplane
         return false;
     }
 
-    /// <summary>Waits for the client's result to an invocation that a server has taken. Null means that the client has disconnected.</summary>
+    /// <summary>
+    /// Waits for the client's result of an invocation that a server has accepted. Null means that the client has disconnected.
+    /// </summary>
     /// <exception cref="IOException">The client's server has crashed or is unreachable.</exception>
     public async Task<HubPayload?> WaitForResultAsync(Question question, string connection, CancellationToken cancellationToken)
     {

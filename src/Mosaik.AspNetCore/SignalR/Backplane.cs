@@ -9,8 +9,8 @@ using Mosaik.Waiting;
 
 namespace Mosaik.AspNetCore.SignalR;
 
-/// <summary>The other servers of one hub: tells them, asks them, and does for the clients here what they say.</summary>
-/// <remarks>The loop that hears them never waits for anything else, so that no client and no server can hold up the rest.</remarks>
+/// <summary>Connects a hub to the other servers: sends messages and requests, and applies received messages to the local clients.</summary>
+/// <remarks>The receive loop waits only for messages, so that no client or server can block the others.</remarks>
 internal sealed partial class Backplane : IAsyncDisposable
 {
     /// <summary>Closing the broadcast waits 2 s for peers before it drains. An outer limit lets the process exit even if the node cannot run.</summary>
@@ -47,16 +47,16 @@ internal sealed partial class Backplane : IAsyncDisposable
 
     public HubClients Clients { get; }
 
-    /// <summary>Waits until so many servers receive this server's messages.</summary>
+    /// <summary>Waits until <paramref name="count"/> servers receive this server's messages.</summary>
     public ValueTask WaitForServersAsync(int count) => _talk.WaitForListenersAsync(count);
 
-    /// <summary>An id for an invocation that no client of any server has been given.</summary>
+    /// <summary>Returns an invocation id that is unique across all servers.</summary>
     public string InvocationIdOf(ulong call) => FormattableString.Invariant($"m{Convert.ToHexStringLower(_self.AsSpan()[..8])}.{call:x}");
 
-    /// <summary>Sends a message for clients to the servers that may have one of them.</summary>
+    /// <summary>Sends a client message to the servers that may have one of its recipients.</summary>
     public Task TellAsync(HubDatum datum, CancellationToken cancellationToken) => SendAsync(servers: null, datum, cancellationToken);
 
-    /// <summary>Sends to some servers without waiting.</summary>
+    /// <summary>Sends to the given servers without waiting.</summary>
     public void Post(IReadOnlyList<PeerId> servers, HubDatum datum) => _ = PostAsync(servers, datum);
 
     /// <inheritdoc/>
@@ -89,7 +89,7 @@ internal sealed partial class Backplane : IAsyncDisposable
         catch (DatumTooLargeException error) when (datum.Payloads.Length > 0)
         {
             SignalRLog.NotHandled(_logger, error, _talk.Name, _self);
-            Post(servers, datum with { Payloads = [] }); // a result: its asker must not wait for ever
+            Post(servers, datum with { Payloads = [] }); // send an empty result, so that the requester stops waiting
         }
     }
 
@@ -103,7 +103,7 @@ internal sealed partial class Backplane : IAsyncDisposable
         }
         catch (ChannelClosedException)
         {
-            SignalRLog.NodeHasLeft(_logger, _talk.Name); // the clients here are served to the end
+            SignalRLog.NodeHasLeft(_logger, _talk.Name); // local clients are still served
         }
     }
 
@@ -116,7 +116,7 @@ internal sealed partial class Backplane : IAsyncDisposable
         }
         catch (ChannelClosedException)
         {
-            SignalRLog.NodeHasLeft(_logger, _talk.Name); // it has failed, which ends the host
+            SignalRLog.NodeHasLeft(_logger, _talk.Name); // the node has failed, which stops the host
         }
         finally
         {

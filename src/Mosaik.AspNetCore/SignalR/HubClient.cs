@@ -3,10 +3,10 @@ using Microsoft.Extensions.Logging;
 
 namespace Mosaik.AspNetCore.SignalR;
 
-/// <summary>A connection of this server. Nobody waits for it: one that falls too far behind is disconnected.</summary>
+/// <summary>A client connection on this server. Senders never wait for it, and a client that falls too far behind is disconnected.</summary>
 internal sealed class HubClient(HubConnectionContext connection, long maxBytes, ILogger logger)
 {
-    /// <summary>What a write that waits takes besides its message.</summary>
+    /// <summary>The bytes that a pending write uses in addition to its message.</summary>
     private const int Overhead = 256;
 
     private long _waitingBytes;
@@ -17,14 +17,14 @@ internal sealed class HubClient(HubConnectionContext connection, long maxBytes, 
 
     public string Id => connection.ConnectionId;
 
-    /// <summary>As it was when the connection began.</summary>
+    /// <summary>The user id at the time when the connection was opened.</summary>
     public string? User { get; } = connection.UserIdentifier is { } user ? HubNames.Canonical(user) : null;
 
-    /// <summary>Under the lock of all clients.</summary>
+    /// <summary>The client's groups, guarded by the lock of <see cref="HubClients"/>.</summary>
     public HashSet<string> Groups { get; } = new(StringComparer.Ordinal);
 
-    /// <summary>Writes a message behind the earlier ones; the connection keeps their order.</summary>
-    /// <returns>False if it will not get it.</returns>
+    /// <summary>Queues a message. The connection preserves the order of messages.</summary>
+    /// <returns>False if the client will not receive the message.</returns>
     public bool Post(SerializedHubMessage message, HubPayload[] payloads)
     {
         if (Volatile.Read(ref _isDropped) != 0 || SizeOf(payloads) is not { } size)

@@ -5,8 +5,8 @@ using Clients = System.Collections.Concurrent.ConcurrentDictionary<string, Mosai
 
 namespace Mosaik.AspNetCore.SignalR;
 
-/// <summary>The connections of this server to one hub, by id, group and user. Changes take a lock, deliveries none.</summary>
-/// <param name="channel">Subscribed to the topic of each connection, group and user that is here.</param>
+/// <summary>Indexes this server's connections to one hub by id, group and user. Changes take a lock; deliveries are lock-free.</summary>
+/// <param name="channel">The broadcast, which is subscribed to the topic of each local connection, group and user.</param>
 internal sealed class HubClients(Broadcast<HubDatum> channel)
 {
     private readonly Lock _lock = new();
@@ -19,7 +19,7 @@ internal sealed class HubClients(Broadcast<HubDatum> channel)
 
     public HubClient? Find(string id) => _all.GetValueOrDefault(id);
 
-    /// <summary>The task completes when all servers send the messages for the connection and its user here.</summary>
+    /// <summary>Adds a client. The task completes when all servers route the messages for the connection and its user to this server.</summary>
     public Task AddAsync(HubClient client)
     {
         lock (_lock)
@@ -55,7 +55,10 @@ internal sealed class HubClients(Broadcast<HubDatum> channel)
         }
     }
 
-    /// <summary>Changes a membership at once. Returns false if the connection is not here. The task completes when all servers honor the change.</summary>
+    /// <summary>
+    /// Changes a group membership immediately. Returns false if the connection is not local. The task completes when all servers honor the
+    /// change.
+    /// </summary>
     public bool TrySetMember(string id, string group, bool isMember, out Task routed)
     {
         routed = Task.CompletedTask;
@@ -77,7 +80,9 @@ internal sealed class HubClients(Broadcast<HubDatum> channel)
         }
     }
 
-    /// <summary>Hands a message to those whom it is for. Who is in two of its groups gets it twice, as without a backplane.</summary>
+    /// <summary>
+    /// Delivers a message to its local recipients. A client in two of the target groups receives it twice, as without a backplane.
+    /// </summary>
     public void Deliver(HubDatum datum)
     {
         var delivery = new Delivery(datum);
@@ -95,7 +100,6 @@ internal sealed class HubClients(Broadcast<HubDatum> channel)
         }
     }
 
-    /// <summary>The message that payloads are.</summary>
     public static SerializedHubMessage MessageOf(HubPayload[] payloads) =>
         new(Array.ConvertAll(payloads, static payload => new SerializedMessage(payload.Protocol, payload.Bytes)));
 
@@ -112,7 +116,7 @@ internal sealed class HubClients(Broadcast<HubDatum> channel)
 
     private void Unsubscribe(HubDatumKind kind, string name) => channel.Unsubscribe(HubNames.TopicOf(kind, name));
 
-    /// <summary>One message on its way. A server that has no client for it makes nothing of it.</summary>
+    /// <summary>Delivers one message. It allocates nothing unless this server has a recipient.</summary>
     private struct Delivery(HubDatum datum)
     {
         private SerializedHubMessage? _message;

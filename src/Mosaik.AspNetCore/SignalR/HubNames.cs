@@ -19,7 +19,7 @@ internal static class HubNames
         ? name
         : "\uFFFF" + Convert.ToHexString(SHA256.HashData(MemoryMarshal.AsBytes(name.AsSpan())));
 
-    /// <summary>The topic of a canonical name. The kind is that of the messages for it.</summary>
+    /// <summary>Returns the broadcast topic for a canonical connection, group or user name.</summary>
     public static Topic TopicOf(HubDatumKind kind, string name) => Topic.Of((byte)kind, name);
 
     private static bool IsWellFormed(ReadOnlySpan<char> text)

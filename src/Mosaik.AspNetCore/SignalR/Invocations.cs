@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.AspNetCore.SignalR;
 
-/// <summary>What clients of this server were asked, by it or by another one, and have not answered. Thread-safe.</summary>
+/// <summary>The invocations, from any server, whose results this server's clients have not returned yet. Thread-safe.</summary>
 internal sealed class Invocations
 {
     public const int Capacity = 100_000;
@@ -11,7 +11,9 @@ internal sealed class Invocations
     private readonly Lock _lock = new();
     private readonly Dictionary<string, (Invocation Invocation, CancellationTokenRegistration Watch)> _open = new(StringComparer.Ordinal);
 
-    /// <summary>Adds one, which ends without an answer when its connection does. False if there is no room, or the id is taken.</summary>
+    /// <summary>
+    /// Adds an invocation, which completes without a result if its connection closes. Returns false at capacity or if the id is in use.
+    /// </summary>
     public bool TryAdd(string id, Invocation invocation)
     {
         lock (_lock)
@@ -20,7 +22,7 @@ internal sealed class Invocations
                 return false;
         }
 
-        // Not under the lock: for a connection that has ended the callback runs at once.
+        // Register outside the lock, because the callback runs synchronously if the connection is already closed.
         var watch = invocation.Client.Connection.ConnectionAborted.UnsafeRegister(_ => Take(id)?.End(null), null);
         lock (_lock)
         {
@@ -39,7 +41,7 @@ internal sealed class Invocations
             return _open.GetValueOrDefault(id).Invocation;
     }
 
-    /// <summary>Removes one; null if it has ended before.</summary>
+    /// <summary>Removes and returns an invocation. Returns null if it was already removed.</summary>
     public Invocation? Take(string id)
     {
         lock (_lock)
@@ -51,7 +53,7 @@ internal sealed class Invocations
         }
     }
 
-    /// <summary>Ends all that another server has asked for, without an answer.</summary>
+    /// <summary>Completes all invocations of the given server without a result.</summary>
     public void EndThoseOf(PeerId asker)
     {
         string[] ids;
@@ -62,9 +64,9 @@ internal sealed class Invocations
     }
 }
 
-/// <summary>One of them.</summary>
-/// <param name="Client">Who shall answer.</param>
-/// <param name="Type">Of the result. What another server has asked for stays raw: only that one knows the type.</param>
-/// <param name="Asker">That server; null = this one.</param>
-/// <param name="End">Takes the answer, or null if there will be none. Called once, by whoever has taken the invocation.</param>
+/// <summary>An invocation that is waiting for a client's result.</summary>
+/// <param name="Client">The invoked client.</param>
+/// <param name="Type">The result type. A result for another server stays raw, because only that server knows the type.</param>
+/// <param name="Asker">The invoking server, or null for this server.</param>
+/// <param name="End">Receives the result, or null if there will be none. Called once, by the caller that removed the invocation.</param>
 internal sealed record Invocation(HubClient Client, Type Type, PeerId? Asker, Action<CompletionMessage?> End);

@@ -7,7 +7,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.AspNetCore.SignalR;
 
-/// <content>Results of clients. What goes wrong is thrown as the same types as without a backplane.</content>
+/// <content>Client results. Failures throw the same exception types as without a backplane.</content>
 internal sealed partial class MosaikHubLifetimeManager<THub>
 {
     public override async Task<T> InvokeConnectionAsync<T>(string connectionId, string methodName, object?[] args, CancellationToken cancellationToken)
@@ -28,7 +28,7 @@ internal sealed partial class MosaikHubLifetimeManager<THub>
         if (answer is null)
             throw new IOException($"Connection '{SettingText.Visible(connectionId)}' disconnected.");
         return answer.HasResult
-            ? (T)answer.Result! // null where the client has said so
+            ? (T)answer.Result! // null if the client returned null
             : throw new HubException(answer.Error ?? $"The client completed '{methodName}' without a result.");
     }
 
@@ -38,7 +38,7 @@ internal sealed partial class MosaikHubLifetimeManager<THub>
     public override Task SetConnectionResultAsync(string connectionId, CompletionMessage result)
     {
         if (result.InvocationId is not { } id || _invocations.Find(id) is not { } invocation)
-            return Task.CompletedTask; // it was cancelled
+            return Task.CompletedTask; // the invocation was cancelled
         if (invocation.Client.Id != connectionId)
             throw new InvalidOperationException(
                 $"Connection '{connectionId}' sent a result for invocation '{id}', which belongs to another connection.");

@@ -10,8 +10,8 @@ using Mosaik.Waiting;
 namespace Mosaik.AspNetCore.SignalR;
 
 /// <summary>
-/// A hub on several servers. A message is written once for each hub protocol, handed to the clients here, and sent to the servers that
-/// subscribe to one of its connections, groups or users.
+/// Manages a hub that spans several servers. A message is serialized once per hub protocol, delivered to the local clients, and sent to the
+/// servers that subscribe to one of its connections, groups or users.
 /// </summary>
 internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManager<THub>, IAsyncDisposable, IDisposable
     where THub : Hub
@@ -68,7 +68,7 @@ internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManage
     {
         ArgumentNullException.ThrowIfNull(connectionId);
 
-        // Who sends to one client alone may as well go at its pace.
+        // A send to a single local client can apply that client's backpressure, because it delays no other client.
         return Clients.Find(connectionId) is { } client
             ? client.Connection.WriteAsync(new InvocationMessage(methodName, args), cancellationToken).AsTask()
             : SendAsync(HubDatumKind.Connections, [HubNames.Canonical(connectionId)], [], methodName, args, cancellationToken);
@@ -109,7 +109,7 @@ internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManage
     /// <inheritdoc/>
     public ValueTask DisposeAsync() => Backplane.DisposeAsync();
 
-    /// <summary>Each once. Null, as of a user who has not signed in, names nobody.</summary>
+    /// <summary>Returns the distinct canonical names. Skips null, such as the id of an anonymous user.</summary>
     private static IReadOnlyList<string> Names(IReadOnlyList<string?> names) =>
         names.Count == 0 ? [] : [.. names.OfType<string>().Select(HubNames.Canonical).Distinct(StringComparer.Ordinal)];
 
@@ -145,11 +145,11 @@ internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManage
         var datum = new HubDatum(kind, targets, excluded, PayloadsOf(new InvocationMessage(method, args)));
         var telling = Backplane.TellAsync(datum, cancellationToken);
         if (!telling.IsFaulted)
-            Clients.Deliver(datum); // what is too large for the others is for nobody
+            Clients.Deliver(datum); // a message that is too large for the backplane is not delivered locally either
         return telling;
     }
 
-    /// <summary>As without a backplane, a connection that does not exist is no error: it may have ended a moment ago.</summary>
+    /// <summary>As without a backplane, an unknown connection is not an error, because it may have just closed.</summary>
     private async Task SetMemberAsync(string connectionId, string groupName, bool isMember, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(connectionId);

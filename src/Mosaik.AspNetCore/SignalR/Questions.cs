@@ -3,8 +3,8 @@ using Mosaik.Waiting;
 
 namespace Mosaik.AspNetCore.SignalR;
 
-/// <summary>What this server has asked the others about a connection that is not here, and waits for. Thread-safe.</summary>
-/// <param name="lastCall">Above the numbers of this node's earlier runs, whose answers may still come.</param>
+/// <summary>The pending requests of this server about connections on other servers. Thread-safe.</summary>
+/// <param name="lastCall">The initial request id. It must exceed the ids of this node's earlier runs, whose responses may still arrive.</param>
 internal sealed class Questions(ulong lastCall)
 {
     private const int Capacity = 100_000;
@@ -17,10 +17,10 @@ internal sealed class Questions(ulong lastCall)
     /// <summary>Whether <see cref="Close"/> was called.</summary>
     public bool IsClosed => _isClosed;
 
-    /// <summary>A number that no question and no invocation of this node has had.</summary>
+    /// <summary>Returns a new id for a request or an invocation.</summary>
     public ulong NextCall() => Interlocked.Increment(ref _lastCall);
 
-    /// <summary>A question to some servers. Its asker has to <see cref="Remove"/> it.</summary>
+    /// <summary>Registers a request to the given servers. The caller must <see cref="Remove"/> it.</summary>
     public Question Add(List<(PeerId Peer, bool IsLikely)> servers)
     {
         var question = new Question(NextCall(), servers);
@@ -44,21 +44,21 @@ internal sealed class Questions(ulong lastCall)
             _open.Remove(question.Call);
     }
 
-    /// <summary>The servers that have not answered a question.</summary>
+    /// <summary>Returns the servers that have not responded to a request.</summary>
     public PeerId[] SilentOf(Question question)
     {
         lock (_lock)
             return [.. question.Silent];
     }
 
-    /// <summary>The servers that have taken a question and have not sent its result.</summary>
+    /// <summary>Returns the servers that have accepted a request and have not sent its result.</summary>
     public HashSet<PeerId> OwnersOfPendingResults()
     {
         lock (_lock)
             return [.. _open.Values.Where(static open => open.Owner is not null && !open.Result.IsCompleted).Select(static open => open.Owner.GetValueOrDefault())];
     }
 
-    /// <summary>Ends the waits for the results that a server owes, because it has crashed or is unreachable.</summary>
+    /// <summary>Aborts the waits for results from a server that has crashed or is unreachable.</summary>
     public void OnOwnerLost(PeerId server)
     {
         lock (_lock)
@@ -75,7 +75,6 @@ internal sealed class Questions(ulong lastCall)
             GiveUpOn(server, question, isUnconfirmed: !hasLeft);
     }
 
-    /// <summary>A server has answered this one.</summary>
     public void OnAnswer(PeerId from, HubDatum answer)
     {
         lock (_lock)
@@ -95,7 +94,7 @@ internal sealed class Questions(ulong lastCall)
         }
     }
 
-    /// <summary>What a server has answered may be lost, most likely with that server and its connections.</summary>
+    /// <summary>Stops waiting for a server whose responses may be lost, most likely because it has crashed.</summary>
     public void OnGap(PeerId from)
     {
         lock (_lock)
@@ -105,7 +104,7 @@ internal sealed class Questions(ulong lastCall)
         }
     }
 
-    /// <summary>Nobody is heard any more.</summary>
+    /// <summary>Completes all requests, because no more responses can arrive.</summary>
     public void Close()
     {
         lock (_lock)
@@ -138,30 +137,31 @@ internal sealed class Questions(ulong lastCall)
     }
 }
 
-/// <summary>One of them.</summary>
+/// <summary>A request about a connection on another server.</summary>
 internal sealed class Question(ulong call, List<(PeerId Peer, bool IsLikely)> servers)
 {
     public ulong Call => call;
 
-    /// <summary>The servers that are asked.</summary>
     public IReadOnlyList<PeerId> Asked { get; } = [.. servers.Select(static server => server.Peer).Distinct()];
 
-    /// <summary>The servers that became unreachable before they answered. It does not change once <see cref="IsTaken"/> has completed.</summary>
+    /// <summary>
+    /// The servers that became unreachable before they responded. The list does not change after <see cref="IsTaken"/> has completed.
+    /// </summary>
     public List<PeerId> Unconfirmed { get; } = [];
 
-    /// <summary>Those that may still have the connection. Under the lock of all questions.</summary>
+    /// <summary>The servers that may still have the connection. Guarded by the lock of <see cref="Questions"/>.</summary>
     public HashSet<PeerId> Silent { get; } = [.. servers.Select(static server => server.Peer)];
 
-    /// <summary>The one that has it; as above.</summary>
+    /// <summary>The server that has the connection. Guarded by the same lock.</summary>
     public PeerId? Owner { get; set; }
 
     /// <summary>Whether <see cref="Result"/> is null because the owner became unreachable. It is set before the result.</summary>
     public bool IsOwnerLost { get; set; }
 
-    /// <summary>Whether a server has the connection, and has done what was asked.</summary>
+    /// <summary>Whether a server has the connection and has performed the operation.</summary>
     public Completion<bool> IsTaken { get; } = new();
 
-    /// <summary>What the client has answered to an invocation; null = it never will.</summary>
+    /// <summary>The client's result of an invocation, or null if there will be none.</summary>
     public Completion<HubPayload?> Result { get; } = new();
 
     /// <summary>Whether the server's last known connections include this one, or it does not announce its connections.</summary>

@@ -23,9 +23,9 @@ internal sealed class SignalRMetrics
         TagList Result(string result) => [.. labels, new("result", result)];
     }
 
-    /// <summary>A call throws, because the server that has the connection does not respond.</summary>
+    /// <summary>Counts a call that throws because the server that has the connection does not respond.</summary>
     public void Failed() => _unconfirmed.Add(1, _failed);
 
-    /// <summary>A connection is treated as closed, although some server could not be asked.</summary>
+    /// <summary>Counts a connection that is treated as closed, although some server could not be asked.</summary>
     public void AssumedClosed() => _unconfirmed.Add(1, _assumedClosed);
 }

@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Aspire.Driver;
 
-/// <summary>Keeps the first contact of a network for as long as the AppHost runs, and shows it in the dashboard.</summary>
+/// <summary>Runs the seed node of a network for the lifetime of the AppHost, and shows it in the Aspire dashboard.</summary>
 internal sealed partial class ContactService(MosaikResource resource, ResourceNotificationService notifications, ResourceLoggerService loggers)
     : BackgroundService
 {

@@ -5,8 +5,8 @@ using Mosaik.Networking;
 namespace Mosaik.Aspire.Driver;
 
 /// <summary>
-/// The node of the AppHost, which replicas meet first: they have neither fixed ports nor a name there. It takes part in nothing else.
-/// Thread-safe.
+/// The AppHost's node, through which replicas discover each other, because they have no fixed ports or DNS name when run locally. It has no
+/// other role. Thread-safe.
 /// </summary>
 internal sealed class FirstContact(string network, ParameterResource key) : IAsyncDisposable
 {
@@ -14,7 +14,7 @@ internal sealed class FirstContact(string network, ParameterResource key) : IAsy
     private readonly CancellationTokenSource _end = new();
     private Task<Network>? _node;
 
-    /// <summary>Where it is; the first call starts it, as soon as the key has a value.</summary>
+    /// <summary>Returns the node's address. The first call starts the node as soon as the key has a value.</summary>
     public async Task<string> AddressAsync(CancellationToken cancellationToken)
     {
         Task<Network> node;
@@ -31,7 +31,7 @@ internal sealed class FirstContact(string network, ParameterResource key) : IAsy
             node = _node;
         if (node is null)
             return;
-        await ((Task)node).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // who waited for it was told
+        await ((Task)node).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // the callers of AddressAsync observe a failure
         if (node.IsCompletedSuccessfully)
             await (await node.ConfigureAwait(false)).DisposeAsync().ConfigureAwait(false);
     }

@@ -2,7 +2,7 @@ using Aspire.Hosting.ApplicationModel;
 
 namespace Mosaik.Aspire.Driver;
 
-/// <summary>Finds out what a deployment target lacks for a network (docs/web/aspire.md#publishing).</summary>
+/// <summary>Detects deployment targets that need extra setup for Mosaik or do not support it (docs/web/aspire.md#publishing).</summary>
 /// <remarks>The targets are recognized by the names of their types, so that an AppHost needs only the package of its own target.</remarks>
 internal static class PublishTargets
 {

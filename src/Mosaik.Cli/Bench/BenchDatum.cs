@@ -2,19 +2,15 @@ using System.Buffers.Binary;
 
 namespace Mosaik.Cli.Bench;
 
-/// <summary>
-/// The first bytes of a datum of <c>mosaik bench streams</c>: its number, when it was to be sent, and whether it
-/// counts.
-/// </summary>
+/// <summary>The header of a <c>mosaik bench streams</c> message: its sequence number, scheduled send time and phase.</summary>
 internal static class BenchDatum
 {
-    /// <summary>No datum is shorter.</summary>
     public const int MinLength = 17;
 
-    /// <summary>The last datum of a run.</summary>
+    /// <summary>The phase of the last message of a run.</summary>
     public const byte End = 2;
 
-    /// <summary>A datum that is measured.</summary>
+    /// <summary>The phase of the messages after the warm-up.</summary>
     public const byte Measured = 1;
 
     public static void Write(Span<byte> datum, long number, long timestamp, byte phase)

@@ -3,7 +3,7 @@ using Mosaik.Streams;
 
 namespace Mosaik.Cli.Bench;
 
-/// <summary>Receives one run, and checks that every datum came, once and in order.</summary>
+/// <summary>Receives one benchmark run, and checks that every message arrives exactly once and in order.</summary>
 internal sealed class BenchReceiver(Consumer<byte[]> consumer)
 {
     private const int MaxLatencies = 20_000_000;
@@ -15,7 +15,6 @@ internal sealed class BenchReceiver(Consumer<byte[]> consumer)
     private long _bytes;
     private TimeSpan _cpu;
 
-    /// <summary>What was received, when the run has ended.</summary>
     public async Task<BenchResult> RunAsync(CancellationToken cancellation)
     {
         long next = -1;

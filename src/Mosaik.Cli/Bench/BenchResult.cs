@@ -3,19 +3,19 @@ using System.Text.Json;
 
 namespace Mosaik.Cli.Bench;
 
-/// <summary>What a receiver has measured.</summary>
-/// <param name="Datums">How many.</param>
-/// <param name="Seconds">From the first to the last.</param>
-/// <param name="Rate">Per second.</param>
-/// <param name="MegabytesPerSecond">Payload.</param>
-/// <param name="ReceiverCpuUs">Processor time of the receiving process per datum.</param>
-/// <param name="P50Us">Median time from when a datum was to be sent to its receipt; on one machine only.</param>
-/// <param name="P99Us">99th percentile.</param>
-/// <param name="MaxUs">The longest.</param>
+/// <summary>The receiver's measurements of one run.</summary>
+/// <param name="Datums">The number of messages.</param>
+/// <param name="Seconds">The time from the first message to the last.</param>
+/// <param name="Rate">The messages per second.</param>
+/// <param name="MegabytesPerSecond">The payload throughput.</param>
+/// <param name="ReceiverCpuUs">The receiver's CPU time per message, in microseconds.</param>
+/// <param name="P50Us">The median latency from the scheduled send time to receipt. Valid only on a single host.</param>
+/// <param name="P99Us">The 99th percentile latency.</param>
+/// <param name="MaxUs">The maximum latency.</param>
 internal sealed record BenchResult(
     long Datums, double Seconds, double Rate, double MegabytesPerSecond, double ReceiverCpuUs, double P50Us, double P99Us, double MaxUs)
 {
-    /// <summary>Reads the line of <see cref="ToJson"/>.</summary>
+    /// <summary>Parses the output of <see cref="ToJson"/>.</summary>
     public static BenchResult Parse(string line)
     {
         using var document = JsonDocument.Parse(line);
@@ -27,13 +27,12 @@ internal sealed record BenchResult(
         double Number(string name) => root.GetProperty(name).GetDouble();
     }
 
-    /// <summary>One JSON object; times of arrival only where both clocks are the same.</summary>
+    /// <summary>Formats the result as a JSON object. Latencies are included only if the sender and receiver share a clock.</summary>
     public string ToJson(double? senderCpuUs, bool isOneMachine) => JsonLine.Of(
         ("datums", Datums), ("seconds", Seconds), ("rate", Rate), ("megabytesPerSecond", MegabytesPerSecond),
         ("senderCpuUs", senderCpuUs), ("receiverCpuUs", ReceiverCpuUs),
         ("p50Us", isOneMachine ? P50Us : null), ("p99Us", isOneMachine ? P99Us : null), ("maxUs", isOneMachine ? MaxUs : null));
 
-    /// <summary>The same for people.</summary>
     public string ToText(double? senderCpuUs, bool showsLatency)
     {
         var sender = senderCpuUs is { } cpu ? string.Create(CultureInfo.InvariantCulture, $"sender {cpu:0.00} us, ") : "";

@@ -4,7 +4,7 @@ using Mosaik.Streams;
 namespace Mosaik.Cli.Bench;
 
 /// <summary>
-/// Sends as fast as the receiver takes it, or by a schedule that waits for nobody; first unmeasured, then measured.
+/// Sends benchmark messages as fast as the receiver reads, or on a fixed (open-loop) schedule. A warm-up precedes the measurement.
 /// </summary>
 internal sealed class BenchSender(Producer<byte[]> producer, int size, int rate)
 {
@@ -14,8 +14,8 @@ internal sealed class BenchSender(Producer<byte[]> producer, int size, int rate)
     private readonly byte[] _datum = new byte[size];
     private long _number;
 
-    /// <summary>Runs, and waits until everything has arrived.</summary>
-    /// <returns>The processor time per measured datum, in microseconds.</returns>
+    /// <summary>Runs the benchmark, and waits until all messages have arrived.</summary>
+    /// <returns>The CPU time per measured message, in microseconds.</returns>
     public async Task<double> RunAsync(TimeSpan duration, CancellationToken cancellation)
     {
         await SendAsync(WarmUp, 0, cancellation).ConfigureAwait(false);
@@ -39,7 +39,8 @@ internal sealed class BenchSender(Producer<byte[]> producer, int size, int rate)
             var now = Stopwatch.GetTimestamp();
             if (rate > 0 && start + (long)(i * ticksPerDatum) > now)
             {
-                // Datums that become due in a pause are due when it ends; those that wait behind a slow send are late.
+                // Messages that become due during the delay are stamped with its end, so that the delay is not measured as latency. Waiting
+                // behind a slow send is.
                 await Task.Delay(Tick, cancellation).ConfigureAwait(false);
                 var end = Stopwatch.GetTimestamp();
                 while (start + (long)(i * ticksPerDatum) <= end && Stopwatch.GetElapsedTime(start) < duration)
@@ -59,6 +60,6 @@ internal sealed class BenchSender(Producer<byte[]> producer, int size, int rate)
     private ValueTask WriteAsync(long due, byte phase, CancellationToken cancellation)
     {
         BenchDatum.Write(_datum, _number++, due, phase);
-        return producer.WriteAsync(_datum, cancellation); // encoded before it returns: nobody else is subscribed meanwhile
+        return producer.WriteAsync(_datum, cancellation); // the buffer is reusable: with one subscriber, it is encoded before this returns
     }
 }

@@ -10,7 +10,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Cluster;
 
-/// <summary><c>mosaik cluster …</c>: the options and steps that the repairs of a running cluster share.</summary>
+/// <summary><c>mosaik cluster …</c>: the options and steps shared by the commands that repair a running cluster.</summary>
 internal static class ClusterCommands
 {
     public static readonly SecretOption Key = new(

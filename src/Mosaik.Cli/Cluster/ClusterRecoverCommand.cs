@@ -79,6 +79,6 @@ internal static class ClusterRecoverCommand
         }
     }
 
-    /// <summary>The plan for one group, with its survivor or else any member, and the reason why it is skipped.</summary>
+    /// <summary>The plan for one group. Member is the survivor, or any member if there is none. A group that has a Blocker is skipped.</summary>
     private sealed record Step(MemberReport Member, RecoveryPlan Plan, string? Obstacle);
 }

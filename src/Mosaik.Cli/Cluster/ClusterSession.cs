@@ -11,7 +11,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Cluster;
 
-/// <summary>Finds the running nodes of a network, and asks them about their groups with a quorum.</summary>
+/// <summary>Finds the running nodes of a network, and queries the state of their quorum-based groups.</summary>
 internal sealed class ClusterSession(Node node, TimeSpan wait, UniqueId? secret, GroupKey? groupKey) : IAsyncDisposable
 {
     private readonly Watcher _watcher = node.Network.Monitor.Watch(new WatchSettings { Interval = TimeSpan.FromMilliseconds(200) });
@@ -26,7 +26,7 @@ internal sealed class ClusterSession(Node node, TimeSpan wait, UniqueId? secret,
 
     public string NameOf(PeerId peer) => _watcher.Picture.NameOf(peer);
 
-    /// <summary>Whether a word is the name of a node, or at least six digits of its id.</summary>
+    /// <summary>Whether the text is the name of a node, or at least six digits of its id.</summary>
     public bool IsNamed(PeerId peer, string word) => NameOf(peer) == word || (word.Length >= 6 && $"{peer}".StartsWith(word, StringComparison.OrdinalIgnoreCase));
 
     /// <summary>Returns the reports of each group that has this name or id, or of all groups.</summary>
@@ -51,7 +51,7 @@ internal sealed class ClusterSession(Node node, TimeSpan wait, UniqueId? secret,
             }
             catch (Exception error) when (error is LinkException or MosaikTimeoutException)
             {
-                return null; // ObstacleOf reports the node for each group that it belongs to
+                return null; // BlockerOf reports the node for each group that it belongs to
             }
         }
     }
@@ -70,7 +70,7 @@ internal sealed class ClusterSession(Node node, TimeSpan wait, UniqueId? secret,
         return true;
     }
 
-    /// <summary>Why this command must not change a group, as a clause; null if it may.</summary>
+    /// <summary>Returns the reason why this command must not change a group, or null if it may.</summary>
     public string? ObstacleOf(MemberReport member)
     {
         if (member.Has(MemberFacts.NeedsTicket))
@@ -78,7 +78,7 @@ internal sealed class ClusterSession(Node node, TimeSpan wait, UniqueId? secret,
         if (member.KeyCheck is not null && KeyOf(member) is null)
             return "its secret is missing or wrong; pass --collection-secret-file or --group-key-file";
 
-        // Such a member may have a quorum or later writes, and an earlier version would not yield to the new history.
+        // An unresponsive member may have a quorum or later writes, and an earlier version would not adopt the new history.
         return node.Network.Discovery.Catalog.PeersOf(member.Group).FirstOrDefault(peer => _mute.Contains(peer.Id)) is { } mute
             ? $"its member {NameOf(mute.Id)} is running, but is unreachable, has an earlier version or has SharesStatus disabled; correct that, or stop it"
             : null;

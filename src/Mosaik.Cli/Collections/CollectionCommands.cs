@@ -14,8 +14,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Cli.Collections;
 
 /// <summary>
-/// <c>mosaik map get|set|remove|dump|watch NAME …</c>, and the like for the other kinds: a look into a running system, and a
-/// way to repair a value.
+/// <c>mosaik map get|set|remove|dump|watch NAME …</c> and the equivalent commands for other collections, which inspect and repair the data
+/// of a running system.
 /// </summary>
 internal static class CollectionCommands
 {
@@ -23,7 +23,7 @@ internal static class CollectionCommands
         "--collection-secret", "MOSAIK_COLLECTION_SECRET", SettingText.Read,
         "The collection secret, if the members use one (CollectionOptions.Secret). Default: none.");
 
-    // Equal numbers have several encodings, NaN equals nothing, and their order is not the same everywhere.
+    // Floats cannot be keys: equal numbers have several encodings, NaN equals nothing, and their order differs between implementations.
     private const string NoKey = "f64";
 
     private static readonly Option<string> Key = TypeOption(
@@ -75,7 +75,7 @@ internal static class CollectionCommands
         File = GroupCommands.Word("FILE", "A file with one JSON object per line, as 'export' writes it, or - for stdin."),
     };
 
-    /// <summary>All of them.</summary>
+    /// <summary>Creates one command per kind of collection.</summary>
     public static IEnumerable<Command> Create()
     {
         yield return Create("map", "Reads or changes a replicated map.", [Key, Value],
@@ -214,7 +214,10 @@ internal static class CollectionCommands
         return await StaleExport.TryRunAsync(session, CollectionShape.KindOf(kind), node.Parsed.GetRequiredValue(Name), cancellation).ConfigureAwait(false);
     }
 
-    /// <summary>A command that is not a member needs one: a value that is written to nobody would be gone with this process.</summary>
+    /// <summary>
+    /// Determines the types and safety mode. Without <c>--member</c>, waits for an existing member, because a write would otherwise be lost
+    /// on exit.
+    /// </summary>
     private static async Task<(CollectionShape Shape, Safety Safety)> FindAsync(
         Node node, string kind, string title, UniqueId? secret, TimeSpan wait, CancellationToken limit, CancellationToken cancellation)
     {
@@ -263,7 +266,7 @@ internal static class CollectionCommands
             TypeNames = shape.WireNames,
             Format = JsonForm.IsFormat(shape.WireNames[^1]) ? RawBytes.Format : DatumFormat.Postcard,
             MaxCommandBytes = RaftWire.MaxCommand,
-            // A visitor that leads could begin a second, empty one.
+            // If a temporary client became the leader, it could bootstrap a second, empty collection.
             Preference = isMember ? LeadershipPreference.Normal : LeadershipPreference.Observer,
         };
         return new CollectionOpener(
@@ -283,7 +286,7 @@ internal static class CollectionCommands
         _ => (Value, "string"),
     };
 
-    /// <summary>The type of an argument; null if the command line names one that does not exist, which is told elsewhere.</summary>
+    /// <summary>Returns the type of an argument, or null for an unknown type name, which the parser reports.</summary>
     private static TextType? TypeOf(CommandResult result, string argument)
     {
         var (option, otherwise) = OptionOf(argument);
@@ -294,7 +297,7 @@ internal static class CollectionCommands
     {
         try
         {
-            return SafetyText.Parse(result.Tokens[0].Value); // one is required
+            return SafetyText.Parse(result.Tokens[0].Value); // the option requires one value
         }
         catch (FormatException error)
         {
@@ -310,7 +313,7 @@ internal static class CollectionCommands
         return option;
     }
 
-    /// <summary>What can be done with a kind.</summary>
+    /// <summary>A subcommand of a collection command, such as <c>get</c>.</summary>
     private sealed record Verb(string Name, string Description, string[] Arguments)
     {
         /// <summary>Whether it changes the collection.</summary>

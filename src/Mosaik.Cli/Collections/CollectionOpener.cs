@@ -3,12 +3,14 @@ using Mosaik.Collections.Protocol;
 
 namespace Mosaik.Cli.Collections;
 
-/// <summary>Opens a collection of a kind whose types are named on the command line, one type after the other.</summary>
+/// <summary>
+/// Opens a collection whose types are known only at run time. Each visitor binds one generic type argument and passes it to the next.
+/// </summary>
 /// <param name="Collections">The node's collections.</param>
-/// <param name="Name">Its name.</param>
-/// <param name="Options">Its options.</param>
-/// <param name="Capacity">How many entries a queue has at most.</param>
-/// <param name="IsWriter">Whether it is written to.</param>
+/// <param name="Name">The name of the collection.</param>
+/// <param name="Options">The options of the collection.</param>
+/// <param name="Capacity">The maximum number of entries in a queue.</param>
+/// <param name="IsWriter">Whether to open the collection for writing.</param>
 internal sealed record CollectionOpener(
     NetworkCollections Collections, string Name, CollectionOptions Options, ulong Capacity, bool IsWriter)
 {
@@ -18,7 +20,6 @@ internal sealed record CollectionOpener(
     /// <summary>The lifetime of a row that is set in a table.</summary>
     public RowLifetime Lifetime { get; init; }
 
-    /// <summary>Opens it.</summary>
     public TextCollection Open(CollectionShape shape) => shape.Types switch
     {
         [var key, var value] => key.Then(new MapKey(this, value, shape.Kind == CollectionKind.Table)),

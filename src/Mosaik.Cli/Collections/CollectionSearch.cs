@@ -8,10 +8,12 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Collections;
 
-/// <summary>Finds the types and the safety mode of a collection in what its members announce (docs/protocol/definitions.md#announcements).</summary>
+/// <summary>
+/// Finds the types and the safety mode of a collection in its members' announcements (docs/protocol/definitions.md#announcements).
+/// </summary>
 /// <param name="node">The command's node.</param>
 /// <param name="name">The name of the collection.</param>
-/// <param name="assumed">The types on the command line, or their defaults. Members that announce no types are found by these.</param>
+/// <param name="assumed">The types on the command line, or their defaults. They are used to find members that announce no types.</param>
 /// <param name="isGiven">For each type, whether the command line names it, so that no other is accepted.</param>
 internal sealed class CollectionSearch(Node node, string name, CollectionShape assumed, bool[] isGiven)
 {
@@ -24,7 +26,7 @@ internal sealed class CollectionSearch(Node node, string name, CollectionShape a
     /// <summary>The capacity of a queue.</summary>
     public ulong Capacity { get; init; }
 
-    /// <summary>What a member has announced under the name, if the command could not open that.</summary>
+    /// <summary>Describes a collection of the same name that the command cannot open, if a member has announced one.</summary>
     public string? Mismatch { get; private set; }
 
     private GroupKey Key => CollectionKind.KeyOf(StoreId.From(name), Secret);

@@ -21,7 +21,7 @@ internal sealed record CollectionShape(CollectionKind Kind, TextType[] Types)
     /// <summary>The names of the types in the collection's identity.</summary>
     public string[] WireNames => Array.ConvertAll(Types, static type => type.WireName);
 
-    /// <summary>Whether the CLI has all the types itself.</summary>
+    /// <summary>Whether all types are built into the CLI.</summary>
     public bool IsPlain => !Array.Exists(Types, static type => type is RawType);
 
     /// <summary>The kind that a command works on.</summary>
@@ -34,9 +34,9 @@ internal sealed record CollectionShape(CollectionKind Kind, TextType[] Types)
         : kind == CollectionKind.Set ? ["element"]
         : ["value"];
 
-    /// <summary>Reads a description such as "map of u64, shop::Order"; null if it is not that of a collection.</summary>
-    /// <param name="description">What a member announces, or what its directory records.</param>
-    /// <param name="typeOf">The type with a wire name.</param>
+    /// <summary>Parses a description such as "map of u64, shop::Order". Returns null if it does not describe a collection.</summary>
+    /// <param name="description">The description from a member's announcement or data directory.</param>
+    /// <param name="typeOf">Resolves a wire name to a type.</param>
     public static CollectionShape? Parse(string description, Func<string, TextType> typeOf) =>
         description.Split(" of ", 2) is [var name, var types] && Array.Find(Kinds, kind => kind.Name == name) is { } kind
         && NamedLayout.Split(types) is var names && names.Length == RolesOf(kind).Length
@@ -47,7 +47,7 @@ internal sealed record CollectionShape(CollectionKind Kind, TextType[] Types)
     public TextRow RowOf(Func<int, byte[]> part, long expiresAt) => new(
         [.. Types.Cast<RawType>().Select((type, i) => type.Show(Kind == CollectionKind.Vec ? "element" : Roles[i], new(part(i)))), .. TextPart.ExpiryOf(expiresAt)]);
 
-    /// <summary>Gives the application's types their JSON forms.</summary>
+    /// <summary>Sets the JSON conversion of each application-defined type.</summary>
     /// <param name="layout">The layout of the collection; null if it has none.</param>
     public void Describe(Layout? layout)
     {

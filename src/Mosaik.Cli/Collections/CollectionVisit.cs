@@ -6,14 +6,14 @@ namespace Mosaik.Cli.Collections;
 /// <summary>Prints the items of an open collection.</summary>
 internal sealed class CollectionVisit(Node node, string title, TextCollection collection)
 {
-    /// <summary>Writes everything.</summary>
+    /// <summary>Prints all items.</summary>
     public void Dump()
     {
         foreach (var row in collection.Rows)
             Console.WriteLine(TextOf(row));
     }
 
-    /// <summary>Writes one item; fails when it is not there.</summary>
+    /// <summary>Prints one item, or throws if it does not exist.</summary>
     public int Show(string key)
     {
         if (collection.Find(key) is not { } row)
@@ -24,7 +24,7 @@ internal sealed class CollectionVisit(Node node, string title, TextCollection co
         return ExitCode.Success;
     }
 
-    /// <summary>Writes everything, then every change, until the command is ended.</summary>
+    /// <summary>Prints all items and then every change, until the command is stopped.</summary>
     public async Task WatchAsync(CancellationToken cancellation)
     {
         await foreach (var change in collection.WatchAsync(cancellation).ConfigureAwait(false))

@@ -17,7 +17,7 @@ internal static class ItemExport
     /// <summary>Writes the rows to the destination on the command line.</summary>
     /// <param name="parsed">The command line.</param>
     /// <param name="rows">The items of one snapshot.</param>
-    /// <param name="total">About how many there are.</param>
+    /// <param name="total">The approximate number of items.</param>
     /// <param name="cancellation">Stops the export, which then leaves no file.</param>
     public static void Write(ParseResult parsed, IEnumerable<TextRow> rows, int total, CancellationToken cancellation)
     {

@@ -12,10 +12,10 @@ namespace Mosaik.Cli.Collections;
 /// <param name="errors">Where the progress bar is drawn.</param>
 internal sealed class ItemImport(string source, ReadOnlyMemory<byte> content, TextWriter errors)
 {
-    /// <summary>The longest line. Its item fits into one command.</summary>
+    /// <summary>The maximum line length, chosen so that an item fits into one command.</summary>
     public const int MaxLineBytes = 32 * 1024 * 1024;
 
-    /// <summary>The longest file. It is held in memory, because stdin cannot be read again after the check.</summary>
+    /// <summary>The maximum file size. The file is held in memory, because stdin cannot be read again after the check.</summary>
     public const int MaxFileBytes = 1024 * 1024 * 1024;
 
     private const int BatchBytes = 1024 * 1024;

@@ -5,10 +5,10 @@ using Mosaik.Primitives;
 namespace Mosaik.Cli.Collections;
 
 /// <summary>A string, number or boolean type that the command line can name.</summary>
-/// <param name="name">Its name on the command line.</param>
-/// <param name="form">What its values look like.</param>
-/// <param name="parse">The value of a text, or null.</param>
-/// <param name="format">The text of a value.</param>
+/// <param name="name">The name of the type on the command line.</param>
+/// <param name="form">Describes the valid values, for error messages.</param>
+/// <param name="parse">Parses a value, or returns null if the text is invalid.</param>
+/// <param name="format">Formats a value.</param>
 internal sealed class PlainType<T>(string name, string form, Func<string, object?> parse, Func<T, string> format) : TextType<T>(name, WireNames.Of<T>())
     where T : notnull
 {

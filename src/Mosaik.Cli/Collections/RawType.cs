@@ -4,11 +4,11 @@ using Mosaik.Collections.Json;
 
 namespace Mosaik.Cli.Collections;
 
-/// <summary>A type of the application, whose values are shown and given as JSON, or in Base64 where that is not possible.</summary>
+/// <summary>An application-defined type, whose values are printed and parsed as JSON, or as Base64 where that is not possible.</summary>
 /// <param name="wireName">The name of the type in the collection's identity.</param>
 internal sealed class RawType(string wireName) : TextType<RawBytes>(wireName, wireName)
 {
-    /// <summary>Ends the name of a JSON field that has the bytes of a key or value.</summary>
+    /// <summary>The name suffix of a JSON field that contains the raw bytes of a key or value.</summary>
     public const string Base64Suffix = "Base64";
 
     private const string Base64Prefix = "base64:";

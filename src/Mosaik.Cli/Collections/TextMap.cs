@@ -3,7 +3,7 @@ using Mosaik.Collections;
 
 namespace Mosaik.Cli.Collections;
 
-/// <summary><c>mosaik map</c>.</summary>
+/// <summary>Adapts a map for <c>mosaik map</c>.</summary>
 internal sealed class TextMap<TKey, TValue>(MapReader<TKey, TValue> map, TextType<TKey> keys, TextType<TValue> values) : TextCollection(map)
     where TKey : notnull
     where TValue : notnull
@@ -18,7 +18,7 @@ internal sealed class TextMap<TKey, TValue>(MapReader<TKey, TValue> map, TextTyp
 
     public override ValueTask<Revision> WriteAsync(string verb, string[] arguments, CancellationToken cancellation)
     {
-        var writer = (Map<TKey, TValue>)map; // opened so for what writes
+        var writer = (Map<TKey, TValue>)map; // write commands open a writer
         return verb == "set"
             ? writer.SetAsync(keys.Parse(arguments[0]), values.Parse(arguments[1]), cancellation)
             : writer.RemoveAsync(keys.Parse(arguments[0]), cancellation);
@@ -35,7 +35,7 @@ internal sealed class TextMap<TKey, TValue>(MapReader<TKey, TValue> map, TextTyp
         await foreach (var update in map.WatchAsync(cancellation).ConfigureAwait(false))
         {
             foreach (var (key, old, now) in update.Changes)
-                yield return TextChange.Of(!old.HasValue, now.HasValue, Row(key, now.HasValue ? now.Value : old.Value!)); // one is there
+                yield return TextChange.Of(!old.HasValue, now.HasValue, Row(key, now.HasValue ? now.Value : old.Value!)); // a change has at least one value
         }
     }
 

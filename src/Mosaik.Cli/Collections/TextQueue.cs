@@ -3,7 +3,7 @@ using Mosaik.Collections;
 
 namespace Mosaik.Cli.Collections;
 
-/// <summary><c>mosaik queue</c>.</summary>
+/// <summary>Adapts a priority queue for <c>mosaik queue</c>.</summary>
 internal sealed class TextQueue<TPriority, TKey, TValue>(
     PriorityQueueReader<TPriority, TKey, TValue> queue, TextType<TPriority> priorities, TextType<TKey> keys, TextType<TValue> values)
     : TextCollection(queue)
@@ -17,7 +17,7 @@ internal sealed class TextQueue<TPriority, TKey, TValue>(
 
     public override ValueTask<Revision> WriteAsync(string verb, string[] arguments, CancellationToken cancellation)
     {
-        var writer = (PriorityQueue<TPriority, TKey, TValue>)queue; // opened so for what writes
+        var writer = (PriorityQueue<TPriority, TKey, TValue>)queue; // write commands open a writer
         return verb == "set"
             ? writer.SetAsync(priorities.Parse(arguments[0]), keys.Parse(arguments[1]), values.Parse(arguments[2]), cancellation)
             : writer.RemoveAsync(keys.Parse(arguments[0]), cancellation);

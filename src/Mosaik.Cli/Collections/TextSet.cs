@@ -3,7 +3,7 @@ using Mosaik.Collections;
 
 namespace Mosaik.Cli.Collections;
 
-/// <summary><c>mosaik set</c>.</summary>
+/// <summary>Adapts a set for <c>mosaik set</c>.</summary>
 internal sealed class TextSet<T>(SetReader<T> set, TextType<T> elements) : TextCollection(set)
     where T : notnull
 {
@@ -13,7 +13,7 @@ internal sealed class TextSet<T>(SetReader<T> set, TextType<T> elements) : TextC
 
     public override ValueTask<Revision> WriteAsync(string verb, string[] arguments, CancellationToken cancellation)
     {
-        var writer = (Set<T>)set; // opened so for what writes
+        var writer = (Set<T>)set; // write commands open a writer
         return verb == "add"
             ? writer.AddAsync(elements.Parse(arguments[0]), cancellation)
             : writer.RemoveAsync(elements.Parse(arguments[0]), cancellation);

@@ -8,7 +8,7 @@ using Mosaik.Postcard.Layouts;
 
 namespace Mosaik.Cli.Collections;
 
-/// <summary><c>mosaik table</c>.</summary>
+/// <summary>Adapts a table for <c>mosaik table</c>.</summary>
 internal sealed class TextTableRows<TKey, TValue>(Table<TKey, TValue> table, TextType<TKey> keys, TextType<TValue> values, CollectionOpener opener)
     : TextCollection(table)
     where TKey : notnull

@@ -4,7 +4,7 @@ using System.Text.Json;
 
 namespace Mosaik.Cli.Collections;
 
-/// <summary>A type that values on the command line can have.</summary>
+/// <summary>The type of a key or value on the command line.</summary>
 internal abstract class TextType(string name, string wireName)
 {
     private static readonly TextType[] All =
@@ -21,30 +21,31 @@ internal abstract class TextType(string name, string wireName)
             "bool", "true or false", static text => bool.TryParse(text, out var value) ? value : null, static value => value ? "true" : "false"),
     ];
 
-    /// <summary>A place in a sequence.</summary>
+    /// <summary>The type of a list index.</summary>
     public static PlainType<long> Position { get; } = new(
         "index", "a non-negative integer",
         static text => long.TryParse(text, CultureInfo.InvariantCulture, out var value) && value >= 0 ? value : null, Format);
 
-    /// <summary>The names of all that a collection can have.</summary>
+    /// <summary>The names of the built-in types.</summary>
     public static string[] Names => [.. All.Select(static type => type.Name)];
 
-    /// <summary>Its name, as Rust has it.</summary>
+    /// <summary>The name on the command line, which follows Rust.</summary>
     public string Name => name;
 
-    /// <summary>Its name in the identity of a collection.</summary>
+    /// <summary>The name in the identity of a collection.</summary>
     public string WireName => wireName;
 
-    /// <summary>The type with a wire name.</summary>
     public static TextType OfWireName(string wireName) => Array.Find(All, type => type.WireName == wireName) ?? new RawType(wireName);
 
-    /// <summary>The type of a name; null if it is not one of <see cref="Names"/>.</summary>
+    /// <summary>Returns the built-in type with this name, or null.</summary>
     public static TextType? Find(string name) => Array.Find(All, type => type.Name == name);
 
-    /// <summary>Why a text is not a value of the type; null if it is one, or if only the open collection can tell.</summary>
+    /// <summary>
+    /// Returns why the text is not a valid value. Returns null if it is valid, or if checking it requires the open collection.
+    /// </summary>
     public virtual string? WhyNot(string text) => null;
 
-    /// <summary>Goes on with the type.</summary>
+    /// <summary>Calls the visitor with this type as its generic argument.</summary>
     public abstract TextCollection Then(ITypeStep step);
 
     private static PlainType<T> Whole<T>(string name)
@@ -56,20 +57,20 @@ internal abstract class TextType(string name, string wireName)
         where T : IFormattable => value.ToString(null, CultureInfo.InvariantCulture);
 }
 
-/// <summary>The same with the type itself.</summary>
-/// <param name="name">Its name in messages.</param>
-/// <param name="wireName">Its name in the identity of a collection.</param>
+/// <summary>Parses and formats the values of one type.</summary>
+/// <param name="name">The name in messages.</param>
+/// <param name="wireName">The name in the identity of a collection.</param>
 internal abstract class TextType<T>(string name, string wireName) : TextType(name, wireName)
     where T : notnull
 {
-    /// <summary>The value of an argument.</summary>
+    /// <summary>Parses a command-line argument.</summary>
     /// <exception cref="ToolException">The text is not a value of the type.</exception>
     public abstract T Parse(string text);
 
-    /// <summary>A value as a field of an item.</summary>
+    /// <summary>Formats a value as a field of an item.</summary>
     public abstract TextPart Show(string field, T value);
 
-    /// <summary>The value of a field of an imported item.</summary>
+    /// <summary>Reads a field of an imported item.</summary>
     /// <exception cref="FormatException">The field is missing, or is not a value of the type.</exception>
     public virtual T Read(JsonElement item, string field)
     {
@@ -88,15 +89,14 @@ internal abstract class TextType<T>(string name, string wireName) : TextType(nam
     /// <inheritdoc/>
     public override TextCollection Then(ITypeStep step) => step.Take(this);
 
-    /// <summary>The value of some JSON.</summary>
+    /// <summary>Converts JSON to a value.</summary>
     /// <exception cref="FormatException">The JSON is not a value of the type.</exception>
     protected abstract T FromJson(JsonElement json);
 }
 
-/// <summary>Takes a type in.</summary>
+/// <summary>Receives the static type of a <see cref="TextType"/>, to open a generic collection without reflection.</summary>
 internal interface ITypeStep
 {
-    /// <summary>Goes on with it.</summary>
     TextCollection Take<T>(TextType<T> type)
         where T : notnull;
 }

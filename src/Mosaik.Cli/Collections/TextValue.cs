@@ -3,7 +3,7 @@ using Mosaik.Collections;
 
 namespace Mosaik.Cli.Collections;
 
-/// <summary><c>mosaik register</c> and <c>mosaik once</c>.</summary>
+/// <summary>Adapts a single value for <c>mosaik register</c> and <c>mosaik once</c>.</summary>
 internal sealed class TextValue<T>(ValueReader<T> reader, TextType<T> values) : TextCollection(reader)
     where T : notnull
 {
@@ -15,7 +15,7 @@ internal sealed class TextValue<T>(ValueReader<T> reader, TextType<T> values) : 
     {
         Once<T> once => WriteAsync(once, values.Parse(arguments[0]), cancellation),
         Register<T> register when verb == "set" => register.WriteAsync(values.Parse(arguments[0]), cancellation),
-        _ => ((Register<T>)reader).ClearAsync(cancellation), // opened so for what writes
+        _ => ((Register<T>)reader).ClearAsync(cancellation), // write commands open a writer
     };
 
     public override Task ImportAsync(ItemImport import, CancellationToken cancellation)
@@ -36,7 +36,7 @@ internal sealed class TextValue<T>(ValueReader<T> reader, TextType<T> values) : 
         {
             var (old, now) = (update.Old, update.Value);
             if (old != now)
-                yield return TextChange.Of(!old.HasValue, now.HasValue, Row(now.HasValue ? now.Value : old.Value!)); // one is there
+                yield return TextChange.Of(!old.HasValue, now.HasValue, Row(now.HasValue ? now.Value : old.Value!)); // a change has at least one value
         }
     }
 

@@ -3,7 +3,7 @@ using Mosaik.Collections;
 
 namespace Mosaik.Cli.Collections;
 
-/// <summary><c>mosaik vec</c>.</summary>
+/// <summary>Adapts a list for <c>mosaik vec</c>.</summary>
 internal sealed class TextVec<T>(VecReader<T> vec, TextType<T> elements) : TextCollection(vec)
     where T : notnull
 {
@@ -13,7 +13,7 @@ internal sealed class TextVec<T>(VecReader<T> vec, TextType<T> elements) : TextC
 
     public override ValueTask<Revision> WriteAsync(string verb, string[] arguments, CancellationToken cancellation)
     {
-        var writer = (Vec<T>)vec; // opened so for what writes
+        var writer = (Vec<T>)vec; // write commands open a writer
         return verb == "push"
             ? writer.PushBackAsync(elements.Parse(arguments[0]), cancellation)
             : writer.RemoveAtAsync(IndexOf(arguments[0]), cancellation);
@@ -24,7 +24,7 @@ internal sealed class TextVec<T>(VecReader<T> vec, TextType<T> elements) : TextC
         : import.RunAsync(
             ["element"], item => elements.Read(item, "element"), items => ((Vec<T>)vec).PushBackManyAsync(items, cancellation), cancellation);
 
-    /// <summary>From the first position on that differs everything is new.</summary>
+    /// <summary>Reports every element from the first changed index onward.</summary>
     public override async IAsyncEnumerable<TextChange> WatchAsync([EnumeratorCancellation] CancellationToken cancellation)
     {
         VecSnapshot<T>? before = null;
@@ -33,7 +33,7 @@ internal sealed class TextVec<T>(VecReader<T> vec, TextType<T> elements) : TextC
             var (first, now) = (update.FirstChangedIndex ?? update.Snapshot.Count, update.Snapshot);
             for (var i = first; i < Math.Max(now.Count, before?.Count ?? 0); i++)
             {
-                var element = i < now.Count ? now[i] : before![i]; // longer than the new one, hence there
+                var element = i < now.Count ? now[i] : before![i]; // the previous snapshot is longer, so it is not null
                 yield return TextChange.Of(i >= (before?.Count ?? 0), i < now.Count, Row(i, element));
             }
 

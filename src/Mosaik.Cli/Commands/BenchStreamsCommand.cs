@@ -9,7 +9,7 @@ using Mosaik.Streams;
 
 namespace Mosaik.Cli.Commands;
 
-/// <summary><c>mosaik bench streams</c>: what a stream carries between two processes.</summary>
+/// <summary><c>mosaik bench streams</c>: measures stream throughput and latency between two processes.</summary>
 internal static class BenchStreamsCommand
 {
     private const int DefaultSize = 64;
@@ -67,7 +67,7 @@ internal static class BenchStreamsCommand
     private static NodeSettings Settings(ParseResult parsed, bool showsAddress) => new()
     {
         Network = NetworkId.From(parsed.GetRequiredValue(Network)),
-        // Without a receiver elsewhere nothing has to leave this machine.
+        // With a local receiver, listen only on loopback.
         Listen = parsed.GetValue(NodeOptions.Listen) is { Length: > 0 } given ? given
             : parsed.GetValue(NodeOptions.Peers) is { Length: > 0 } || parsed.GetValue(Receive) ? []
             : [new IPEndPoint(IPAddress.Loopback, 0)],
@@ -86,7 +86,7 @@ internal static class BenchStreamsCommand
         await using var consumer = node.Network.Streams.Consume<byte[]>(new ConsumerOptions<byte[]> { StreamId = Stream });
         var result = await new BenchReceiver(consumer).RunAsync(cancellation).ConfigureAwait(false);
 
-        // A receiver that listens on loopback has its sender on the same machine: their clocks are one.
+        // If the receiver listens on loopback, the sender is on the same host and shares its clock.
         var isOneMachine = node.Parsed.GetValue(NodeOptions.Listen) is [{ Address: var address }] && IPAddress.IsLoopback(address);
         Console.WriteLine(node.Json ? result.ToJson(null, isOneMachine) : result.ToText(null, isOneMachine));
         return ExitCode.Success;
@@ -134,7 +134,7 @@ internal static class BenchStreamsCommand
         }
     }
 
-    /// <summary>The address that the receiver tells, behind what it may have to log before.</summary>
+    /// <summary>Reads the address that the receiver prints, skipping any log lines before it.</summary>
     private static async Task<EndpointAddress> ReadAddressAsync(StreamReader errors, CancellationToken cancellation)
     {
         var last = "";
@@ -148,7 +148,9 @@ internal static class BenchStreamsCommand
         throw new ToolException($"the receiver did not start: {last}");
     }
 
-    /// <summary>Reads on, since a full pipe would stop the receiver. Its last line says why it has ended.</summary>
+    /// <summary>
+    /// Drains stderr, because a full pipe would block the receiver. Returns the last line, which says why the receiver exited.
+    /// </summary>
     private static async Task<string> ReadLastLineAsync(StreamReader errors, CancellationToken cancellation)
     {
         var last = "";
@@ -157,7 +159,7 @@ internal static class BenchStreamsCommand
         return last;
     }
 
-    /// <summary>The same program again, as the receiver, on loopback.</summary>
+    /// <summary>Starts another instance of this program as the receiver, on loopback.</summary>
     private static Process StartReceiver(ParseResult parsed)
     {
         var program = Environment.ProcessPath

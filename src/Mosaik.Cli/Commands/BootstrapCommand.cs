@@ -5,9 +5,7 @@ using Mosaik.Quic;
 
 namespace Mosaik.Cli.Commands;
 
-/// <summary>
-/// <c>mosaik bootstrap</c>: a node that does nothing but stay, so that others have a first peer to contact.
-/// </summary>
+/// <summary><c>mosaik bootstrap</c>: runs a seed node, through which other nodes join a network.</summary>
 internal static class BootstrapCommand
 {
     public const string Name = "bootstrap";
@@ -91,7 +89,7 @@ internal static class BootstrapCommand
             Tags = [.. (parsed.GetValue(Tags) ?? []).Select(Tag.From)],
         },
         LogLevel = Verbosity.LevelOf(parsed),
-        // The address comes first; what these would say before it is in the lines after it.
+        // The address must be the first line. These categories would log before it, and the startup messages repeat their information.
         Quieter = Verbosity.IsVerbose(parsed) ? [] : ["Mosaik.Quic", "Mosaik.Networking"],
         ShowsAddress = !Verbosity.IsQuiet(parsed),
     };

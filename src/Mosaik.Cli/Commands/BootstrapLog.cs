@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Commands;
 
-/// <summary>What a bootstrap node tells at its start.</summary>
+/// <summary>The startup log messages of <c>mosaik bootstrap</c>.</summary>
 internal static partial class BootstrapLog
 {
     [LoggerMessage(9001, LogLevel.Information, "Bootstrap node started")]

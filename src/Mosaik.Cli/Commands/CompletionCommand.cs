@@ -2,7 +2,7 @@ using System.CommandLine;
 
 namespace Mosaik.Cli.Commands;
 
-/// <summary><c>mosaik completion</c>: what a shell needs to complete commands and options. The tool itself says what fits.</summary>
+/// <summary><c>mosaik completion</c>: prints a shell completion script, which calls the CLI for its suggestions.</summary>
 internal static class CompletionCommand
 {
     private const string Bash = """

@@ -11,7 +11,7 @@ using Mosaik.Quic;
 
 namespace Mosaik.Cli.Commands;
 
-/// <summary><c>mosaik dht</c>: which nodes of a network can be found in the DHT, and whether they answer.</summary>
+/// <summary><c>mosaik dht</c>: lists the nodes that a network publishes in the DHT, and checks whether they respond.</summary>
 internal static class DhtCommand
 {
     private const string Shared = "shared", Slots = "slots";
@@ -95,7 +95,7 @@ internal static class DhtCommand
             : await DhtPlace.ReadSlotsAsync(dht, network, cancellation);
     }
 
-    /// <summary>Pings all of them at once, from a node that nobody is told of.</summary>
+    /// <summary>Pings all nodes concurrently from a temporary node that is not announced.</summary>
     private static async Task<Health[]> CheckAsync(NetworkId id, DhtPlace[] places, ParseResult parsed, CancellationToken cancellation)
     {
         if (!Array.Exists(places, static p => p.Node is not null))
@@ -129,7 +129,7 @@ internal static class DhtCommand
         }));
     }
 
-    /// <summary>Pings a node until it answers or the time is over: a single ping waits for a few seconds only.</summary>
+    /// <summary>Retries until the node responds or the token is cancelled, because a single ping times out after a few seconds.</summary>
     private static async Task<PingResult> PingAsync(Network network, EndpointAddress node, CancellationToken limit)
     {
         while (true)

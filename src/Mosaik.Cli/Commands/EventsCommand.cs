@@ -7,10 +7,10 @@ using Mosaik.Monitoring.Protocol.Watching;
 
 namespace Mosaik.Cli.Commands;
 
-/// <summary><c>mosaik events</c>: what has happened in a network, and why.</summary>
+/// <summary><c>mosaik events</c>: prints the events of a network and their causes.</summary>
 internal static class EventsCommand
 {
-    /// <summary>An event waits for so many pictures: the name of a node that has joined comes after the news.</summary>
+    /// <summary>The number of view updates by which printing is delayed, because the name of a new node arrives after its join event.</summary>
     private const int Ripening = 3;
 
     private static readonly TimeSpan DefaultWait = TimeSpan.FromSeconds(5);
@@ -62,7 +62,9 @@ internal static class EventsCommand
             await node.Parsed.InvocationConfiguration.Output.WriteLineAsync(node.Json ? JsonOf(item) : VerdictText.Of(item, picture.At));
     }
 
-    /// <summary><c>kind</c> and <c>level</c> are the released forms of <c>type</c> and <c>health</c>.</summary>
+    /// <summary>
+    /// Formats an event. <c>kind</c> and <c>level</c> are the former names of <c>type</c> and <c>health</c>, kept for compatibility.
+    /// </summary>
     internal static string JsonOf(EventView item)
     {
         var kind = JsonNamingPolicy.CamelCase.ConvertName(item.What.Kind.ToString());

@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Commands;
 
-/// <summary><c>mosaik id</c>: the peer id of a secret, a new identity, or the id of a name.</summary>
+/// <summary><c>mosaik id</c>: prints the peer id of a secret, a new identity, or the id of a name.</summary>
 internal static class IdCommand
 {
     private static readonly Option<string?> Name = new("--name")
@@ -33,7 +33,7 @@ internal static class IdCommand
         return command;
     }
 
-    /// <summary>A new secret is the result here, so it is printed; nothing else of the tool ever prints one.</summary>
+    /// <summary>Returns the peer id and, if it was generated, the secret. This is the only secret that the CLI ever prints.</summary>
     private static (string Id, string? Fresh) IdentityOf(ParseResult parsed)
     {
         var given = NodeOptions.Secret.ValueOf(parsed);

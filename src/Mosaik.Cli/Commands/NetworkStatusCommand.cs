@@ -5,7 +5,7 @@ using Mosaik.Monitoring.Protocol.Showing;
 
 namespace Mosaik.Cli.Commands;
 
-/// <summary><c>mosaik status</c>: the health of a network, for people and for scripts.</summary>
+/// <summary><c>mosaik status</c>: reports the health of a network as text or JSON, and as an exit code.</summary>
 internal static class NetworkStatusCommand
 {
     private static readonly TimeSpan DefaultWait = TimeSpan.FromSeconds(10);
@@ -30,7 +30,7 @@ internal static class NetworkStatusCommand
         await using var watcher = WatchOptions.Watch(node);
         var picture = await WatchOptions.SettleAsync(node, watcher, node.Parsed.GetValue(Wait) ?? DefaultWait, cancellation);
 
-        // An incomplete picture must not pass for a healthy network.
+        // An incomplete view must not be reported as a healthy network.
         if (picture is { IsSettled: false, Verdict.Level: Level.Well })
             throw new ToolException("not all nodes have answered yet, so the health of the network is unknown; allow more time with --wait");
         var cluster = node.Network.Groups.Context.Cluster.Id;

@@ -9,10 +9,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Commands;
 
-/// <summary>The options that every command with a node has, and the node they describe.</summary>
+/// <summary>The options and value parsers shared by all commands that start a node.</summary>
 internal static class NodeOptions
 {
-    /// <summary>How a peer is written.</summary>
     public const string PeerForm = "ID@HOST:PORT";
 
     public const string PeersHelp = "A seed node to connect to. Also accepts dns:HOST:PORT for all nodes at a DNS "
@@ -76,7 +75,7 @@ internal static class NodeOptions
         HelpName = "DIR",
         Description = "The data directory in which the node stores its identity and collections. Default: none, "
             + "so nothing is persisted.",
-        CustomParser = static result => Read(result, result.Tokens[0].Value, PathText.Read), // one is required
+        CustomParser = static result => Read(result, result.Tokens[0].Value, PathText.Read), // the option requires one value
     };
 
     public static readonly Option<bool> Mdns = new("--mdns")
@@ -170,9 +169,9 @@ internal static class NodeOptions
                 $"The name must have at most {RecentNames.MaxLength} characters, all of them visible.")),
     };
 
-    /// <summary>Adds the options of a node to a command, but for <see cref="Network"/>, which comes first.</summary>
+    /// <summary>Adds the node options to a command, except for <see cref="Network"/>, which the command lists first.</summary>
     /// <param name="command">The command.</param>
-    /// <param name="keepsData">False where <c>--data</c> would be taken for the directory of another node.</param>
+    /// <param name="keepsData">Whether to add <c>--data</c>. False if users could mistake it for the directory of another node.</param>
     public static void AddTo(Command command, bool keepsData = true)
     {
         foreach (var option in (Option[])[Peers, Listen, Name, Tags, Json, Verbose])
@@ -222,7 +221,9 @@ internal static class NodeOptions
         });
     }
 
-    /// <summary>The token for the relays that are named. Public ones never get it: it may stand in the environment for others.</summary>
+    /// <summary>
+    /// Returns the token for private relays. It is never sent to public relays, because the environment may define it for other relays.
+    /// </summary>
     public static string? RelayTokenOf(ParseResult parsed) =>
         parsed.GetValue(Relays) is null or [] or ["public"] ? null : RelayToken.ValueOf(parsed);
 
@@ -232,7 +233,7 @@ internal static class NodeOptions
             result.AddError($"{result.Option.Name} must not be empty");
     }
 
-    /// <summary>An option that takes a duration; null if it is not given.</summary>
+    /// <summary>Creates a duration option, whose value is null if it is omitted.</summary>
     public static Option<TimeSpan?> Duration(string name, string description) => new(name)
     {
         HelpName = "DURATION",
@@ -240,7 +241,7 @@ internal static class NodeOptions
         CustomParser = ParseDuration,
     };
 
-    /// <summary>The same for a timer of the system: those take 49 days at most, which is as good as for ever here.</summary>
+    /// <summary>Creates a duration option that is capped at 49 days, the limit of system timers.</summary>
     public static Option<TimeSpan?> Timer(string name, string description)
     {
         var option = Duration(name, description);
@@ -253,18 +254,18 @@ internal static class NodeOptions
     }
 
     /// <summary>
-    /// A duration, unless it is missing or wrong, which is told elsewhere; reading a wrong value throws.
+    /// Returns a duration, or null if it is missing or invalid. Validators need this because GetValue throws for an invalid value.
     /// </summary>
     public static TimeSpan? Given(CommandResult result, Option<TimeSpan?> option) =>
         result.GetResult(option)?.Tokens is [var token] && DurationText.TryParse(token.Value, out var duration) ? duration : null;
 
-    /// <summary>A name that is hashed into an id, where a stray character would make another one.</summary>
-    public static string ParseName(ArgumentResult result) => Read(result, result.Tokens[0].Value, SettingText.Read); // one is required
+    /// <summary>Parses a name that is hashed into an id, where a stray character would produce a different id.</summary>
+    public static string ParseName(ArgumentResult result) => Read(result, result.Tokens[0].Value, SettingText.Read); // the option requires one value
 
-    /// <summary>Such a name for each time that the option is given.</summary>
+    /// <summary>Applies the rules of <see cref="ParseName"/> to each value of a repeated option.</summary>
     public static string[] ParseNames(ArgumentResult result) => [.. result.Tokens.Select(token => Read(result, token.Value, SettingText.Read))];
 
-    /// <summary>Reads a value by a rule, and tells the parser why it cannot.</summary>
+    /// <summary>Parses a value with <paramref name="read"/>, and reports a format error to the command-line parser.</summary>
     public static string Read(ArgumentResult result, string text, Func<string, string> read)
     {
         try
@@ -278,7 +279,7 @@ internal static class NodeOptions
         }
     }
 
-    /// <summary>The items of an option that is given several times, or separated by commas.</summary>
+    /// <summary>Returns the values of an option that is repeated or comma-separated.</summary>
     public static string[] ItemsOf(ArgumentResult result, Func<string, IEnumerable<string>>? split = null)
     {
         string[] items = [.. result.Tokens.SelectMany(token => (split ?? ListText.Split)(token.Value))];
@@ -287,7 +288,7 @@ internal static class NodeOptions
         return items;
     }
 
-    /// <summary>Peers as they were written; the node looks names of hosts up.</summary>
+    /// <summary>Validates peer addresses and returns them unchanged. The node resolves host names later.</summary>
     public static string[] ParsePeers(ArgumentResult result)
     {
         var peers = ItemsOf(result, ListText.SplitPeers);
@@ -300,11 +301,11 @@ internal static class NodeOptions
         return peers;
     }
 
-    private static string NameOf(ArgumentResult result) => ((OptionResult)result.Parent!).Option.Name; // values belong to options here
+    private static string NameOf(ArgumentResult result) => ((OptionResult)result.Parent!).Option.Name; // these parsers are used only for options
 
     private static DhtScheme ParseScheme(ArgumentResult result)
     {
-        switch (SettingText.Trim(result.Tokens[0].Value)) // one is required
+        switch (SettingText.Trim(result.Tokens[0].Value)) // the option requires one value
         {
             case "shared":
                 return DhtScheme.SharedRecord;
@@ -348,7 +349,7 @@ internal static class NodeOptions
 
     private static TimeSpan? ParseDuration(ArgumentResult result)
     {
-        var text = result.Tokens[0].Value; // one is required
+        var text = result.Tokens[0].Value; // the option requires one value
         if (DurationText.TryParse(text, out var duration))
             return duration;
         result.AddError(

@@ -9,8 +9,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Cli.Commands;
 
 /// <summary>
-/// Options as environment variables: the secrets of every command, and for containers and services all of <c>mosaik bootstrap</c>. Those
-/// not given on the command line are added to it, so that both are checked by the same rules.
+/// Reads options from environment variables: the secrets of every command, and all options of <c>mosaik bootstrap</c> for containers and
+/// services. A value that the command line lacks is inserted into it, so that both sources get the same validation.
 /// </summary>
 internal static partial class OptionVariables
 {
@@ -50,23 +50,24 @@ internal static partial class OptionVariables
         ]).SelectMany(static secret => OfSecret(secret.Variable, secret)),
     ];
 
-    /// <summary>The command line with what the environment adds.</summary>
-    /// <param name="parsed">The command line alone.</param>
-    /// <param name="path">The words that name its command.</param>
-    /// <param name="args">All its words.</param>
+    /// <summary>Returns the command line, extended with the options from the environment.</summary>
+    /// <param name="parsed">The parsed original command line.</param>
+    /// <param name="path">The names of the command and its subcommands.</param>
+    /// <param name="args">The original arguments.</param>
     /// <param name="variables">The environment.</param>
-    /// <param name="parse">Parses other words.</param>
-    /// <exception cref="UsageException">A variable is unknown, or wrong.</exception>
+    /// <param name="parse">Parses the extended arguments.</param>
+    /// <exception cref="UsageException">A variable is unknown or invalid.</exception>
     public static ParseResult Apply(
         ParseResult parsed, string[] path, string[] args, IReadOnlyDictionary<string, string> variables, Func<string[], ParseResult> parse)
     {
-        // Behind an option that lacks its value the first word, a secret, would become that value, and part of the error.
+        // Insert directly after the command name. After an option that lacks its value, an inserted secret would become that value and
+        // appear in the error.
         var start = path.Aggregate(0, (at, word) => Array.IndexOf(args, word, at) + 1);
         var isBootstrap = path is [BootstrapCommand.Name];
         if (isBootstrap)
             RefuseUnknown(variables);
         var added = new List<(Variable From, string[] Words)>();
-        foreach (var table in isBootstrap ? [OfBootstrap, OfAll] : (Variable[][])[OfAll]) // the stronger first
+        foreach (var table in isBootstrap ? [OfBootstrap, OfAll] : (Variable[][])[OfAll]) // in order of precedence
         {
             var before = added.Count;
             foreach (var variable in table.Where(v => parsed.CommandResult.Command.Options.Contains(v.Option)))
@@ -102,7 +103,7 @@ internal static partial class OptionVariables
         }
     }
 
-    /// <summary>A name that is misspelled would leave the node alone, or with another identity, in silence.</summary>
+    /// <summary>Rejects unknown variables, because a misspelled name would silently isolate the node or change its identity.</summary>
     private static void RefuseUnknown(IReadOnlyDictionary<string, string> variables)
     {
         foreach (var (name, text) in variables.OrderBy(static v => v.Key, StringComparer.Ordinal))
@@ -117,7 +118,9 @@ internal static partial class OptionVariables
         }
     }
 
-    /// <summary>What Kubernetes sets in every container for a service whose name begins with <c>mosaik-bootstrap</c>.</summary>
+    /// <summary>
+    /// Matches the variables that Kubernetes sets in every container for a Service whose name starts with <c>mosaik-bootstrap</c>.
+    /// </summary>
     [GeneratedRegex(@"^\w*_(SERVICE_(HOST|PORT\w*)=|PORT=\w+://|PORT_\d+_\w+=)", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 10_000)]
     private static partial Regex ServiceLink();
 
@@ -125,7 +128,7 @@ internal static partial class OptionVariables
 
     private static Option? OptionOf(SymbolResult? result) => result is null ? null : (result as OptionResult)?.Option ?? OptionOf(result.Parent);
 
-    /// <summary>As one word: a value may look like an option.</summary>
+    /// <summary>Passes the variable as a single <c>--name=value</c> argument, because the value may look like an option.</summary>
     private static Variable Of(string name, Option option) => new(name, option, text => SettingText.Trim(text) is { Length: > 0 } value
         ? [$"{option.Name}={value}"]
         : throw new FormatException("the value contains only white space"));
@@ -145,13 +148,13 @@ internal static partial class OptionVariables
         _ => throw new FormatException($"the value must be info, debug or trace, not '{text}'"),
     };
 
-    /// <summary>A variable in place of an option.</summary>
-    /// <param name="Name">Its name.</param>
+    /// <summary>An environment variable that sets an option.</summary>
+    /// <param name="Name">The name of the variable.</param>
     /// <param name="Option">The option.</param>
-    /// <param name="Words">What its value is on the command line; throws <see cref="FormatException"/>.</param>
+    /// <param name="Words">Converts the value to command-line arguments, or throws <see cref="FormatException"/>.</param>
     private sealed record Variable(string Name, Option Option, Func<string, string[]> Words)
     {
-        /// <summary>Another option that says the same thing otherwise, and is stronger where it is given.</summary>
+        /// <summary>An alternative option for the same setting. If it is given, this variable is ignored.</summary>
         public Option? Rival { get; init; }
     }
 }

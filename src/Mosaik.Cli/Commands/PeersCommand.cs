@@ -48,7 +48,7 @@ internal static class PeersCommand
             : ShowAsync(node, watcher, cancellation)).ConfigureAwait(false);
     }
 
-    /// <summary>Looks for a while, prints what there is.</summary>
+    /// <summary>Waits for discovery to settle, and prints the peers once.</summary>
     private static async Task<int> ListAsync(Node node, Watcher watcher, CancellationToken cancellation)
     {
         var picture = await WatchOptions.SettleAsync(node, watcher, node.Parsed.GetValue(Wait) ?? DefaultWait, cancellation).ConfigureAwait(false);
@@ -58,7 +58,7 @@ internal static class PeersCommand
         return ExitCode.Success;
     }
 
-    /// <summary>One line per change. Paths are no part of the catalog, and are looked at from time to time.</summary>
+    /// <summary>Prints one line per change. Network paths are not in the catalog, so they are polled.</summary>
     private static async Task<int> FollowAsync(Node node, Watcher watcher, CancellationToken cancellation)
     {
         var changes = new PeerChanges();
@@ -91,7 +91,7 @@ internal static class PeersCommand
         }
         finally
         {
-            await end.CancelAsync().ConfigureAwait(false); // an enumerator that is under way cannot be disposed
+            await end.CancelAsync().ConfigureAwait(false); // an enumerator cannot be disposed during MoveNextAsync
             await ((Task)next).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
@@ -110,12 +110,12 @@ internal static class PeersCommand
         }
     }
 
-    /// <summary>A table that is drawn again every second; what is more than the terminal has lines would scroll, and is counted.</summary>
+    /// <summary>Redraws a table every second. Peers that do not fit on the terminal are counted but not shown.</summary>
     private static async Task<int> ShowAsync(Node node, Watcher watcher, CancellationToken cancellation)
     {
-        const string homeAndClear = "\e[H\e[J", cutLines = "\e[?7l", wrapLines = "\e[?7h"; // a table that wraps is none
-        const int around = 4; // the first line, an empty one, the heads of the columns, and the line of the cursor
-        const int mostNews = 8; // below the table, where there is room: ways that have changed
+        const string homeAndClear = "\e[H\e[J", cutLines = "\e[?7l", wrapLines = "\e[?7h"; // wrapped lines would break the table
+        const int around = 4; // the title, a blank line, the column headers and the cursor line
+        const int mostNews = 8; // path changes, shown below the table if there is space
         using var timer = new PeriodicTimer(Refresh);
         do
         {

@@ -10,10 +10,10 @@ using Mosaik.Streams;
 
 namespace Mosaik.Cli.Commands;
 
-/// <summary><c>mosaik pub</c>: every line of stdin becomes a datum of a stream.</summary>
+/// <summary><c>mosaik pub</c>: publishes each line of stdin as a stream message.</summary>
 internal static class PubCommand
 {
-    // A line is a datum; a longer one would be refused anyway, so it is not collected first.
+    // The stream would reject a longer line, so there is no point in buffering it.
     private const int MaxLineBytes = 64 * 1024 * 1024;
 
     private const int DescriptorOfInput = 0;
@@ -52,7 +52,7 @@ internal static class PubCommand
 
     public static Command Create()
     {
-        Lagging.CompletionSources.Clear(); // the names of the type are not those of the option
+        Lagging.CompletionSources.Clear(); // the enum's names differ from the option's values
         Lagging.CompletionSources.Add("slow", "disconnect", "skip");
         var command = new Command("pub", "Publishes the lines of stdin to all subscribers of a stream.")
         {
@@ -69,7 +69,7 @@ internal static class PubCommand
         command.SetAction((parsed, cancellation) => Node.RunAsync(
             parsed,
             NodeSettings.Of(parsed) with { Goal = "all lines of stdin were delivered" },
-            // Bytes and text look the same on the wire, so lines pass as they are, whatever their encoding.
+            // Bytes and strings have the same wire format, so lines are sent unchanged in any encoding.
             parsed.GetValue(Text)
                 ? static (node, token) => PublishAsync(node, static line => Utf8.IsValid(line) ? Encoding.UTF8.GetString(line) : null, token)
                 : static (node, token) => PublishAsync(node, static line => line, token),
@@ -79,7 +79,7 @@ internal static class PubCommand
 
     private static LagPolicy? ParseLagging(ArgumentResult result)
     {
-        switch (result.Tokens[0].Value) // one is required
+        switch (result.Tokens[0].Value) // the option requires one value
         {
             case "slow":
                 return LagPolicy.SlowProducer;
@@ -158,7 +158,7 @@ internal static class PubCommand
         var input = SystemConsole.Own.OpenInput();
         while (true)
         {
-            // A read of a terminal or pipe cannot be cancelled; Ctrl+C leaves it behind, and it ends with the process.
+            // A read from a terminal or pipe cannot be cancelled. Ctrl+C abandons the read, and the process exits.
             var read = await input.ReadAsync(CancellationToken.None).AsTask().WaitAsync(cancellation).ConfigureAwait(false);
             var buffer = read.Buffer;
             while (TryReadLine(ref buffer, read.IsCompleted, out var line))
@@ -171,7 +171,7 @@ internal static class PubCommand
         }
     }
 
-    /// <summary>Cuts a line off, without its newline; at the end of the input also one that has none.</summary>
+    /// <summary>Consumes one line and strips its newline. At the end of the input, the newline is optional.</summary>
     private static bool TryReadLine(ref ReadOnlySequence<byte> buffer, bool atEnd, out byte[] line)
     {
         if (buffer.PositionOf((byte)'\n') is { } end)
@@ -190,7 +190,7 @@ internal static class PubCommand
         return true;
     }
 
-    /// <summary>Counts what was for nobody.</summary>
+    /// <summary>Counts the messages that no subscriber received.</summary>
     private sealed class Tally<T> : ChannelWriter<T>
     {
         private long _count;

@@ -9,7 +9,7 @@ using Mosaik.Relay;
 
 namespace Mosaik.Cli.Commands;
 
-/// <summary><c>mosaik relay</c>: hosts a relay, by which nodes talk that do not reach each other directly.</summary>
+/// <summary><c>mosaik relay</c>: runs a relay server for nodes that cannot reach each other directly.</summary>
 internal static class RelayCommand
 {
     public const string Name = "relay";
@@ -73,7 +73,7 @@ internal static class RelayCommand
         Description = "Disables QUIC address discovery, and leaves its UDP port free.",
     };
 
-    // The released names of those two options. They are separate options because an alias cannot be hidden.
+    // The former names of the two options above. They are separate options because an alias cannot be hidden.
     private static readonly Option<int?> RefusalPort = QuicPortOption("--refusal-port", isHidden: true);
 
     private static readonly Option<bool> NoRefusal = new("--no-refusal") { Hidden = true };
@@ -125,7 +125,7 @@ internal static class RelayCommand
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
         {
-            return ExitCode.Success; // Ctrl+C or SIGTERM: the nodes were told to come back
+            return ExitCode.Success; // Ctrl+C or SIGTERM; the relay has asked its clients to reconnect
         }
         catch (Exception error) when (error is RelayServerException or ToolException)
         {

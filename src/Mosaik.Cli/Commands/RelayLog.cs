@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Mosaik.Cli.Commands;
 
-/// <summary>What a relay tells at its start.</summary>
+/// <summary>The startup log messages of <c>mosaik relay</c>.</summary>
 internal static partial class RelayLog
 {
     [LoggerMessage(9101, LogLevel.Information, "Relay started. Configure nodes with the URL above")]

@@ -4,8 +4,8 @@ using System.Text;
 namespace Mosaik.Cli.Commands;
 
 /// <summary>
-/// An option whose value others must not see. Every user of a machine can read a command line, so it may also stand in a file,
-/// <c>--NAME-file</c>, and both in a variable. No message shows it.
+/// An option with a secret value, which no message prints. Every user of a host can read a command line, so the value can also come from a
+/// file (<c>--NAME-file</c>). Both forms have an environment variable.
 /// </summary>
 internal sealed class SecretOption
 {
@@ -13,10 +13,10 @@ internal sealed class SecretOption
 
     private readonly Func<string, string> _read;
 
-    /// <param name="name">The option.</param>
-    /// <param name="variable">The variable; that of the file has <c>_FILE</c> behind it.</param>
-    /// <param name="read">Finds the text that is meant, or throws <see cref="FormatException"/>.</param>
-    /// <param name="description">For the help.</param>
+    /// <param name="name">The name of the option.</param>
+    /// <param name="variable">The environment variable. The variable for the file has the suffix <c>_FILE</c>.</param>
+    /// <param name="read">Validates and normalizes the value, or throws <see cref="FormatException"/>.</param>
+    /// <param name="description">The help text.</param>
     /// <param name="aliases">Other names of the option.</param>
     public SecretOption(string name, string variable, Func<string, string> read, string description, params string[] aliases)
     {
@@ -26,7 +26,7 @@ internal sealed class SecretOption
             HelpName = "TEXT",
             Description = $"{description} Other users can see the command line, so prefer {name}-file or the "
                 + $"environment variable {variable}.",
-            CustomParser = result => NodeOptions.Read(result, result.Tokens[0].Value, read), // one is required
+            CustomParser = result => NodeOptions.Read(result, result.Tokens[0].Value, read), // the option requires one value
         };
         File = new($"{name}-file")
         {
@@ -53,8 +53,8 @@ internal sealed class SecretOption
         });
     }
 
-    /// <summary>The text; null if there is none. To be asked once: the file may be a pipe.</summary>
-    /// <exception cref="UsageException">The file cannot be read, or holds something else.</exception>
+    /// <summary>Returns the value, or null if none is given. Call it only once, because the file may be a pipe.</summary>
+    /// <exception cref="UsageException">The file cannot be read, or its content is invalid.</exception>
     public string? ValueOf(ParseResult parsed)
     {
         if (parsed.GetValue(File) is not { } path)
@@ -74,7 +74,7 @@ internal sealed class SecretOption
         }
     }
 
-    /// <summary>A byte order mark names another encoding, as editors and shells of Windows write it.</summary>
+    /// <summary>Reads UTF-8 unless a byte order mark specifies another encoding, which is common on Windows.</summary>
     private static string ReadFile(string path)
     {
         using var reader = new StreamReader(path, Encoding.UTF8, detectEncodingFromByteOrderMarks: true);

@@ -7,7 +7,7 @@ using Mosaik.Streams;
 
 namespace Mosaik.Cli.Commands;
 
-/// <summary>The options that <c>pub</c> and <c>sub</c> share, and what they have to say at their end.</summary>
+/// <summary>The options and the exit statistics that <c>pub</c> and <c>sub</c> share.</summary>
 internal static class StreamOptions
 {
     public static readonly Option<string[]> PeerTags = new("--peer-tag")
@@ -24,7 +24,9 @@ internal static class StreamOptions
         Description = "Prints statistics to stderr on exit, in total and for each peer that is still connected.",
     };
 
-    /// <summary>Adds them to a command, with those of its node, but for network and stream, which come first.</summary>
+    /// <summary>
+    /// Adds these options and the node options to a command, except for the network and stream, which the command lists first.
+    /// </summary>
     public static void AddTo(Command command)
     {
         command.Options.Add(PeerTags);
@@ -32,7 +34,7 @@ internal static class StreamOptions
         NodeOptions.AddTo(command);
     }
 
-    /// <summary>An option that takes a whole number within bounds; null if it is not given.</summary>
+    /// <summary>Creates an integer option with bounds, whose value is null if it is omitted.</summary>
     public static Option<T?> Number<T>(string name, string description, T least, T? most = null, params string[] aliases)
         where T : struct, IBinaryInteger<T>
     {
@@ -51,14 +53,14 @@ internal static class StreamOptions
         return option;
     }
 
-    /// <summary>The rule that <see cref="PeerTags"/> makes; null for none.</summary>
+    /// <summary>Returns the peer filter for <see cref="PeerTags"/>, or null if no tag is given.</summary>
     public static Func<PeerInfo, bool>? RuleOf(ParseResult parsed)
     {
         var tags = (parsed.GetValue(PeerTags) ?? []).Select(Tag.From).ToArray();
         return tags.Length == 0 ? null : peer => tags.All(tag => peer.Tags.Contains(tag));
     }
 
-    /// <summary>What has passed, in all and through the channels that there still are.</summary>
+    /// <summary>Prints the total and the statistics of each remaining channel.</summary>
     public static async ValueTask WriteStatsAsync(
         string total, IEnumerable<ChannelInfo> channels, Func<ChannelInfo, PeerId> peerOf)
     {

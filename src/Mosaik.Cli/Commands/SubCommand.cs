@@ -8,7 +8,7 @@ using Mosaik.Streams;
 
 namespace Mosaik.Cli.Commands;
 
-/// <summary><c>mosaik sub</c>: every datum of a stream becomes a line of stdout.</summary>
+/// <summary><c>mosaik sub</c>: prints each message of a stream as a line on stdout.</summary>
 internal static class SubCommand
 {
     private static readonly Option<long?> Count = StreamOptions.Number<long>(
@@ -56,7 +56,7 @@ internal static class SubCommand
         StreamOptions.AddTo(command);
         command.Validators.Add(static result =>
         {
-            // Reading a value that is wrong otherwise would throw.
+            // Count the tokens, because GetValue throws for an invalid value.
             var values = result.GetResult(Equal)?.Tokens.Count ?? 0;
             if (values > Criteria.MaxValues)
                 result.AddError($"--equal must not be given more than {Criteria.MaxValues} times");
@@ -76,7 +76,7 @@ internal static class SubCommand
     {
         var criteria = CriteriaOf(node.Parsed);
 
-        // Only text can be compared; without criteria a line passes as it is, whatever its encoding.
+        // Filters need strings. Without a filter, lines are passed through as bytes, in any encoding.
         return criteria.MatchesAll
             ? SubscribeAsync(node, OptionsOf<byte[]>(node), static line => line, cancellation)
             : SubscribeAsync(
@@ -94,12 +94,12 @@ internal static class SubCommand
             QueueSize = parsed.GetValue(Queue) ?? byDefault.QueueSize,
             QueueFullMode = parsed.GetValue(DropOldest) ? QueueFullMode.DropOldest : QueueFullMode.Wait,
             SubscribeIf = StreamOptions.RuleOf(parsed),
-            SkipUndecodable = true, // as text: a line that is none cannot be what was asked for
+            SkipUndecodable = true, // a line that is not valid UTF-8 cannot match a filter
             Backoff = () => new ExponentialBackoff { Initial = first, Cap = longest },
         };
     }
 
-    /// <summary>JSON has no place for bytes that are no text: those of such a line stand beside what can be read of it.</summary>
+    /// <summary>Formats a line as JSON. A line that is not valid UTF-8 is also included in Base64.</summary>
     internal static string JsonOf(byte[] line) =>
         JsonLine.Of(("line", Encoding.UTF8.GetString(line)), ("base64", Utf8.IsValid(line) ? null : Convert.ToBase64String(line)));
 
@@ -142,7 +142,7 @@ internal static class SubCommand
                     left--;
                 }
 
-                // What has arrived is shown at once; only a full queue is written in larger pieces.
+                // Flush whenever the queue is drained, so that output is batched only under load.
                 await output.FlushAsync(cancellation).ConfigureAwait(false);
             }
         }

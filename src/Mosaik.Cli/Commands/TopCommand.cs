@@ -7,7 +7,7 @@ using Mosaik.Monitoring.Protocol.Showing;
 
 namespace Mosaik.Cli.Commands;
 
-/// <summary><c>mosaik top</c>: a running network in the terminal.</summary>
+/// <summary><c>mosaik top</c>: shows a live view of a network in the terminal.</summary>
 internal static class TopCommand
 {
     private static readonly TimeSpan DefaultWait = TimeSpan.FromSeconds(5);
@@ -54,7 +54,7 @@ internal static class TopCommand
         return ExitCode.Success;
     }
 
-    /// <summary>Draws over what was there, on a page of its own, so that the terminal is afterwards as it was.</summary>
+    /// <summary>Draws on the alternate screen buffer, so that the terminal's content is restored on exit.</summary>
     private static async Task<int> ShowAsync(Watcher watcher, CancellationToken cancellation)
     {
         const string begin = "\e[?1049h\e[?25l\e[?7l", end = "\e[?7h\e[?25h\e[?1049l";
@@ -82,8 +82,8 @@ internal static class TopCommand
         }
     }
 
-    /// <param name="lines">What to show.</param>
-    /// <param name="level">Gives the sentence its colour; null = no colours, and nothing bold.</param>
+    /// <param name="lines">The lines to draw.</param>
+    /// <param name="level">Selects the color of the headline. Null disables all styling.</param>
     private static string Frame(IReadOnlyList<string> lines, Level? level)
     {
         var frame = new StringBuilder("\e[H");
@@ -111,7 +111,7 @@ internal static class TopCommand
         return width > 0 && height > 0 ? (width, height) : (usualWidth, usualHeight);
     }
 
-    /// <summary>Null = somebody has quit.</summary>
+    /// <summary>Applies the pending key presses. Returns null if the user has quit.</summary>
     private static ScreenView? AfterKeys(ScreenView? view)
     {
         while (view is not null && !Console.IsInputRedirected && Console.KeyAvailable)

@@ -3,7 +3,7 @@ using Mosaik.Cli.Watching;
 
 namespace Mosaik.Cli.Commands;
 
-/// <summary><c>mosaik ui</c>: a running network in a browser of this machine.</summary>
+/// <summary><c>mosaik ui</c>: serves the web dashboard on localhost.</summary>
 internal static class UiCommand
 {
     private static readonly Option<int?> Port = StreamOptions.Number<int>(

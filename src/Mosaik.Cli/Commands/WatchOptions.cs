@@ -4,7 +4,7 @@ using Mosaik.Monitoring.Protocol.Watching;
 
 namespace Mosaik.Cli.Commands;
 
-/// <summary>What the commands have in common that watch a network.</summary>
+/// <summary>The options and helpers shared by the commands that monitor a network.</summary>
 internal static class WatchOptions
 {
     private static readonly TimeSpan DefaultInterval = TimeSpan.FromMilliseconds(500);
@@ -35,15 +35,13 @@ internal static class WatchOptions
         });
     }
 
-    /// <summary>The time between two questions.</summary>
     public static TimeSpan IntervalOf(ParseResult parsed) => parsed.GetValue(Interval) ?? DefaultInterval;
 
-    /// <summary>Begins to watch.</summary>
     public static Watcher Watch(Node node) =>
         node.Network.Monitor.Watch(new WatchSettings { Interval = IntervalOf(node.Parsed), Names = node.Parsed.GetValue(Names) ?? [] });
 
-    /// <summary>The picture of a command that shows one and ends.</summary>
-    /// <exception cref="ToolException">Nobody was found.</exception>
+    /// <summary>Waits for a settled view of the network, for commands that print once and exit.</summary>
+    /// <exception cref="ToolException">No node was found.</exception>
     public static async Task<Picture> SettleAsync(Node node, Watcher watcher, TimeSpan wait, CancellationToken cancellation) =>
         await watcher.SettleAsync(wait, cancellation) is { Nodes.Count: > 0 } picture
             ? picture

@@ -2,15 +2,18 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Cli.Consoles;
 
-/// <summary>Turns the signals that ask for an end into a token, so that the node says goodbye; the parser's own handling exits with 130.</summary>
+/// <summary>
+/// Converts termination signals to a cancellation token, so that the node leaves gracefully. The parser's built-in handling would exit with
+/// 130.
+/// </summary>
 internal static class StopSignals
 {
     private static readonly CancellationTokenSource Stop = new();
 
-    // Never disposed: Windows lets no handler be removed while one runs, and one may run until the process ends.
+    // Never disposed: Windows cannot remove a handler while one is running, and a handler may run until the process exits.
     private static readonly List<PosixSignalRegistration> Registrations = [];
 
-    /// <summary>From now on, and as long as the process lives.</summary>
+    /// <summary>Registers the handlers for the lifetime of the process.</summary>
     public static CancellationToken Listen()
     {
         Registrations.AddRange(SystemConsole.Own.StopSignals.Select(static signal => PosixSignalRegistration.Create(signal, OnSignal)));
@@ -22,6 +25,6 @@ internal static class StopSignals
         context.Cancel = true;
         Stop.Cancel();
         if (SystemConsole.Own.EndsAfterHandler(context.Signal))
-            Thread.Sleep(Timeout.Infinite); // until Main returns, or the system loses its patience after some 5 s
+            Thread.Sleep(Timeout.Infinite); // until Main returns, or the OS kills the process after about 5 s
     }
 }

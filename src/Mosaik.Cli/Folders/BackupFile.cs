@@ -9,11 +9,11 @@ using Mosaik.Storage.Driver;
 
 namespace Mosaik.Cli.Folders;
 
-/// <summary>The files of one group in one file (docs/protocol/backup.md). It has no key.</summary>
+/// <summary>An archive of the files of one group (docs/protocol/backup.md). It does not contain the node identity key.</summary>
 /// <param name="Group">The group.</param>
-/// <param name="Network">Where it lived.</param>
-/// <param name="NeedsSecret">Whether its node was given its identity, and had none in its directory.</param>
-/// <param name="Files">Checked against the sums of the backup.</param>
+/// <param name="Network">The group's network.</param>
+/// <param name="NeedsSecret">Whether the node's identity key was configured instead of stored in its data directory.</param>
+/// <param name="Files">The files, verified against the backup's checksums.</param>
 internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSecret, FrozenFolder Files) : IDisposable
 {
     private const uint Format = 1;
@@ -21,8 +21,8 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
 
     private static ReadOnlySpan<byte> Magic => "MOSKBAK1"u8;
 
-    /// <summary>Writes a new file, which has its name only when all of it is on the disk.</summary>
-    /// <returns>Its size.</returns>
+    /// <summary>Writes a new backup, which appears under its name only when it is completely on disk.</summary>
+    /// <returns>The size in bytes.</returns>
     public static long Write(
         string path, NodeFolder node, GroupId group, IEnumerable<(string Name, FrozenFile File)> files, CancellationToken cancellation) =>
         NewFile.Write(path, "a backup", target =>
@@ -33,8 +33,8 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
             return length;
         });
 
-    /// <summary>Opens one, and checks it to the last byte.</summary>
-    /// <exception cref="ToolException">It is none, cut, damaged, or of a later version.</exception>
+    /// <summary>Opens a backup and verifies all of its content.</summary>
+    /// <exception cref="ToolException">The file is not a backup, is truncated or corrupted, or was written by a later version.</exception>
     public static BackupFile Open(string path, CancellationToken cancellation)
     {
         if (!File.Exists(path))
@@ -69,7 +69,7 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
 
     public void Dispose() => Files.Dispose();
 
-    /// <summary>The id is a line of the file <c>group</c>, because earlier versions reject a backup with an unknown file.</summary>
+    /// <summary>Appends the cluster id to the file <c>group</c>, because earlier versions reject a backup with an unknown file.</summary>
     private static FrozenFile WithClusterId(FrozenFile about, NodeFolder node)
     {
         using var root = FrozenFolder.OfText(node.Path, ClusterFile.Name);
@@ -142,7 +142,7 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
             var name = Encoding.ASCII.GetString(head, 0, NameBytes).TrimEnd('\0');
             var length = BinaryPrimitives.ReadInt64LittleEndian(head.AsSpan(NameBytes));
 
-            // The name becomes part of a path.
+            // Validate the name, because it becomes part of a path.
             if (!(name == StoredGroup.AboutName || FrozenFolder.IsOfJournal(name)) || length < 0 || length > source.Length - at - FileHeadBytes - SumBytes)
                 throw Damaged(path, $"at byte {at}");
             var (file, sum) = (new FrozenFile(source, at + FileHeadBytes, length), new XxHash3());
@@ -158,7 +158,9 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
         return files;
     }
 
-    /// <summary>A backup omits the zeros after the last batch of a segment. Without them the segment would count as truncated.</summary>
+    /// <summary>
+    /// Restores the zeros after a segment's last batch, which a backup omits. Without them the segment would appear truncated.
+    /// </summary>
     private static FrozenFile WithUnusedBlocks(FrozenFile file)
     {
         var block = new byte[JournalBlock.Size];

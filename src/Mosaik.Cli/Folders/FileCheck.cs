@@ -2,14 +2,14 @@ using Mosaik.Groups.Persistence.Protocol;
 
 namespace Mosaik.Cli.Folders;
 
-/// <summary>What the sums of one file say.</summary>
-/// <param name="Name">The file.</param>
-/// <param name="Bytes">Its size.</param>
-/// <param name="IsWhole">Whether all are right.</param>
-/// <param name="Content">What it has, or what is wrong with it.</param>
+/// <summary>The result of verifying the checksums of one file.</summary>
+/// <param name="Name">The file name.</param>
+/// <param name="Bytes">The file size.</param>
+/// <param name="IsWhole">Whether all checksums are valid.</param>
+/// <param name="Content">A description of the content, or of the corruption.</param>
 internal sealed record FileCheck(string Name, long Bytes, bool IsWhole, string Content)
 {
-    /// <summary>All states and segments, also those that a start would read only if the newest state were damaged.</summary>
+    /// <summary>Checks all snapshots and segments, including those that a node reads only if the newest snapshot is corrupted.</summary>
     public static IEnumerable<FileCheck> Of(FrozenFolder folder)
     {
         foreach (var name in folder.List(FrozenFolder.SnapshotExtension))
@@ -46,7 +46,7 @@ internal sealed record FileCheck(string Name, long Bytes, bool IsWhole, string C
         var block = new byte[JournalBlock.Size];
         next?.Read(0, block);
 
-        // Only the next segment tells whether the last batch of this one is missing.
+        // Only the next segment's header shows whether the last batch of this segment is missing.
         var isShort = SegmentHeader.TryRead(block, out var following) && following.Number == scan.Header.Number + 1 && following.FirstBatch != scan.NextBatch;
         return scan.IsTruncated ? (false, "corrupted: the file is truncated")
             : scan.HasGap || isShort ? (false, $"corrupted: batch {scan.NextBatch}, at byte {scan.End}")

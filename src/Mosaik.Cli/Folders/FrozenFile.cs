@@ -2,7 +2,7 @@ using Mosaik.Storage;
 
 namespace Mosaik.Cli.Folders;
 
-/// <summary>A file of a <see cref="FrozenFolder"/>: bytes in memory, or a part of a file that somebody else closes.</summary>
+/// <summary>A read-only file of a <see cref="FrozenFolder"/>, backed by memory or by a range of a file that it does not own.</summary>
 internal sealed class FrozenFile : IDiskFile
 {
     private const int PieceBytes = 1 << 20;
@@ -39,7 +39,7 @@ internal sealed class FrozenFile : IDiskFile
         return bytes;
     }
 
-    /// <summary>All of it, in pieces of which each is valid until the next is asked for.</summary>
+    /// <summary>Enumerates the content in chunks. Each chunk is valid only until the next is requested.</summary>
     public IEnumerable<(long At, ReadOnlyMemory<byte> Bytes)> Pieces(CancellationToken cancellation)
     {
         var buffer = new byte[Math.Min(Length, PieceBytes)];
@@ -54,7 +54,7 @@ internal sealed class FrozenFile : IDiskFile
 
     public void Write(long at, ReadOnlySpan<byte> bytes)
     {
-        // A start writes the last batch once more, as it is.
+        // Ignored: opening a journal only rewrites its last batch unchanged.
     }
 
     public void Flush()
@@ -64,6 +64,6 @@ internal sealed class FrozenFile : IDiskFile
 
     public void Dispose()
     {
-        // It is opened again and again.
+        // OpenFile returns this instance repeatedly, so it must stay usable.
     }
 }

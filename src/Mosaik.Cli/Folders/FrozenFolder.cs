@@ -5,12 +5,12 @@ using Mosaik.Storage.Driver;
 namespace Mosaik.Cli.Folders;
 
 /// <summary>
-/// The files of a group as they were at one moment: in the folder of a node that may be running, or in a backup. They can be read as a
-/// start reads them, and what a start would change is dropped.
+/// A read-only, point-in-time view of a group's files, from a backup or from the directory of a node that may be running. The node's
+/// startup code can read the view; its writes and deletions are ignored.
 /// </summary>
-/// <param name="path">Where they are, for messages.</param>
-/// <param name="files">By their names.</param>
-/// <param name="sources">What is closed with this.</param>
+/// <param name="path">The location, for messages.</param>
+/// <param name="files">The files by name.</param>
+/// <param name="sources">The open files, which are disposed with this view.</param>
 internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, FrozenFile> files, IReadOnlyList<IDisposable> sources)
     : IDisk, IDisposable
 {
@@ -20,7 +20,7 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
 
     public string Path => path;
 
-    /// <summary>Opens all files at once: a node that deletes one afterwards takes away its name only.</summary>
+    /// <summary>Opens all files up front, so that they stay readable if the node deletes them.</summary>
     public static FrozenFolder Of(string path)
     {
         for (var attempt = 0; attempt < MostAttempts; attempt++)
@@ -34,7 +34,7 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
             }
             catch (FileNotFoundException) when (attempt + 1 < MostAttempts)
             {
-                // The node has deleted it since it was listed.
+                // The node deleted a file after it was listed.
             }
             finally
             {
@@ -46,17 +46,17 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
         throw new IOException($"the files in '{path}' are changing too fast to be read consistently; try again");
     }
 
-    /// <summary>One of the small files, if it is there. It is not held open: Windows would not let the node replace it.</summary>
+    /// <summary>Reads one small text file, if it exists. The file is not kept open, because Windows would not let the node replace it.</summary>
     public static FrozenFolder OfText(string path, string name) =>
         new(path, ReadText(path, name) is { } file ? new Dictionary<string, FrozenFile>(StringComparer.Ordinal) { [name] = file } : [], []);
 
-    /// <summary>Whether a name is that of a segment or of a state.</summary>
+    /// <summary>Whether a file name is that of a log segment or a snapshot.</summary>
     public static bool IsOfJournal(string name) =>
         name.Length > 16 && name[16..] is SegmentExtension or SnapshotExtension && name[..16].All(char.IsAsciiHexDigitLower);
 
     public IReadOnlyList<string> List() => [.. files.Keys.Order(StringComparer.Ordinal)];
 
-    /// <summary>The names with an ending, the oldest first.</summary>
+    /// <summary>Returns the names with the given extension, oldest first.</summary>
     public string[] List(string ending) => [.. List().Where(name => name.EndsWith(ending, StringComparison.Ordinal))];
 
     public FrozenFile this[string name] =>
@@ -71,7 +71,7 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
 
     public void Delete(string name)
     {
-        // A start tidies up; a look does not.
+        // Ignored: startup deletes obsolete files, but an inspection must not.
     }
 
     public void FlushNames()
@@ -97,7 +97,7 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
 
     private static FrozenFolder? TryFreeze(string path, List<IDisposable> opened)
     {
-        // First: it is written when the first segment is there.
+        // Read the metadata first, because the node writes it after creating the first segment.
         var about = ReadText(path, StoredGroup.AboutName);
         var names = NamesIn(path);
         var files = new Dictionary<string, FrozenFile>(StringComparer.Ordinal);
@@ -108,7 +108,7 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
             files[name] = new FrozenFile(file, 0, file.Length);
         }
 
-        // A listing is not of one moment.
+        // Listing a directory is not atomic.
         if (!names.SequenceEqual(NamesIn(path), StringComparer.Ordinal))
             return null;
         if (Array.FindLast(names, static name => name.EndsWith(SegmentExtension, StringComparison.Ordinal)) is { } last)
@@ -119,8 +119,8 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
     }
 
     /// <summary>
-    /// The segment that is being written. A reader that the writer overtakes finds a gap with batches behind it, as damage leaves one. But
-    /// this gap is filled at a second look, and the segment ended there when the first look passed it.
+    /// Copies the segment that the node is writing. If the writer overtakes the read, the copy has a gap followed by batches, which looks
+    /// like corruption. If a second read finds the gap filled, the copy is truncated at the gap.
     /// </summary>
     internal static FrozenFile Settle(FrozenFile segment)
     {

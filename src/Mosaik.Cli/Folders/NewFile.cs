@@ -3,12 +3,12 @@ using Mosaik.Storage.Driver;
 
 namespace Mosaik.Cli.Folders;
 
-/// <summary>Writes a file that only its owner can read, and that gets its name only when all of it is on the disk.</summary>
+/// <summary>Creates a file that only its owner can read, and that appears under its name only when it is completely on disk.</summary>
 internal static class NewFile
 {
     /// <summary>Creates the file.</summary>
-    /// <param name="path">Its path, which must not exist.</param>
-    /// <param name="purpose">What it is, such as "a backup".</param>
+    /// <param name="path">The path, which must not exist.</param>
+    /// <param name="purpose">A description for error messages, such as "a backup".</param>
     /// <param name="write">Writes the content, and returns its size.</param>
     /// <returns>The size.</returns>
     public static long Write(string path, string purpose, Func<IDiskFile, long> write)

@@ -5,16 +5,16 @@ using Mosaik.Storage.Driver;
 
 namespace Mosaik.Cli.Folders;
 
-/// <summary>A data directory from outside (docs/protocol/storage.md). Nothing here makes or changes a file, but for the lock.</summary>
+/// <summary>Inspects a node's data directory (docs/protocol/storage.md). It creates or changes no file except the lock file.</summary>
 /// <param name="Path">The directory.</param>
-/// <param name="Peer">Whose it is.</param>
-/// <param name="Network">In which network.</param>
+/// <param name="Peer">The node that owns the directory.</param>
+/// <param name="Network">The node's network.</param>
 internal sealed record NodeFolder(string Path, PeerId Peer, NetworkId Network)
 {
-    /// <summary>Whether the node has made its key itself; otherwise it is given one at every start.</summary>
+    /// <summary>Whether the directory stores a generated identity key. Otherwise the key comes from the node's configuration.</summary>
     public bool HasKey => File.Exists(System.IO.Path.Combine(Path, "key"));
 
-    /// <summary>Whether somebody has the lock.</summary>
+    /// <summary>Whether a process holds the directory's lock.</summary>
     public bool IsInUse
     {
         get
@@ -32,18 +32,18 @@ internal sealed record NodeFolder(string Path, PeerId Peer, NetworkId Network)
         }
     }
 
-    /// <summary>The groups that have a folder, ascending.</summary>
+    /// <summary>The ids of the stored groups, in ascending order.</summary>
     public IReadOnlyList<GroupId> Groups => System.IO.Path.Combine(Path, DataFolder.GroupsName) is var groups && Directory.Exists(groups)
         ? [.. Directory.EnumerateDirectories(groups).Select(System.IO.Path.GetFileName).OfType<string>().Where(IsId).Select(GroupId.From).Order()]
         : [];
 
-    /// <summary>A directory that a node has used.</summary>
+    /// <summary>Opens a data directory, or throws if the path is not one.</summary>
     public static NodeFolder Open(string path) => Find(path) ?? throw new ToolException(Directory.Exists(path)
         ? $"'{path}' is not a data directory: it has no file named 'node'; use the directory that the node "
             + "is started with"
         : $"the directory '{path}' does not exist");
 
-    /// <summary>Null where no node has been.</summary>
+    /// <summary>Opens a data directory, or returns null if no node has initialized it.</summary>
     public static NodeFolder? Find(string path)
     {
         const string name = "node";
@@ -56,15 +56,14 @@ internal sealed record NodeFolder(string Path, PeerId Peer, NetworkId Network)
             IsId(values["network"]) ? NetworkId.From(values["network"]) : throw TextFile.Broken(name, "network"));
     }
 
-    /// <summary>The folder of a group.</summary>
     public string PathOf(GroupId group) => System.IO.Path.Combine(Path, DataFolder.GroupsName, group.ToString());
 
-    /// <summary>Keeps the node from starting.</summary>
+    /// <summary>Locks the directory, which prevents the node from starting.</summary>
     public IDisposable Lock() =>
         new SystemDisk(Path).TryLock() ?? throw new ToolException(
             $"'{Path}' is in use by a running node; stop it first");
 
-    /// <summary>The one group that a word means: the beginning of its id, its name, or the type of a machine.</summary>
+    /// <summary>Returns the single group that matches an id prefix, a name or a state machine type.</summary>
     public GroupId Choose(string word)
     {
         var store = StoreId.From(word).ToString();
@@ -79,7 +78,7 @@ internal sealed record NodeFolder(string Path, PeerId Peer, NetworkId Network)
         };
     }
 
-    /// <summary>The description of a group; null when that cannot be read, which whoever reads the folder is told.</summary>
+    /// <summary>Returns a group's metadata, or null if it is unreadable. Reading the whole group reports that error.</summary>
     public GroupFile? AboutOf(GroupId group)
     {
         try

@@ -8,13 +8,15 @@ using Mosaik.Storage.Driver;
 
 namespace Mosaik.Cli.Folders;
 
-/// <summary>The two changes that the tool makes to a data directory. The caller has its lock.</summary>
+/// <summary>
+/// Forced recovery and restore, the two CLI operations that modify a data directory. The caller must hold the directory's lock.
+/// </summary>
 internal static class Recovery
 {
-    // Beside the folders of groups, where no node looks.
+    // Outside the directory of the groups, so that a node ignores it.
     private const string Unfinished = "restoring.tmp";
 
-    /// <summary>Says why a peer cannot go on alone with what is there.</summary>
+    /// <summary>Throws if the peer cannot become the only voter with this data.</summary>
     public static void Check(StoredGroup group, PeerId peer)
     {
         if (group.Log.Last.Index.IsZero)
@@ -24,11 +26,10 @@ internal static class Recovery
                 $"node {peer} is not a voter of {group.About.Safety}; use the identity of one of these voters");
     }
 
-    /// <summary>Makes a member the only voter.</summary>
     public static void GoOnAlone(NodeFolder node, StoredGroup group) =>
         GoOnAlone(new SystemDisk(node.PathOf(group.Id)), group, group.About, node.Peer, isRestore: false);
 
-    /// <summary>Puts a backup into a folder that is not there, or empty. It appears at once, with all that it has.</summary>
+    /// <summary>Atomically restores a backup into a group directory that is missing or empty.</summary>
     public static void Restore(NodeFolder node, BackupFile backup, StoredGroup group, CancellationToken cancellation)
     {
         var (root, target) = (new SystemDisk(node.Path), node.PathOf(group.Id));
@@ -42,7 +43,7 @@ internal static class Recovery
         {
             var folder = root.Open(Unfinished);
 
-            // Another memory than that of the backup, which may have promised more since.
+            // Use a new incarnation, because the original member may have voted or acknowledged entries since the backup.
             var incarnation = Incarnation.Random(RandomSource.Cryptographic);
             foreach (var name in backup.Files.List().Where(FrozenFolder.IsOfJournal))
                 Copy(backup.Files[name], folder, name, incarnation, cancellation);

@@ -2,16 +2,16 @@ using Mosaik.Groups.Persistence.Protocol;
 
 namespace Mosaik.Cli.Folders;
 
-/// <summary>How far the batches of a segment can be read.</summary>
-/// <param name="Header">Its first block.</param>
-/// <param name="End">Where the last good batch ends.</param>
-/// <param name="NextBatch">The number of the batch behind that one.</param>
-/// <param name="HasGap">Whether there are good ones further on.</param>
-/// <param name="IsTruncated">Whether the file is shorter than it was created.</param>
+/// <summary>The result of scanning the batches of a log segment.</summary>
+/// <param name="Header">The segment header.</param>
+/// <param name="End">The offset after the last consecutive valid batch.</param>
+/// <param name="NextBatch">The number of the batch that is expected at that offset.</param>
+/// <param name="HasGap">Whether there are valid batches at a later offset.</param>
+/// <param name="IsTruncated">Whether the file is shorter than when it was created.</param>
 internal sealed record SegmentScan(SegmentHeader Header, long End, ulong NextBatch, bool HasGap, bool IsTruncated)
 {
-    /// <summary>Checks every sum; null when the first block is damaged.</summary>
-    /// <exception cref="JournalFormatException">A later version has written it.</exception>
+    /// <summary>Verifies all checksums. Returns null if the header is corrupted.</summary>
+    /// <exception cref="JournalFormatException">A later version wrote the segment.</exception>
     public static SegmentScan? Of(ReadOnlySpan<byte> bytes)
     {
         if (!SegmentHeader.TryRead(bytes, out var header))
@@ -19,7 +19,7 @@ internal sealed record SegmentScan(SegmentHeader Header, long End, ulong NextBat
         var reader = new SegmentReader(bytes, header);
         while (reader.TryRead(out _, out _))
         {
-            // To the end.
+            // Skip to the end of the valid batches.
         }
 
         return new SegmentScan(header, reader.Position, reader.Expected, reader.HasLaterBatch(), reader.IsTruncated());

@@ -7,28 +7,27 @@ using Mosaik.Quic;
 
 namespace Mosaik.Cli.Folders;
 
-/// <summary>What a member would remember if it were started on these files.</summary>
+/// <summary>The state that a member would load from a group's files at startup.</summary>
 /// <param name="Id">The group.</param>
-/// <param name="About">What it is.</param>
-/// <param name="Safety">The same, of its profile.</param>
-/// <param name="Log">The entries behind the state.</param>
-/// <param name="Restored">Term, committed index and state.</param>
+/// <param name="About">The group's metadata.</param>
+/// <param name="Safety">The parsed safety mode.</param>
+/// <param name="Log">The log entries after the snapshot.</param>
+/// <param name="Restored">The term, commit index and snapshot.</param>
 internal sealed record StoredGroup(GroupId Id, GroupFile About, Safety Safety, ILogStore Log, RestoredLog Restored)
 {
-    /// <summary>The file that says what a folder is.</summary>
     public const string AboutName = "group";
 
     /// <summary>The prefix that <see cref="ProblemOf"/> gives to a corruption.</summary>
     public const string Corrupted = "corrupted: ";
 
-    /// <summary>Whether a leader needs a majority of a roster.</summary>
+    /// <summary>Whether the group has a voter set, and therefore needs a quorum.</summary>
     public bool HasRoster => Safety.RosterSize > 0;
 
     /// <summary>The last entry that is known to be committed.</summary>
     public ulong Committed => Math.Min(Restored.HardState.Committed.Value, Log.Last.Index.Value);
 
-    /// <summary>Reads and checks all that a start reads.</summary>
-    /// <exception cref="IOException">It is damaged, or of a later version.</exception>
+    /// <summary>Reads and verifies the same files as a starting node.</summary>
+    /// <exception cref="IOException">The files are corrupted, or were written by a later version.</exception>
     public static StoredGroup Read(FrozenFolder folder, GroupId id)
     {
         var about = GroupFile.Read(folder) ?? throw new JournalDamagedException($"the file '{AboutName}' is missing");
@@ -42,11 +41,11 @@ internal sealed record StoredGroup(GroupId Id, GroupFile About, Safety Safety, I
             : throw new JournalDamagedException("all log segments are missing");
     }
 
-    /// <summary>What is wrong with a folder, as a clause.</summary>
+    /// <summary>Describes a read error as a clause for a message.</summary>
     public static string ProblemOf(Exception error) =>
         error is JournalDamagedException ? Corrupted + error.Message : error.Message.TrimEnd('.');
 
-    /// <summary>The files that a start reads, segments without the room behind their last batch.</summary>
+    /// <summary>Returns the files that a node needs to start. Segments omit the unused space after their last batch.</summary>
     public IEnumerable<(string Name, FrozenFile File)> NeededOf(FrozenFolder folder)
     {
         yield return (AboutName, folder[AboutName]);

@@ -60,7 +60,7 @@ internal static class BackupAllCommand
         if (folder.List().Count == 0 || GroupCommands.Read(folder, id) is not { Log.Last.Index.IsZero: false } group)
             return null;
 
-        // Names are any text, so only characters that every file system accepts are kept. The id makes the name unique.
+        // A name can be any string, so only characters that every file system accepts are kept. The id makes the file name unique.
         var name = string.Concat((group.About.Name ?? group.About.Label.Split(' ')[0]).Take(MaxNameLength).Select(static c => char.IsAsciiLetterOrDigit(c) ? c : '_'));
         var file = $"{name}-{id:S}.backup";
         var bytes = BackupFile.Write(Path.Combine(target, file), node, id, group.NeededOf(folder), cancellation);

@@ -3,7 +3,7 @@ using Mosaik.Cli.Folders;
 
 namespace Mosaik.Cli.Groups;
 
-/// <summary><c>mosaik group backup</c>: what one member has on its disk, into one file.</summary>
+/// <summary><c>mosaik group backup</c>: writes one member's copy of a group to a file.</summary>
 internal static class BackupCommand
 {
     private static readonly Argument<string> Target =

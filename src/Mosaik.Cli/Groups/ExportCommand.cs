@@ -77,7 +77,7 @@ internal static class ExportCommand
         }
     }
 
-    // All entries count, as in a backup: the committed index on the disk may be behind the writes that were acknowledged.
+    // Replays all entries, as a backup includes them: the commit index on disk may lag behind the acknowledged writes.
     private static void Replay(
         StoredGroup group, Action<IReadOnlyList<ReadOnlyMemory<byte>>, LogCursor> restore, Action<ReadOnlySpan<byte>> apply, CancellationToken cancellation)
     {

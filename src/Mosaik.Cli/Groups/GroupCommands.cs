@@ -8,7 +8,7 @@ using Mosaik.Quic;
 
 namespace Mosaik.Cli.Groups;
 
-/// <summary><c>mosaik group …</c>: looks after groups and collections that are kept on disk.</summary>
+/// <summary><c>mosaik group …</c>: administers persisted groups and collections.</summary>
 internal static partial class GroupCommands
 {
     public const string GroupForms =
@@ -19,7 +19,7 @@ internal static partial class GroupCommands
         HelpName = "DIR",
         Description = "The data directory of a node.",
         Required = true,
-        CustomParser = static result => NodeOptions.Read(result, result.Tokens[0].Value, PathText.Read), // one is required
+        CustomParser = static result => NodeOptions.Read(result, result.Tokens[0].Value, PathText.Read), // the option requires one value
     };
 
     public static readonly Argument<string> Group = Word("GROUP", GroupForms);
@@ -30,7 +30,6 @@ internal static partial class GroupCommands
         RestoreCommand.Create(), RecoverCommand.Create(), ExportCommand.Create(),
     };
 
-    /// <summary>An argument that is not empty.</summary>
     public static Argument<string> Word(string name, string description) => new(name)
     {
         Description = description,
@@ -44,14 +43,14 @@ internal static partial class GroupCommands
         },
     };
 
-    /// <summary>The directory and the group that the command line names.</summary>
+    /// <summary>Returns the data directory and the group that the command line selects.</summary>
     public static (NodeFolder Node, GroupId Id) Chosen(ParseResult parsed)
     {
         var node = NodeFolder.Open(parsed.GetRequiredValue(Data));
         return (node, node.Choose(parsed.GetRequiredValue(Group)));
     }
 
-    /// <summary>Reads a group that has to be whole.</summary>
+    /// <summary>Reads a group, or throws a <see cref="ToolException"/> if its files are unusable.</summary>
     public static StoredGroup Read(FrozenFolder folder, GroupId id)
     {
         try
@@ -65,10 +64,9 @@ internal static partial class GroupCommands
         }
     }
 
-    /// <summary>A text of a file for a terminal, with ids as short as in other tables.</summary>
+    /// <summary>Sanitizes text from a file for the terminal, and shortens the ids in it.</summary>
     public static string Shown(string text) => ForeignText.LineOf(LongId().Replace(text, static id => UniqueId.From(id.Value).ToString("S", null)));
 
-    /// <summary>A size for people.</summary>
     public static string SizeOf(long bytes) => bytes switch
     {
         < 1 << 10 => $"{bytes} B",
@@ -77,7 +75,7 @@ internal static partial class GroupCommands
         _ => $"{bytes / 1073741824.0:0.#} GiB",
     };
 
-    /// <summary>Runs what takes a while, and leaves nothing behind when it is interrupted.</summary>
+    /// <summary>Runs a long operation, and reports a cancellation as "interrupted before <paramref name="goal"/>".</summary>
     public static async Task<int> RunAsync(string goal, Func<Task> work)
     {
         try

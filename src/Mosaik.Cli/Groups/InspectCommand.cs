@@ -8,7 +8,7 @@ using Mosaik.Groups.Protocol.Raft;
 
 namespace Mosaik.Cli.Groups;
 
-/// <summary><c>mosaik group inspect</c>: checks every sum of a folder, and shows entries.</summary>
+/// <summary><c>mosaik group inspect</c>: verifies the checksums of a group's files, and prints log entries.</summary>
 internal static class InspectCommand
 {
     private const int ShownBytes = 32;
@@ -94,7 +94,7 @@ internal static class InspectCommand
 
     private static LogRange? ParseRange(ArgumentResult result)
     {
-        var text = result.Tokens[0].Value; // one is required
+        var text = result.Tokens[0].Value; // the option requires one value
         var ends = text.Split("..", StringSplitOptions.TrimEntries);
         if (text.Trim().Length > 0 && ends.Length <= 2 && EndOf(ends[0], 0) is { } first && EndOf(ends[^1], ulong.MaxValue) is { } last && first <= last)
             return LogRange.Of(first, last);

@@ -7,7 +7,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Groups;
 
-/// <summary><c>mosaik group list</c>: what a data directory has.</summary>
+/// <summary><c>mosaik group list</c>: lists the groups in a data directory.</summary>
 internal static class ListCommand
 {
     private const string Intact = "intact", StaleCopy = "stale copy";
@@ -23,7 +23,7 @@ internal static class ListCommand
         return command;
     }
 
-    /// <summary>What has become of a folder that can be read.</summary>
+    /// <summary>Returns the condition of a group whose files are readable.</summary>
     public static string ConditionOf(StoredGroup group) => group.About.Condition == FolderCondition.OldCopy ? StaleCopy : Intact;
 
     /// <summary>Scripts depend on the released values of the JSON field <c>condition</c>.</summary>
@@ -69,7 +69,7 @@ internal static class ListCommand
         return ExitCode.Success;
     }
 
-    /// <summary>One group that cannot be read does not hide the others.</summary>
+    /// <summary>Returns a read error as the condition, so that the other groups are still listed.</summary>
     private static (StoredGroup? Group, long Bytes, string Condition) Look(NodeFolder node, GroupId id)
     {
         long bytes = 0;

@@ -4,7 +4,7 @@ using Mosaik.Groups.Persistence.Protocol;
 
 namespace Mosaik.Cli.Groups;
 
-/// <summary><c>mosaik group recover</c>: one member goes on alone, when a majority is gone for good.</summary>
+/// <summary><c>mosaik group recover</c>: makes one member the only voter after the quorum is permanently lost.</summary>
 internal static class RecoverCommand
 {
     public const string NextSteps =

@@ -7,7 +7,7 @@ using Mosaik.Quic;
 
 namespace Mosaik.Cli.Groups;
 
-/// <summary><c>mosaik group restore</c>: a backup becomes the first member of its group again.</summary>
+/// <summary><c>mosaik group restore</c>: restores a backup as the first member of its group.</summary>
 internal static class RestoreCommand
 {
     private static readonly Argument<string> Source =
@@ -50,10 +50,10 @@ internal static class RestoreCommand
         await parsed.InvocationConfiguration.Error.WriteLineAsync(RecoverCommand.NextSteps);
     }
 
-    /// <summary>Gives a directory its identity, as the first start of a node does.</summary>
+    /// <summary>Creates a data directory with a node identity, as a node's first start does.</summary>
     private static NodeFolder Begin(string path, BackupFile backup, StoredGroup group, SecretKey? given)
     {
-        // A new key would make a directory that such a program refuses.
+        // An application with a configured identity would reject a directory with a generated key.
         if (given is null && (backup.NeedsSecret || group.Safety is Mosaik.Groups.Safety.StrictProfile))
             throw new ToolException(
                 "the members of this group have configured identities; use --secret-file or --secret to give the "

@@ -11,7 +11,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Groups;
 
-/// <summary><c>mosaik group status</c>: whether running groups can write, who votes, and what their disks do.</summary>
+/// <summary><c>mosaik group status</c>: shows the write availability, voters and disk statistics of running groups.</summary>
 internal static class StatusCommand
 {
     private const string Unknown = "-";
@@ -56,7 +56,7 @@ internal static class StatusCommand
                 : $"none of the discovered nodes is a member of group '{word}'; omit the name to list all groups");
         }
 
-        // Members whose reports are still on their way must not pass for members that send none.
+        // Members whose reports are still in flight must not be mistaken for members that send none.
         if (!picture.IsSettled && groups.Exists(static group => group.Members.All(static m => m.Figures is null)))
             throw new ToolException("not all members have answered yet, so the state of their groups is unknown; allow more time with --wait");
         foreach (var group in groups)
@@ -71,11 +71,11 @@ internal static class StatusCommand
             : ExitCode.Success;
     }
 
-    /// <summary>Null also where nothing is known.</summary>
+    /// <summary>Returns why a group cannot accept writes, or null if it can or its state is unknown.</summary>
     private static string? ObstacleOf(GroupView group) =>
         group.MissingVoters ?? (group is { Leader: null, Committed: not null } ? "it has no leader" : null);
 
-    /// <summary>Those that were found, then the voters that were not.</summary>
+    /// <summary>Returns the discovered members, followed by the absent voters.</summary>
     private static List<Member> MembersOf(GroupView group) =>
     [
         .. group.Members.Select(static m => new Member(m.Node, m.Role, m.Figures)),

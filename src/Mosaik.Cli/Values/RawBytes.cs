@@ -5,7 +5,9 @@ using PolyType;
 
 namespace Mosaik.Cli.Values;
 
-/// <summary>A key or value of a type that the CLI does not have. Collections delimit their keys and values, so it is all of its bytes.</summary>
+/// <summary>
+/// A key or value of a type that is unknown to the CLI. Collections delimit each key and value, so decoding consumes all remaining bytes.
+/// </summary>
 /// <param name="Bytes">The encoded key or value.</param>
 [GenerateShape, PostcardConverter(typeof(RawConverter))]
 internal readonly partial record struct RawBytes(ReadOnlyMemory<byte> Bytes)

@@ -8,10 +8,8 @@ using Mosaik.Networking;
 
 namespace Mosaik.Cli.Watching;
 
-/// <summary>
-/// Shows a network to the browsers of this machine: one page, which is part of the tool, and one stream of events.
-/// </summary>
-/// <remarks>It listens on loopback only, and answers only who asks for it by a name of loopback.</remarks>
+/// <summary>Serves the embedded web dashboard and its server-sent events to local browsers.</summary>
+/// <remarks>It listens only on loopback, and rejects requests whose Host header is not a loopback name.</remarks>
 internal sealed class PageServer : IAsyncDisposable
 {
     private readonly Watcher _watcher;
@@ -20,11 +18,11 @@ internal sealed class PageServer : IAsyncDisposable
     private readonly HttpResponder _responder;
     private int _pages;
 
-    /// <summary>Listens from now on.</summary>
-    /// <param name="watcher">Has the pictures.</param>
-    /// <param name="here">How others join its node.</param>
-    /// <param name="port">0 = any.</param>
-    /// <exception cref="ToolException">The port is taken.</exception>
+    /// <summary>Starts to listen.</summary>
+    /// <param name="watcher">Provides the views of the network.</param>
+    /// <param name="here">The address at which other nodes can reach this node.</param>
+    /// <param name="port">The port, or 0 for any free port.</param>
+    /// <exception cref="ToolException">The port is in use.</exception>
     public PageServer(Watcher watcher, string here, int port)
     {
         (_watcher, _here) = (watcher, here);
@@ -38,7 +36,6 @@ internal sealed class PageServer : IAsyncDisposable
         }
     }
 
-    /// <summary>What to open.</summary>
     public string Url => $"http://{_responder.LocalEndPoint}/";
 
     public ValueTask DisposeAsync() => _responder.DisposeAsync();
@@ -58,7 +55,7 @@ internal sealed class PageServer : IAsyncDisposable
             await exchange.AnswerAsync("404 Not Found", "text/plain", "Not found. The paths are / and /state.json.\n"u8.ToArray(), "", cancellation).ConfigureAwait(false);
     }
 
-    /// <summary>A message per picture, until the page is closed.</summary>
+    /// <summary>Sends one event per view update until the browser disconnects.</summary>
     private async Task SendEventsAsync(HttpExchange exchange, CancellationToken cancellation)
     {
         try
@@ -76,7 +73,7 @@ internal sealed class PageServer : IAsyncDisposable
         }
         catch (NetworkClosedException)
         {
-            // The command ends; the page says that it is cut off.
+            // The command is stopping. The dashboard shows that it is disconnected.
         }
         finally
         {

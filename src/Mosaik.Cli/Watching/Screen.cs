@@ -7,16 +7,16 @@ using Mosaik.Monitoring.Protocol.Watching;
 
 namespace Mosaik.Cli.Watching;
 
-/// <summary>A picture as lines for a terminal of any size: what is wrong, then tables.</summary>
+/// <summary>Renders a view of the network for a terminal of any size: the problems first, then the tables.</summary>
 internal static class Screen
 {
     private const string Unknown = "-";
 
-    /// <summary>The lines; what does not fit is counted.</summary>
+    /// <summary>Renders the lines. Rows that do not fit are summarized as a count.</summary>
     /// <param name="picture">The network.</param>
     /// <param name="width">Characters per line.</param>
-    /// <param name="height">Most lines.</param>
-    /// <param name="view">What is to be shown; null = all tables, trouble first.</param>
+    /// <param name="height">The maximum number of lines.</param>
+    /// <param name="view">The user's display settings. Null shows all tables, with unhealthy rows first.</param>
     public static IReadOnlyList<string> Lines(Picture picture, int width = int.MaxValue, int height = int.MaxValue, ScreenView? view = null)
     {
         view ??= new ScreenView();
@@ -50,7 +50,7 @@ internal static class Screen
         return [.. lines.Take(height)];
     }
 
-    /// <summary>Whether a node answers, and since when.</summary>
+    /// <summary>Describes whether a node responds, and since when.</summary>
     public static string StateOf(NodeView node, DateTimeOffset now) => node switch
     {
         { Silence: { } silence } => $"{(node.State == NodeState.Silent ? "no answer" : "unreachable")} since {VerdictText.TimeOf(silence.Since, now)}",
@@ -59,10 +59,10 @@ internal static class Screen
         _ => Unknown,
     };
 
-    /// <summary>How many rows each section may show: the longest give way.</summary>
+    /// <summary>Returns the number of rows for each section, shrinking the longest sections first.</summary>
     private static int[] Share(int[] wanted, int height)
     {
-        const int frame = 3; // an empty line, the title, the heads of the columns
+        const int frame = 3; // a blank line, the title and the column headers
         var rows = (int[])wanted.Clone();
         for (var excess = rows.Sum(static r => (long)r + frame) - height; excess > 0 && rows.Length > 0 && rows.Max() > 1; excess--)
             rows[Array.IndexOf(rows, rows.Max())]--;

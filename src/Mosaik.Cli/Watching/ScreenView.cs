@@ -3,27 +3,27 @@ using Mosaik.Quic;
 
 namespace Mosaik.Cli.Watching;
 
-/// <summary>What somebody has chosen to see in <c>mosaik top</c>, key by key.</summary>
+/// <summary>The display settings of <c>mosaik top</c>, which the user changes with the keyboard.</summary>
 internal sealed record ScreenView
 {
     private const int LongestSearch = 64;
 
     public Sorting Sorting { get; init; }
 
-    /// <summary>Whether the events take the place of the tables.</summary>
+    /// <summary>Whether events are shown instead of the tables.</summary>
     public bool ShowsEvents { get; init; }
 
-    /// <summary>Only rows that have this text somewhere are shown.</summary>
+    /// <summary>Only rows that contain this text are shown.</summary>
     public string Search { get; init; } = "";
 
     public bool IsTyping { get; init; }
 
-    /// <summary>The last line.</summary>
+    /// <summary>The bottom line, with the key bindings or the search prompt.</summary>
     public string Keys => IsTyping
         ? $"find: {Search}_"
         : $"q quit  s sort ({Sorting.ToString().ToLowerInvariant()})  e {(ShowsEvents ? "tables" : "events")}  / find{(Search.Length > 0 ? $" ({Search})" : "")}";
 
-    /// <summary>The view after a key; null = the command ends.</summary>
+    /// <summary>Returns the settings after a key press, or null if the user quits.</summary>
     public ScreenView? After(ConsoleKeyInfo key) => key switch
     {
         { Key: ConsoleKey.Escape } => IsTyping || Search.Length > 0 ? this with { Search = "", IsTyping = false } : null,
@@ -39,7 +39,7 @@ internal sealed record ScreenView
 
     public bool Finds(IEnumerable<string> texts) => Search.Length == 0 || texts.Any(text => text.Contains(Search, StringComparison.OrdinalIgnoreCase));
 
-    /// <summary>Rows in the chosen order; those that are equal in it by name.</summary>
+    /// <summary>Sorts rows by the selected key, and then by name.</summary>
     public IEnumerable<T> Sort<T>(IEnumerable<T> rows, Func<T, (string Name, Level Trouble, double? Load, double? Delay)> keysOf) => rows
         .Select(row => (Row: row, Keys: keysOf(row)))
         .OrderByDescending(one => Sorting switch
@@ -57,9 +57,9 @@ internal enum Sorting
     Trouble,
     Name,
 
-    /// <summary>Processor, writes, items.</summary>
+    /// <summary>By CPU usage, write rate or message rate.</summary>
     Load,
 
-    /// <summary>Round trip, time of a write, items that wait.</summary>
+    /// <summary>By round-trip time, write latency or consumer backlog.</summary>
     Delay,
 }

@@ -2,8 +2,8 @@ using System.Globalization;
 
 namespace Mosaik.Cli.Watching;
 
-/// <summary>A table that leaves out columns where there is no room for all.</summary>
-/// <param name="columns">Their titles, and how much each matters: the one with the largest number goes first, 0 never goes.</param>
+/// <summary>A text table that omits columns if they do not all fit.</summary>
+/// <param name="columns">The column titles and ranks. The highest rank is omitted first, and rank 0 is never omitted.</param>
 internal sealed class TextTable(params (string Title, int Rank)[] columns)
 {
     private const string Gap = "  ";
@@ -14,7 +14,7 @@ internal sealed class TextTable(params (string Title, int Rank)[] columns)
 
     public void Add(params string[] cells) => _rows.Add(cells);
 
-    /// <summary>The titles and the first rows, no line longer than the width.</summary>
+    /// <summary>Renders the header and the first <paramref name="rows"/> rows within <paramref name="width"/>.</summary>
     public IEnumerable<string> Lines(int width, int rows)
     {
         string[][] all = [[.. columns.Select(static c => c.Title)], .. _rows.Take(rows)];

@@ -3,12 +3,12 @@ using System.Text;
 
 namespace Mosaik.Cli.Watching;
 
-/// <summary>How many cells of a terminal a text takes: accents none, ideographs and pictures two.</summary>
+/// <summary>Measures text in terminal cells: combining marks use none, and ideographs and emoji use two.</summary>
 internal static class TextWidth
 {
     public static int Of(string text) => Ascii.IsValid(text) ? text.Length : text.EnumerateRunes().Sum(Of);
 
-    /// <summary>The whole characters that fit.</summary>
+    /// <summary>Truncates text to a width without splitting a character.</summary>
     public static string Cut(string text, int width)
     {
         var length = 0;
@@ -22,7 +22,7 @@ internal static class TextWidth
         return text[..length];
     }
 
-    /// <summary>Lines that break between words: the first behind a label, the others below its end.</summary>
+    /// <summary>Word-wraps text after a label, with a hanging indent.</summary>
     public static IEnumerable<string> Wrap(string label, string text, int width)
     {
         var line = label;

@@ -3,13 +3,13 @@ using Mosaik.Monitoring.Protocol.Watching;
 
 namespace Mosaik.Cli.Watching;
 
-/// <summary>What is wrong and what has happened, as lines.</summary>
+/// <summary>Formats health reports and events for the terminal.</summary>
 internal static class VerdictText
 {
-    /// <summary>The sentence with its three lines, then further problems.</summary>
+    /// <summary>Renders the headline with its cause, impact and fix, followed by the other problems.</summary>
     /// <param name="picture">The network.</param>
     /// <param name="width">Characters per line.</param>
-    /// <param name="isShort">Whether further problems have only their sentence.</param>
+    /// <param name="isShort">Whether to omit the details of the other problems.</param>
     public static IEnumerable<string> Lines(Picture picture, int width, bool isShort)
     {
         var verdict = picture.Verdict;
@@ -32,10 +32,10 @@ internal static class VerdictText
 
     public static string Of(EventView item, DateTimeOffset now) => $"{TimeOf(item.At, now)}  {MarkOf(item.Level)}{item.Text}. {item.Why}".TrimEnd();
 
-    /// <summary>By the clock of this machine, with the day unless it is today.</summary>
+    /// <summary>Formats a local time, with the date unless it is today.</summary>
     public static string TimeOf(DateTimeOffset time, DateTimeOffset now) =>
         time.ToLocalTime().ToString(time.ToLocalTime().Date == now.ToLocalTime().Date ? "HH:mm:ss" : "yyyy-MM-dd HH:mm:ss");
 
-    /// <summary>In front of a name: colour never stands alone.</summary>
+    /// <summary>Returns a name prefix, so that health is never indicated by color alone.</summary>
     public static string MarkOf(Level level) => level switch { Level.Well => "", Level.Impaired => "! ", _ => "!! " };
 }

@@ -4,10 +4,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.ServiceDiscovery.Driver;
 
-/// <summary>One run of a node that describes services, until it says something else.</summary>
+/// <summary>A node that announces services. The instance is replaced when the node restarts or changes its announcement or address.</summary>
 /// <param name="peer">The node.</param>
-/// <param name="description">Of its services.</param>
-/// <param name="isLocal">Whether it is this one, which needs no watching.</param>
+/// <param name="description">The encoded announcement.</param>
+/// <param name="isLocal">Whether this is the local node, which needs no liveness probe.</param>
 internal sealed class Server(PeerInfo peer, string description, bool isLocal) : IDisposable
 {
     private readonly ServiceOffer[] _offers = ServiceOffer.Read(description);
@@ -18,16 +18,16 @@ internal sealed class Server(PeerInfo peer, string description, bool isLocal) : 
 
     public bool IsWatched => _watch is not null;
 
-    /// <summary>Null = not known yet.</summary>
+    /// <summary>Whether the server responds, or null if that is not known yet.</summary>
     public bool? IsAlive => isLocal ? true : _watch?.IsAlive;
 
-    /// <summary>Whether an entry says the same.</summary>
+    /// <summary>Whether a peer entry has the same announcement, start time and address.</summary>
     public bool Is(PeerInfo? other, string? text) => text == description && other?.StartedAt == peer.StartedAt && other.Address.Equals(peer.Address);
 
     public IEnumerable<Uri> UrlsOf(string service) =>
         _offers.Where(offer => offer.Name.Equals(service, StringComparison.OrdinalIgnoreCase)).SelectMany(static offer => offer.Urls);
 
-    /// <summary>Runs a watch, beside the caller and its locks, until this is disposed.</summary>
+    /// <summary>Runs a liveness probe on the thread pool, outside the caller's locks, until this instance is disposed.</summary>
     public Task WatchAsync(ServerWatch watch, CancellationToken end)
     {
         _watch = watch;

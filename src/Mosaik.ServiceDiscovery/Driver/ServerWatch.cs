@@ -6,18 +6,19 @@ using Mosaik.Waiting;
 namespace Mosaik.ServiceDiscovery.Driver;
 
 /// <summary>
-/// Asks one server every second whether it is alive: the catalog keeps a killed one for minutes, and a connection for half a minute. Thread-safe.
+/// Sends a heartbeat to one server every second. A crashed server stays in the catalog for minutes, and its connection stays open for 30 s.
+/// Thread-safe.
 /// </summary>
 /// <param name="network">This node.</param>
-/// <param name="peer">That of the server.</param>
-/// <param name="changed">Told when <see cref="IsAlive"/> has changed.</param>
-/// <param name="logger">Where it logs.</param>
+/// <param name="peer">The server's node.</param>
+/// <param name="changed">Called when <see cref="IsAlive"/> changes.</param>
+/// <param name="logger">The logger.</param>
 internal sealed partial class ServerWatch(Network network, PeerId peer, Action changed, ILogger logger)
 {
-    /// <summary>A byte, which comes back.</summary>
+    /// <summary>The heartbeat protocol, in which the server echoes one byte.</summary>
     public static readonly ProtocolDefinition<byte, byte> Pulse = new("/mosaik.net/services/1") { MaxMessageBytes = 16 };
 
-    /// <summary>A server that takes longer to answer is left out until it does.</summary>
+    /// <summary>A server that exceeds this timeout is excluded until it responds.</summary>
     public static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
 
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
@@ -25,7 +26,7 @@ internal sealed partial class ServerWatch(Network network, PeerId peer, Action c
     private readonly Lock _lock = new();
     private bool? _isAlive;
 
-    /// <summary>Null = it has not had its time yet.</summary>
+    /// <summary>Whether the server responds, or null before the first response or failure.</summary>
     public bool? IsAlive
     {
         get
@@ -35,7 +36,7 @@ internal sealed partial class ServerWatch(Network network, PeerId peer, Action c
         }
     }
 
-    /// <summary>Asks until the token or the node ends.</summary>
+    /// <summary>Probes the server until the token is cancelled or the node stops.</summary>
     public async Task RunAsync(CancellationToken end)
     {
         var pause = new Signal();
@@ -49,11 +50,11 @@ internal sealed partial class ServerWatch(Network network, PeerId peer, Action c
         }
         catch (OperationCanceledException)
         {
-            // It is not announced any more.
+            // The server is no longer announced.
         }
     }
 
-    /// <summary>For as long as one link lasts.</summary>
+    /// <summary>Opens a link and sends heartbeats until the link fails.</summary>
     private async Task AskAsync(CancellationToken end)
     {
         try
@@ -75,7 +76,10 @@ internal sealed partial class ServerWatch(Network network, PeerId peer, Action c
         }
     }
 
-    /// <summary>Goes on waiting when the time is over: a server that only stalls is back with its answer.</summary>
+    /// <summary>
+    /// Marks the server as unresponsive after the timeout but keeps waiting, so that a stalled server is included again as soon as it
+    /// responds.
+    /// </summary>
     private async Task<T> InTimeAsync<T>(ValueTask<T> step)
     {
         var task = step.AsTask();

@@ -9,17 +9,17 @@ using Mosaik.Waiting;
 
 namespace Mosaik.ServiceDiscovery.Driver;
 
-/// <summary>Describes the services of this server while it takes requests, and answers clients that ask whether it is alive.</summary>
+/// <summary>Announces this server's services while it accepts requests, and responds to clients' heartbeats.</summary>
 internal sealed class ServiceAnnouncer(IServiceProvider provider, IEnumerable<ServiceOffer> offers) : IHostedLifecycleService
 {
-    /// <summary>How long the web server goes on after clients were told: they have requests on their way.</summary>
+    /// <summary>How long the web server keeps running after the announcement is withdrawn, for requests that are in flight.</summary>
     private static readonly TimeSpan Grace = TimeSpan.FromMilliseconds(500);
 
     private ProtocolListener? _listener;
 
     private Network Network => provider.GetService<Network>() ?? throw ServiceDirectory.NoNode();
 
-    /// <summary>Only now does the web server know its ports.</summary>
+    /// <summary>Announces after startup, because the web server does not know its ports earlier.</summary>
     public Task StartedAsync(CancellationToken cancellationToken)
     {
         var text = ServiceOffer.Write(offers.Select(offer => offer.Urls.Count > 0 ? offer : offer with { Urls = ListeningFor(offer) }));

@@ -13,12 +13,12 @@ using Mosaik.Waiting;
 namespace Mosaik.ServiceDiscovery.Driver;
 
 /// <summary>
-/// The servers that the catalog describes. Each is watched from the first question for one of its services until it is described no more,
-/// whether a provider is left or not: YARP keeps nothing but the token of changes. Thread-safe.
+/// Tracks the servers that announce services in the catalog. A server is probed from the first query for one of its services until it
+/// withdraws its announcement, even if all providers are disposed, because YARP keeps only the change token. Thread-safe.
 /// </summary>
 internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsyncDisposable, IDisposable
 {
-    /// <summary>How long the first questions wait for a node that knows nobody yet.</summary>
+    /// <summary>How long after startup queries wait for the node to discover its first peer.</summary>
     private static readonly TimeSpan FirstContact = TimeSpan.FromSeconds(3);
 
     private readonly Lock _lock = new();
@@ -45,7 +45,7 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
 
     public bool TryCreateProvider(ServiceEndpointQuery query, [NotNullWhen(true)] out IServiceEndpointProvider? provider)
     {
-        provider = new Provider(this, query); // for every name: its first server may come later
+        provider = new Provider(this, query); // accept every name, because its first server may join later
         return true;
     }
 
@@ -69,7 +69,7 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
         }
         catch (Exception e) when (e is OperationCanceledException or NetworkClosedException)
         {
-            // The host stops, as it does when its node fails.
+            // The host is stopping, which also happens when its node fails.
         }
     }
 
@@ -121,7 +121,7 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
                 : TimeSpan.Zero;
             if (patience <= TimeSpan.Zero)
             {
-                // Where none answers, it may be this process that stalls: a server that is perhaps dead is better than none.
+                // If no server responds, this process may be the one that is stalled, so return all servers instead of none.
                 foreach (var url in UrlsOf(alive.Length > 0 ? alive : servers, name, query.IncludedSchemes))
                     builder.Endpoints.Add(ServiceEndpoint.Create(new UriEndPoint(url)));
                 builder.AddChangeToken(new CancellationChangeToken(change));
@@ -134,7 +134,7 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
         }
     }
 
-    /// <summary>The servers of a service, which are watched from now on.</summary>
+    /// <summary>Returns the servers of a service, and starts to probe them.</summary>
     private (Server[] Servers, bool IsStarting, CancellationToken Change) Find(string name)
     {
         lock (_lock)
@@ -151,7 +151,7 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
         }
     }
 
-    /// <summary>One for each server, so that all get the same share; of the first scheme that any has.</summary>
+    /// <summary>Returns one URL per server, so that the load is even. Uses the first scheme that any server offers.</summary>
     private Uri[] UrlsOf(Server[] servers, string name, IReadOnlyList<string> schemes)
     {
         var offered = servers.Select(server => server.UrlsOf(name).Select(PlaceOf(server.Peer).Locate).OfType<Uri>().ToArray()).ToArray();
@@ -165,7 +165,8 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
         var addresses = peer.Address.EndPoints.Select(static at => at.Address).ToList();
         var reached = (_network.Local.PathTo(peer.Id) as TransportAddress.Ip)?.Address;
 
-        // Bridges of containers have the same address on many machines, so only the address that works, or all of them, say that it is this one.
+        // Container bridges have the same address on many hosts. A peer is on this host only if the address in use is local, or else all of
+        // its addresses are.
         var own = _network.Local.Address.EndPoints.Select(static at => at.Address).ToHashSet();
         var isHere = reached is null ? addresses.Count > 0 && addresses.TrueForAll(IsOwn) : IsOwn(reached);
         return new ServerPlace(reached is null ? addresses : [reached, .. addresses], isHere || peer.Id == _network.Local.Id);
@@ -175,7 +176,7 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
 
     private sealed class Provider(ServiceDirectory directory, ServiceEndpointQuery query) : IServiceEndpointProvider
     {
-        // As all providers, it leaves a name to an earlier one that knows it: the configuration has the last word.
+        // Like the built-in providers, skip a name that an earlier provider has resolved, so that configuration takes precedence.
         public ValueTask PopulateAsync(IServiceEndpointBuilder endpoints, CancellationToken cancellationToken) =>
             endpoints.Endpoints.Count > 0 ? default : directory.PopulateAsync(query, endpoints, cancellationToken);
 

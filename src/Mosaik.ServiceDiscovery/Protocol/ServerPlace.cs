@@ -2,16 +2,18 @@ using System.Net;
 
 namespace Mosaik.ServiceDiscovery.Protocol;
 
-/// <summary>Where a server is for this machine. It cannot know at which of its addresses each client reaches it, but the client's node does.</summary>
-/// <param name="Addresses">Those of its node, the one that was reached first.</param>
-/// <param name="IsHere">Whether it runs on this machine.</param>
+/// <summary>
+/// The location of a server as seen from this host. Only the client's node knows which of the server's addresses it can reach.
+/// </summary>
+/// <param name="Addresses">The addresses of the server's node, starting with the address in use.</param>
+/// <param name="IsHere">Whether the server runs on this host.</param>
 internal sealed record ServerPlace(IReadOnlyList<IPAddress> Addresses, bool IsHere)
 {
-    /// <summary>What a client is to call for a URL that the server has announced; null = it cannot.</summary>
+    /// <summary>Converts an announced URL to a URL that this client can call. Returns null if there is none.</summary>
     public Uri? Locate(Uri url)
     {
         if (url.IsLoopback)
-            return IsHere ? url : null; // elsewhere it is another server
+            return IsHere ? url : null; // on another host, loopback would reach a different server
         if (!IPAddress.TryParse(url.DnsSafeHost, out var bound) || !(bound.Equals(IPAddress.Any) || bound.Equals(IPAddress.IPv6Any)))
             return url;
         return Addresses.FirstOrDefault(address => bound.Equals(IPAddress.IPv6Any) || address.AddressFamily == bound.AddressFamily) is { } found

@@ -1,38 +1,36 @@
 namespace Mosaik.Diagnostics;
 
-/// <summary>The last events of a node, for those who ask later. Thread-safe.</summary>
-/// <remarks>What is no news is left out, and comings and goings never take the place of all trouble.</remarks>
+/// <summary>A bounded log of a node's recent events, which watchers read. Thread-safe.</summary>
+/// <remarks>Redundant events are dropped, and routine events such as joins can never evict all problem events.</remarks>
 internal sealed class Chronicle
 {
-    /// <summary>So many are kept.</summary>
     public const int Capacity = 200;
 
     private const int MaxVisits = 32;
 
-    /// <summary>A node that leaves within this time was a visitor, such as a command.</summary>
+    /// <summary>A peer that leaves within this time of joining is transient, such as a CLI command.</summary>
     private static readonly TimeSpan Visit = TimeSpan.FromSeconds(15);
 
-    /// <summary>Trouble that goes on is noted so often.</summary>
+    /// <summary>The minimum interval between events for the same ongoing problem.</summary>
     private static readonly TimeSpan Repeat = TimeSpan.FromSeconds(50);
 
     private readonly Lock _lock = new();
     private readonly List<Happening> _kept = [];
     private ulong _serial;
 
-    /// <summary>Whether an event is one of those that give way first.</summary>
+    /// <summary>Whether an event is routine, and is therefore evicted first.</summary>
     public static bool IsRoutine(Happening item) => item.Kind is HappeningKind.Joined or HappeningKind.Left or HappeningKind.NewLeader;
 
-    /// <summary>Whether an event says that a visitor has left.</summary>
     public static bool IsEndOfVisit(Happening item) => item is { Kind: HappeningKind.Left, Number: 1 };
 
-    /// <summary>Notes an event that has its time.</summary>
+    /// <summary>Records an event. The caller must have set its time.</summary>
     public void Add(Happening item)
     {
         lock (_lock)
         {
             if (item.Kind == HappeningKind.Left && LastOf(item, IsPresence) is { Kind: HappeningKind.Joined } joined && item.At - joined.At < Visit)
             {
-                // That it has gone stays for a while: a watcher that has missed its goodbye would take it for dead.
+                // Drop the join but keep the departure. Otherwise a watcher that missed the leave notification would report a crash.
                 _kept.Remove(joined);
                 if (_kept.Count(IsEndOfVisit) >= MaxVisits)
                     _kept.RemoveAt(_kept.FindIndex(IsEndOfVisit));
@@ -47,7 +45,7 @@ internal sealed class Chronicle
         }
     }
 
-    /// <summary>Those behind a place, the oldest first.</summary>
+    /// <summary>Returns the events after a sequence number, oldest first.</summary>
     public IReadOnlyList<Happening> After(ulong serial)
     {
         lock (_lock)

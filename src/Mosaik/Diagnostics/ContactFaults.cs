@@ -14,7 +14,7 @@ internal sealed class ContactFaults(Func<TimeSpan> uptime)
     private readonly Lock _lock = new();
     private readonly List<ContactFault> _faults = [];
 
-    /// <summary>The faults of this moment, ordered by kind and target.</summary>
+    /// <summary>The current faults, ordered by kind and target.</summary>
     public IReadOnlyList<ContactFault> Current
     {
         get

@@ -4,8 +4,7 @@ using System.Diagnostics.Metrics;
 namespace Mosaik.Diagnostics;
 
 /// <summary>
-/// A counter whose listeners cannot harm the node. They run inside the call that counts, and what one throws would end
-/// the loop that has counted.
+/// A counter that ignores exceptions from its listeners. Listeners run synchronously, so an exception would otherwise stop the node's loop.
 /// </summary>
 internal readonly struct GuardedCounter
 {
@@ -13,7 +12,6 @@ internal readonly struct GuardedCounter
 
     private GuardedCounter(Instrument<long> instrument) => _instrument = instrument;
 
-    /// <summary>Whether anybody listens.</summary>
     public bool Enabled => _instrument.Enabled;
 
     /// <summary>Guards a counter.</summary>
@@ -25,7 +23,7 @@ internal readonly struct GuardedCounter
     public static implicit operator GuardedCounter(UpDownCounter<long> counter) => new(counter);
 
     /// <summary>
-    /// Makes series known as 0. One that is born by its first event begins at 1, and collectors see no increase: an alert would miss it.
+    /// Publishes series with the value 0. A series that first appears with the value 1 shows no increase, so an alert would miss the event.
     /// </summary>
     public static void Begin(in TagList tags, params ReadOnlySpan<GuardedCounter> counters)
     {
@@ -33,7 +31,7 @@ internal readonly struct GuardedCounter
             counter.Add(0, tags);
     }
 
-    /// <summary>The same for each value that a further label can have.</summary>
+    /// <summary>Publishes a series with the value 0 for each value of an additional label.</summary>
     public void Begin(in TagList tags, string label, params ReadOnlySpan<string> values)
     {
         foreach (var value in values)
@@ -44,6 +42,6 @@ internal readonly struct GuardedCounter
         }
     }
 
-    /// <summary>Counts. A measurement that a listener cannot take is lost to those behind it.</summary>
+    /// <summary>Adds to the counter. If a listener throws, later listeners miss the measurement.</summary>
     public void Add(long delta, in TagList tags) => _instrument.Measure(delta, tags);
 }

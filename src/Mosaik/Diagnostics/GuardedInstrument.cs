@@ -7,7 +7,7 @@ namespace Mosaik.Diagnostics;
 /// <summary>Records measurements so that an application's listener cannot throw into a node's loop.</summary>
 internal static class GuardedInstrument
 {
-    /// <summary>Without a listener this costs one check, so callers need none.</summary>
+    /// <summary>Records a measurement. Callers need not check <c>Enabled</c>, because this method does so first.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static void Measure<T>(this Instrument<T> instrument, T value, in TagList tags)
         where T : struct

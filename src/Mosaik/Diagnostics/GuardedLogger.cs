@@ -3,10 +3,10 @@ using Microsoft.Extensions.Logging;
 namespace Mosaik.Diagnostics;
 
 /// <summary>
-/// A logger of the application's, whose failures cost the line and nothing else: a provider that was disposed, or whose
-/// disk is full, throws at whoever logs, and that may be the loop that owns a group.
+/// Wraps an application's logger and ignores its exceptions. A provider that is disposed or has a full disk would otherwise throw into the
+/// caller, which may be a group's main loop.
 /// </summary>
-/// <remarks>There is nobody to tell: the place for that is the one that has just failed.</remarks>
+/// <remarks>The failure is not reported, because logging itself has failed.</remarks>
 internal sealed class GuardedLogger(ILogger inner) : ILogger
 {
     public IDisposable? BeginScope<TState>(TState state)
@@ -57,7 +57,7 @@ internal sealed class GuardedLogger(ILogger inner) : ILogger
             }
             catch (Exception)
             {
-                // It ends nevertheless.
+                // A failure to close the scope must not affect the caller.
             }
         }
     }

@@ -3,8 +3,8 @@ using Microsoft.Extensions.Logging;
 namespace Mosaik.Diagnostics;
 
 /// <summary>
-/// The application's factory, with loggers that never throw (<see cref="GuardedLogger"/>). A factory that cannot make a
-/// logger says so to whoever starts the node.
+/// Wraps the application's logger factory so that its loggers never throw (<see cref="GuardedLogger"/>). A failure to create a logger still
+/// propagates to the code that starts the node.
 /// </summary>
 internal sealed class GuardedLoggerFactory(ILoggerFactory inner) : ILoggerFactory
 {

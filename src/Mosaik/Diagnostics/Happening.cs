@@ -2,31 +2,31 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Diagnostics;
 
-/// <summary>An event as the node knows it that saw it. Who shows it finds the words.</summary>
-/// <param name="Kind">Says what the other members mean.</param>
-/// <param name="Peer">The node that it is about.</param>
+/// <summary>A structured event that a node has observed. The watcher formats it as text.</summary>
+/// <param name="Kind">The kind of event, which determines the meaning of the other properties.</param>
+/// <param name="Peer">The node that the event is about.</param>
 internal sealed record Happening(HappeningKind Kind, PeerId? Peer = null)
 {
-    /// <summary>Its place among the events of the node, from 1.</summary>
+    /// <summary>The sequence number among the node's events, starting at 1.</summary>
     public ulong Serial { get; init; }
 
-    /// <summary>When, by the node's uptime.</summary>
+    /// <summary>The node's uptime at the time of the event.</summary>
     public TimeSpan At { get; init; }
 
-    /// <summary>What the node calls <see cref="Peer"/>; empty = it does not know.</summary>
+    /// <summary>The name of <see cref="Peer"/>, or empty if it is unknown.</summary>
     public string PeerName { get; init; } = "";
 
-    /// <summary>A second node.</summary>
+    /// <summary>A second node, such as the previous leader.</summary>
     public PeerId? Other { get; init; }
 
-    /// <summary>The group or the stream.</summary>
+    /// <summary>The affected group or stream.</summary>
     public UniqueId? Subject { get; init; }
 
-    /// <summary>Its name; empty = not known, or not told.</summary>
+    /// <summary>The name of <see cref="Subject"/>, or empty if it is unknown or secret.</summary>
     public string SubjectName { get; init; } = "";
 
     public long Number { get; init; }
 
-    /// <summary>Never content, and no path.</summary>
+    /// <summary>Additional detail, which never contains application data or a file path.</summary>
     public string Text { get; init; } = "";
 }

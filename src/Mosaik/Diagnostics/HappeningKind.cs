@@ -1,59 +1,64 @@
 namespace Mosaik.Diagnostics;
 
-/// <summary>What a node remembers of its past. The numbers are told to others (docs/protocol/figures.md#events).</summary>
+/// <summary>
+/// The kind of a <see cref="Happening"/>. The values are part of the wire format (docs/protocol/figures.md#events), and the names appear in
+/// the output of <c>mosaik events --json</c>.
+/// </summary>
 internal enum HappeningKind : byte
 {
-    /// <summary>The peer has started and was found.</summary>
+    /// <summary>The peer has started and was discovered.</summary>
     Joined = 1,
 
-    /// <summary>The peer said goodbye; the number is 1 if it had only just joined.</summary>
+    /// <summary>The peer left gracefully. <c>Number</c> is 1 if it had only just joined.</summary>
     Left = 2,
 
-    /// <summary>The peer was not heard of for so long that it is no longer listed.</summary>
+    /// <summary>The peer's entry expired and was removed from the catalog.</summary>
     Forgotten = 3,
 
-    /// <summary>The peer does not answer; the number is the reason.</summary>
+    /// <summary>The peer stopped responding. <c>Number</c> is the reason.</summary>
     Silent = 4,
 
-    /// <summary>The peer answers again.</summary>
+    /// <summary>The peer responds again.</summary>
     Back = 5,
 
-    /// <summary>The peer is reached through the relay that the text names.</summary>
+    /// <summary>The peer is reached through the relay in <c>Text</c>.</summary>
     Relayed = 6,
 
-    /// <summary>The peer is reached directly, at the address that the text names.</summary>
+    /// <summary>The peer is reached directly, at the address in <c>Text</c>.</summary>
     Direct = 7,
 
-    /// <summary>The peer leads the group; the other one did before.</summary>
+    /// <summary>The peer became the group's leader. <c>Other</c> is the previous leader.</summary>
     NewLeader = 8,
 
-    /// <summary>Too few voters of the group are there; the text says how many.</summary>
+    /// <summary>The group lost its quorum. <c>Text</c> has the voter counts.</summary>
     NoQuorum = 9,
 
-    /// <summary>So many committed entries of the group were taken back, because the peer leads with others.</summary>
+    /// <summary><c>Number</c> committed entries were rolled back, because they conflict with the log of the peer, which is the leader.</summary>
     TakenBack = 10,
 
-    /// <summary>The peer is no voter of the group any more.</summary>
+    /// <summary>The peer is no longer a voter of the group.</summary>
     VoterRemoved = 11,
 
-    /// <summary>The group has ended on this node; the number is 0 for a failure of the program, or 1 more than the problem of its storage.</summary>
+    /// <summary>
+    /// The group stopped on this node. <c>Number</c> is 0 for an application failure, and otherwise the <c>StorageProblem</c> plus 1.
+    /// </summary>
     GroupEnded = 12,
 
-    /// <summary>The peer misses datums of the stream.</summary>
+    /// <summary>The peer is too slow and misses messages of the stream.</summary>
     TooSlow = 13,
 
-    /// <summary>Datums of the stream from the peer are not what this node's type accepts.</summary>
+    /// <summary>This node cannot deserialize the peer's messages on the stream.</summary>
     Undecodable = 14,
 
-    /// <summary>The clock of the peer differs by what the text says.</summary>
+    /// <summary>The peer's clock is skewed by the amount in <c>Text</c>.</summary>
     ClocksDiffer = 15,
 
-    /// <summary>The peer, which this node was told to contact, belongs to another network.</summary>
+    /// <summary>The peer, which is a configured seed node, belongs to another network.</summary>
     OtherNetwork = 16,
 
-    /// <summary>Another process, at the address that the text names, has this node's identity.</summary>
+    /// <summary>Another process, at the address in <c>Text</c>, uses this node's identity.</summary>
     IdentityShared = 17,
 
-    /// <summary>That process is gone.</summary>
+    /// <summary>The other process no longer uses this node's identity.</summary>
     IdentityFree = 18,
 }

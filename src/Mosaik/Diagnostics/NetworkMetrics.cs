@@ -14,7 +14,6 @@ internal sealed class NetworkMetrics
     private readonly string _network;
     private readonly TagList _tags;
 
-    /// <summary>Instruments labelled with a network.</summary>
     public NetworkMetrics(Meter meter, NetworkId network)
     {
         _network = network.ToString("S", null);
@@ -55,7 +54,9 @@ internal sealed class NetworkMetrics
             _ingress.Add(payloadBytes, _tags);
     }
 
-    /// <summary>A limit or a rule ended a connection. Rare, hence the list is built here.</summary>
+    /// <summary>
+    /// A connection was refused or closed because of a limit or a protocol violation. This is rare, so the tags are not cached.
+    /// </summary>
     public void OnRefused(string reason)
     {
         if (_refused.Enabled)

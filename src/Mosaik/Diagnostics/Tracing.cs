@@ -3,22 +3,23 @@ using System.Diagnostics;
 namespace Mosaik.Diagnostics;
 
 /// <summary>
-/// Spans of the source <c>Mosaik</c>. Without a listener all of it costs one look; a listener that throws loses its span and harms
-/// nobody.
+/// Records spans on the activity source <c>Mosaik</c>. Without a listener, tracing costs one check. If a listener throws, only its span is
+/// lost.
 /// </summary>
 /// <remarks>
-/// The protocols of streams and groups carry nothing of a trace. The nodes of a group tell each other beside them which commands belong
-/// to it.
+/// The stream and group protocols carry no trace context. The members of a group exchange the context of their commands separately.
 /// </remarks>
 internal static class Tracing
 {
-    /// <summary>Whether anybody listens.</summary>
+    /// <summary>Whether the activity source has a listener.</summary>
     public static bool IsOn => MosaikDiagnostics.ActivitySource.HasListeners();
 
-    /// <summary>The time of the machine, which all spans have.</summary>
+    /// <summary>The system time, which all spans use.</summary>
     public static DateTimeOffset Now => TimeProvider.System.GetUtcNow();
 
-    /// <summary>Begins a span below the caller's, which stays the current one; null = nobody wants it.</summary>
+    /// <summary>
+    /// Starts a child of the caller's span without changing <see cref="Activity.Current"/>. Returns null if no listener samples it.
+    /// </summary>
     public static Activity? Begin(
         string name, ActivityKind kind, ActivityContext parent = default, IEnumerable<KeyValuePair<string, object?>>? tags = null, ActivityLink[]? links = null)
     {
@@ -29,27 +30,27 @@ internal static class Tracing
         }
         catch (Exception)
         {
-            return null; // of a listener, which has nobody to tell
+            return null; // a listener's exception must not reach the node
         }
     }
 
-    /// <summary>A span whose beginning and end are known, below another one; without a parent it is a trace of its own.</summary>
+    /// <summary>Records a completed span with the given times. Without a parent, the span starts a new trace.</summary>
     public static void Add(string name, ActivityContext parent, DateTimeOffset from, DateTimeOffset to, TagList tags = default)
     {
         using var callers = CallersSpan.Keep();
         try
         {
-            Activity.Current = null; // or a span without parent would be below it
+            Activity.Current = null; // otherwise it would become the implicit parent
             using var span = MosaikDiagnostics.ActivitySource.StartActivity(name, ActivityKind.Internal, parent, tags, startTime: from);
             span?.SetEndTime(to.UtcDateTime);
         }
         catch (Exception)
         {
-            // As above.
+            // A listener's exception must not reach the node.
         }
     }
 
-    /// <summary>Ends a span, with an error if there is one. The current one stays.</summary>
+    /// <summary>Stops a span and records the error, if any. Does not change <see cref="Activity.Current"/>.</summary>
     public static void End(Activity? span, Exception? error = null)
     {
         if (span is null)
@@ -63,11 +64,11 @@ internal static class Tracing
         }
         catch (Exception)
         {
-            // As above.
+            // A listener's exception must not reach the node.
         }
     }
 
-    /// <summary>Ends a span when an operation has ended.</summary>
+    /// <summary>Awaits an operation, and then stops its span.</summary>
     public static async ValueTask ObserveAsync(Activity span, ValueTask operation)
     {
         Exception? error = null;
@@ -86,7 +87,7 @@ internal static class Tracing
         }
     }
 
-    /// <summary>The same for an operation with a result.</summary>
+    /// <summary>Awaits an operation with a result, and then stops its span.</summary>
     public static async ValueTask<T> ObserveAsync<T>(Activity span, ValueTask<T> operation)
     {
         Exception? error = null;
@@ -106,8 +107,8 @@ internal static class Tracing
     }
 
     /// <summary>
-    /// The current span of a caller, who gets it back. A span that has ended cannot be set again, and a loop that a web request has
-    /// started has one: only the context brings it back.
+    /// Restores the caller's current span on disposal. It restores the execution context because a stopped span cannot be assigned to
+    /// <see cref="Activity.Current"/>, and a loop that a web request started has such a span.
     /// </summary>
     private readonly ref struct CallersSpan(ExecutionContext? context, Activity? span)
     {
@@ -118,7 +119,7 @@ internal static class Tracing
             if (context is not null)
                 ExecutionContext.Restore(context);
             else
-                Activity.Current = span is { IsStopped: true } ? null : span; // the caller lets no context flow
+                Activity.Current = span is { IsStopped: true } ? null : span; // context flow is suppressed
         }
     }
 }

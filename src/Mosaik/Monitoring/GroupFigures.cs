@@ -53,6 +53,6 @@ public sealed record GroupFigures
     /// </summary>
     public string? MissingVoters { get; init; }
 
-    /// <summary>Null where it has neither voters nor a folder, or the node does not tell.</summary>
+    /// <summary>Null if the group has neither voters nor a data directory, or the node does not report them.</summary>
     internal KeepingFigures? Keeping { get; init; }
 }

@@ -3,9 +3,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring;
 
-/// <summary>Who keeps a group, as one member sees it, and how that member does.</summary>
-/// <param name="Voters">The last committed roster; empty where there is none.</param>
-/// <param name="Disk">Null = it has no folder.</param>
+/// <summary>A group's voter set and disk statistics, as reported by one member.</summary>
+/// <param name="Voters">The last committed voter set, or empty if there is none.</param>
+/// <param name="Disk">The member's disk statistics, or null if it does not persist the group.</param>
 internal sealed record KeepingFigures(IReadOnlyList<PeerId> Voters, DiskTotals? Disk)
 {
     public bool Equals(KeepingFigures? other) => other is not null && Voters.SequenceEqual(other.Voters) && Disk == other.Disk;

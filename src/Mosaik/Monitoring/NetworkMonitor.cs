@@ -26,10 +26,10 @@ public sealed class NetworkMonitor
     /// <summary>Gets the current status report of this node.</summary>
     public NodeFigures Here => _source.Read();
 
-    /// <summary>Begins to watch the whole network; the caller disposes the watcher.</summary>
+    /// <summary>Starts to monitor the whole network. The caller disposes the watcher.</summary>
     internal Func<WatchSettings, Watcher> Watch { get; }
 
-    /// <summary>The watcher of an application, for its pages and health checks.</summary>
+    /// <summary>The watcher that an application's dashboards and health checks share.</summary>
     internal SharedWatcher Shared { get; }
 
     /// <summary>Requests one status report from another node.</summary>
@@ -45,7 +45,7 @@ public sealed class NetworkMonitor
     {
         await foreach (var figures in WatchAsync(peer, TimeSpan.Zero, cancellationToken).ConfigureAwait(false))
             return figures;
-        throw new NetworkClosedException(); // figures come until somebody ends it, and nobody did
+        throw new NetworkClosedException(); // unreachable: WatchAsync yields a report or throws
     }
 
     /// <summary>

@@ -3,15 +3,21 @@ using Mosaik.Waiting;
 namespace Mosaik.AspNetCore.Caching.Hybrid;
 
 /// <summary>
-/// Where a call was made, such as in an Orleans grain or a Blazor circuit. .NET's implementation starts the value factory there, so this one
-/// has to return there after it has waited for the other servers.
+/// The scheduling context of a caller, such as an Orleans grain or a Blazor circuit. .NET's HybridCache starts the value factory in that
+/// context, so this implementation must switch back to it after waiting for the other servers.
 /// </summary>
 internal readonly record struct CallerScheduler(TaskScheduler Scheduler, SynchronizationContext? Context)
 {
-    /// <summary>A caller that blocks its context on the result would otherwise deadlock.</summary>
+    /// <summary>
+    /// The delay after which the factory starts on the thread pool. A caller that blocks its context on the result would otherwise
+    /// deadlock.
+    /// </summary>
     private static readonly TimeSpan MaxContextDelay = TimeSpan.FromSeconds(1);
 
-    /// <summary>The same for a scheduler. It is longer, because the factory of a grain that is merely busy may fail on any other thread.</summary>
+    /// <summary>
+    /// The equivalent delay for a task scheduler. It is longer, because the factory of a grain that is merely busy may fail on any other
+    /// thread.
+    /// </summary>
     private static readonly TimeSpan MaxSchedulerDelay = TimeSpan.FromSeconds(5);
 
     public async ValueTask<T> RunAsync<T>(Func<ValueTask<T>> factory, Action<TimeSpan>? onBlocked = null)

@@ -15,7 +15,7 @@ internal sealed class Flight<T>
 
     public CancellationToken Token => _abandoned.Token;
 
-    /// <summary>What the value that is being loaded depends on. A caller does not join once one of them is invalidated.</summary>
+    /// <summary>The generations that the value depends on. No caller joins this load after one of them is invalidated.</summary>
     public Dependency[] Dependencies { get => _dependencies; set => _dependencies = value; }
 
     /// <summary>Adds a caller, unless all earlier callers have cancelled.</summary>

@@ -9,7 +9,7 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct Dependency(ulong Id, ulong Generation)
 {
-    /// <summary>Whether <see cref="SharedValues"/> may have a value for it. Other generations are not looked up there.</summary>
+    /// <summary>Whether <see cref="SharedValues"/> may have a value for this generation. Other generations are not looked up there.</summary>
     public bool MayHaveValue => ulong.IsOddInteger(Generation);
 }
 
@@ -17,7 +17,7 @@ internal readonly record struct Dependency(ulong Id, ulong Generation)
 /// The current generation of every key and tag, in a Mosaik cache that all servers share. To invalidate a key or tag is to remove its
 /// generation. A generation that is evicted or lost therefore causes a miss and never a stale value, and memory is bounded by that cache.
 /// </summary>
-/// <remarks>Keys and tags are known by their digests. A collision invalidates one more value.</remarks>
+/// <remarks>Keys and tags are identified by their digests. A collision only invalidates an additional value.</remarks>
 /// <param name="cache">The shared cache.</param>
 /// <param name="seed">Differs between servers and between starts, so that no generation is used twice.</param>
 internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyncDisposable
@@ -39,8 +39,8 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
     public static ulong OfTag(string tag) => (CacheText.Digest(tag) << 2) | 1;
 
     /// <summary>
-    /// The id of what the L2 cache holds for a key. Only values that were read from there depend on it, so invalidating it does not discard a
-    /// value that a factory is computing.
+    /// Returns the id of a key's copy in the L2 cache. Only values that were read from L2 depend on this id, so invalidating it does not
+    /// discard a value that a factory is computing.
     /// </summary>
     public static ulong OfL2Copy(ulong key) => key | 2;
 
@@ -50,10 +50,12 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
     /// <summary>Returns the current generation, which is 0 if this server has none.</summary>
     public Dependency Find(ulong id) => new(id, cache.TryGet(id, out var generation) ? generation : 0);
 
-    /// <summary>Whether there is no generation. A server that is still joining would have to ask the others.</summary>
+    /// <summary>
+    /// Whether the id certainly has no generation. False while this server is joining, because it would have to ask the others.
+    /// </summary>
     public bool IsKnownToLack(ulong id) => cache.IsWarm && !cache.TryGet(id, out _);
 
-    /// <summary>Whether this instance has created a generation.</summary>
+    /// <summary>Whether this instance created the given generation.</summary>
     public bool IsOwn(Dependency dependency) => (dependency.Generation - (seed << 1)) >> 1 <= Volatile.Read(ref _count);
 
     public bool IsCurrent(Dependency dependency) => cache.TryGet(dependency.Id, out var generation) && generation == dependency.Generation;
@@ -69,7 +71,7 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
         return true;
     }
 
-    /// <summary>Gets the current generations, and starts those that no server has. Call it before loading the value.</summary>
+    /// <summary>Gets the current generations, and creates those that no server has. Call it before loading the value.</summary>
     /// <param name="ids">The keys and tags.</param>
     /// <param name="lifetime">How long the value will be cached.</param>
     public Task<Dependency[]> AcquireAsync(IEnumerable<ulong> ids, TimeSpan lifetime) =>
@@ -84,12 +86,12 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
 
     /// <summary>
     /// Returns a time at which a tag's generation existed, and which therefore follows all earlier removals. Servers that restore the tag's
-    /// mark together get the same time, so that they do not invalidate each other's entries.
+    /// L2 removal mark concurrently get the same time, so that they do not invalidate each other's entries.
     /// </summary>
     public async Task<long> AgreeOnTimeAsync(Dependency tag, long now) =>
         (long)await GetOrAddAsync((tag.Generation << 2) | 3, (ulong)now, RaceWindow, null).ConfigureAwait(false);
 
-    /// <summary>Remembers when a tag was removed, for as long as its mark may be late or overwritten.</summary>
+    /// <summary>Records when a tag was removed, for as long as its removal mark in the L2 cache may be delayed or overwritten.</summary>
     public async Task RecordRemovalAsync(ulong tag, long now) =>
         await cache.SetAsync(tag | 3, (ulong)now, RaceWindow, null, CancellationToken.None).ConfigureAwait(false);
 

@@ -48,10 +48,13 @@ internal static class HybridRegistration
 
     private static bool IsBuiltIn(ServiceDescriptor keyed) => keyed.KeyedImplementationFactory?.Target?.GetType().Assembly == typeof(HybridCacheOptions).Assembly;
 
-    /// <summary>Records that the unkeyed cache was replaced, and whether the call could not have meant another one.</summary>
+    /// <summary>Records that the unkeyed cache was replaced, and whether the call unambiguously referred to that cache.</summary>
     private sealed record Unkeyed(bool IsCertain);
 
-    /// <summary>Only the factory of a keyed cache knows the name of its options. The probe runs it without an L2 cache, and notes what it asks for.</summary>
+    /// <summary>
+    /// Only the factory of a keyed cache knows the name of its options. The probe runs the factory without an L2 cache and records that
+    /// name.
+    /// </summary>
     private sealed class OptionsProbe(IServiceProvider services) : IServiceProvider, IOptionsMonitor<HybridCacheOptions>
     {
         private string? _name;

@@ -13,15 +13,15 @@ internal sealed class LegacyPeers : IAsyncDisposable
 {
     private const int MaxNameLength = 16 * 1024;
 
-    /// <summary>Those servers clear their caches when they receive a message that they do not understand.</summary>
+    /// <summary>A message that legacy servers do not understand, which makes them clear their caches.</summary>
     private const string Unknown = "?";
 
     private readonly Broadcast<string> _channel;
     private readonly Generations _generations;
     private readonly Task _receiving;
 
-    /// <summary>Starts to receive.</summary>
-    /// <param name="channel">The broadcast of those releases.</param>
+    /// <summary>Starts the receive loop.</summary>
+    /// <param name="channel">The broadcast that legacy servers use.</param>
     /// <param name="generations">Identifies the servers whose messages are redundant.</param>
     /// <param name="invalidate">Applies an invalidation. It must not wait.</param>
     /// <param name="missed">Is called when invalidations of a server may have been lost.</param>
@@ -31,7 +31,9 @@ internal sealed class LegacyPeers : IAsyncDisposable
         _receiving = TaskScheduler.Default.StartForApplication(() => ReceiveAsync(invalidate, missed));
     }
 
-    /// <summary>Sends an invalidation, even if no such server is known: one that is just starting receives the latest messages.</summary>
+    /// <summary>
+    /// Sends an invalidation even if no legacy server is known, because a server that is starting receives the latest messages.
+    /// </summary>
     public async Task SendAsync(Removal kind, string name) => await _channel
         .SendAsync(name.Length <= MaxNameLength && CacheText.IsWellFormed(name) ? (char)kind + name : Unknown, CancellationToken.None).ConfigureAwait(false);
 

@@ -5,7 +5,7 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 /// <content>Loading a value after a local miss.</content>
 internal sealed partial class MosaikHybridCache
 {
-    /// <summary>How often a load or a write follows a key that keeps being set, before it settles for a miss.</summary>
+    /// <summary>The maximum attempts of a load or write while its key keeps being set concurrently. After that, the result is a miss.</summary>
     private const int MaxAttempts = 4;
 
     private async ValueTask<T> GetAfterMissAsync<TState, T>(
@@ -38,7 +38,7 @@ internal sealed partial class MosaikHybridCache
             return flight;
         }
 
-        // It reports every outcome through the flight.
+        // Never throws: every outcome is reported through the load's Result.
         async Task RunAsync(Flight<T> flight)
         {
             try
@@ -59,14 +59,14 @@ internal sealed partial class MosaikHybridCache
     {
         var (settings, attempts) = (request.Settings, 0);
         if (request.ReadableL2 is null && !settings.Allows(DisableUnderlyingData) && _generations.IsKnownToLack(request.Id))
-            return new Payload<T>(default!); // the contract of this flag
+            return new Payload<T>(default!); // DisableUnderlyingData returns the default on a miss
         ulong[] ids = [request.Id, .. request.TagIds];
         do
         {
             flight.Dependencies = await _generations
                 .AcquireAsync(request.ReadableL2 is null ? ids : ids.Append(Generations.OfL2Copy(request.Id)), settings.LocalExpiration).ConfigureAwait(false);
 
-            // A set or another flight may have stored a value since the caller's lookup.
+            // SetAsync or another load may have stored a value since the caller's lookup.
             await WaitForPendingSetAsync(request.Key).ConfigureAwait(false);
             if ((FindLocal<T>(request.Key, settings) ?? await FindRemoteAsync(flight, request).ConfigureAwait(false)) is { } found)
                 return found;
@@ -74,7 +74,7 @@ internal sealed partial class MosaikHybridCache
         while (++attempts < MaxAttempts && _generations.Find(request.Id) is { MayHaveValue: true } current && current != flight.Dependencies[0]);
 
         if (!settings.Allows(DisableUnderlyingData))
-            return new Payload<T>(default!); // the contract of this flag
+            return new Payload<T>(default!); // DisableUnderlyingData returns the default on a miss
         var dependencies = flight.Dependencies = flight.Dependencies[..ids.Length];
         if (request.WritableL2 is not null)
             _ = await StartRestoringMarksAsync(request.WritableL2, request, dependencies[1..]).ConfigureAwait(false);

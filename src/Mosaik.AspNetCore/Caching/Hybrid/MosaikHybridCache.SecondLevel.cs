@@ -17,7 +17,7 @@ internal sealed partial class MosaikHybridCache
     private readonly ConcurrentDictionary<string, bool> _delayedRepairs = new(StringComparer.Ordinal);
     private int _backgroundWrites;
 
-    /// <summary>An L2 cache that fails causes a miss.</summary>
+    /// <summary>Reads a valid entry from the L2 cache. A failure is treated as a miss.</summary>
     private async Task<StoredEntry?> ReadSecondLevelAsync<T>(SecondLevel level, Flight<T> flight, Request request)
     {
         try
@@ -43,7 +43,10 @@ internal sealed partial class MosaikHybridCache
         }
     }
 
-    /// <summary>Starts to write the marks that the L2 cache lacks. An entry must get its creation time after the outer task has completed.</summary>
+    /// <summary>
+    /// Starts to write the tag removal marks that the L2 cache lacks. An entry must get its creation time after the outer task has
+    /// completed.
+    /// </summary>
     private async Task<Task> StartRestoringMarksAsync(SecondLevel level, Request request, Dependency[] generations)
     {
         var times = await Task.WhenAll(generations.Select(tag => _generations.AgreeOnTimeAsync(tag, NextTime()))).ConfigureAwait(false);
@@ -73,8 +76,9 @@ internal sealed partial class MosaikHybridCache
     }
 
     /// <summary>
-    /// Writes an entry, or removes the key if it is null. If the key has changed meanwhile, this may have overwritten a later write, so it then
-    /// writes the value of the current generation, or removes the key if there is none. The marks of tags apply to a late write by themselves.
+    /// Writes an entry, or removes the key if the entry is null. If the key has changed meanwhile, this may have overwritten a later write,
+    /// so the method then writes the value of the current generation, or removes the key if there is none. Tag removals need no such
+    /// repair, because their marks also apply to a late write.
     /// </summary>
     private async Task WriteSecondLevelAsync(SecondLevel level, string key, StoredEntry? entry, Dependency generation, bool isReplacement)
     {
@@ -94,14 +98,17 @@ internal sealed partial class MosaikHybridCache
                 await LogFailureAsync(FindCurrentAsync()).ConfigureAwait(false);
         }
 
-        // Unlike a value of a factory, this one replaces an entry that other servers may have read.
+        // Unlike a factory's value, a replacement overwrites an entry that other servers may have read.
         if (isReplacement)
             await PublishAsync(_generations.InvalidateAsync(Generations.OfL2Copy(generation.Id)), Removal.Replaced, key).ConfigureAwait(false);
 
         async Task FindCurrentAsync() => entry = (await _values.FindAsync(generation, key).ConfigureAwait(false))?.Entry;
     }
 
-    /// <summary>A writer that cannot keep up with the sets of a key removes it. This restores the latest value, which the servers have meanwhile.</summary>
+    /// <summary>
+    /// Restores the latest value from <see cref="SharedValues"/> after a writer has removed the key because it could not keep up with
+    /// concurrent sets.
+    /// </summary>
     private async Task RepairLaterAsync(SecondLevel level, string key)
     {
         if (!_delayedRepairs.TryAdd(key, true))
@@ -113,7 +120,10 @@ internal sealed partial class MosaikHybridCache
             await WriteSecondLevelAsync(level, key, value.Entry, current, isReplacement: true).ConfigureAwait(false);
     }
 
-    /// <summary>Removes a key from the L2 cache. The copies that were read from there are invalidated even if that fails, since it may have been done.</summary>
+    /// <summary>
+    /// Removes a key from the L2 cache. Copies that were read from L2 are invalidated even after a failure, since the removal may have been
+    /// applied.
+    /// </summary>
     private async Task RemoveSecondLevelAsync(SecondLevel level, string key, Removal legacyKind)
     {
         try
@@ -145,7 +155,7 @@ internal sealed partial class MosaikHybridCache
         return false;
     }
 
-    /// <summary>Starts a write that nobody has to await. It logs its failure.</summary>
+    /// <summary>Runs a background write and logs its failure. Skips the write if too many are pending.</summary>
     private async Task RunBoundedAsync(Func<Task> write)
     {
         if (Interlocked.Increment(ref _backgroundWrites) > MaxBackgroundWrites)

@@ -55,7 +55,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
             ? services.GetRequiredKeyedService<IDistributedCache>(serviceKey)
             : services.GetService<IDistributedCache>();
 
-        // The in-memory stand-in is not shared, so another server could not remove an entry from it.
+        // MemoryDistributedCache is not shared, so another server could not remove an entry from it.
         _secondLevel = distributed is null || distributed.GetType() == typeof(MemoryDistributedCache) ? null : new SecondLevel(distributed);
         _generations = new Generations(
             node.Collections.Cache<ulong, ulong>($"hybrid-cache/{name}", new CacheOptions { Format = DatumFormat.Postcard }),
@@ -103,7 +103,8 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         await WaitForPendingSetAsync(key).ConfigureAwait(false);
         _memory.Remove(LocalKey(key));
 
-        // In this order: a server that writes to the L2 cache after the removal there has already received the invalidation, and undoes its write.
+        // Invalidate first: a server that writes to the L2 cache after the L2 removal has then received the invalidation, and undoes its
+        // write.
         await ChangeKeyAsync(key, level is null ? Removal.Key : Removal.Replaced, () => _generations.InvalidateAsync(Generations.OfKey(key))).ConfigureAwait(false);
         if (level is not null)
             await RemoveSecondLevelAsync(level, key, Removal.Key).WaitAsync(cancellationToken).ConfigureAwait(false);
@@ -200,7 +201,9 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         ? new Payload<T>(default!) // a null value was stored
         : new Payload<T>(_serializers.Get<T>().Deserialize(new ReadOnlySequence<byte>(bytes)), bytes, _serializers.Get<T>());
 
-    /// <summary>Orders this server's entries and marks even if its clock is coarse or stopped.</summary>
+    /// <summary>
+    /// Returns a strictly increasing time, which orders this server's entries and marks even if its clock is coarse or stopped.
+    /// </summary>
     private long NextTime()
     {
         lock (_lock)
@@ -209,7 +212,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
 
     private Task PublishAsync(Task change, Removal legacyKind, string name) => SendAsync(Task.WhenAll(change, _legacyPeers.SendAsync(legacyKind, name)));
 
-    /// <summary>A request that outlives the node must still reach the L2 cache, and must not fail for that reason.</summary>
+    /// <summary>Awaits a send, and only logs if the node has stopped: a request that outlives the node must still reach the L2 cache.</summary>
     private async Task SendAsync(Task sending)
     {
         try
@@ -256,7 +259,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         public bool IsShareable => IsEncodable && Settings.Allows(DisableDistributedCacheWrite) && (L2 is not null || Settings.Allows(DisableLocalCacheWrite));
     }
 
-    /// <summary>What the memory cache holds for a key.</summary>
+    /// <summary>An entry of the memory cache.</summary>
     private abstract class LocalEntry(Dependency[] dependencies)
     {
         public Dependency[] Dependencies => dependencies;

@@ -6,8 +6,8 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 /// <summary>The entries and tag removals in the L2 cache, which may outlive all servers (docs/protocol/cache.md#hybridcache).</summary>
 /// <remarks>
 /// Entries use the keys of .NET's own implementation, and tag removals also use its format. Removals therefore reach the entries of either
-/// implementation, although each treats the other's entries as misses.
-/// An entry is valid only if each of its tags has a mark that is older than the entry, so the eviction of a mark causes misses.
+/// implementation, although each treats the other's entries as misses. A tag's mark is a record of its last removal time. An entry is valid
+/// only if each of its tags has a mark that is older than the entry, so the eviction of a mark causes misses.
 /// </remarks>
 internal sealed class SecondLevel(IDistributedCache cache)
 {

@@ -13,8 +13,8 @@ internal sealed record SharedValue(ulong Type, Dependency[] Tags, StoredEntry En
 }
 
 /// <summary>
-/// The values of <c>SetAsync</c> on all servers, each under the generation that it gave its key. A value is unreachable once that generation
-/// is replaced, so servers that do not open this cache still invalidate it, and its loss causes only a miss.
+/// Replicates the values of <c>SetAsync</c> to all servers, indexed by the generation of their key. A value is unreachable once that
+/// generation is replaced, so servers that do not open this cache still invalidate it, and its loss causes only a miss.
 /// </summary>
 /// <param name="cache">The shared cache, or null if no value may be exchanged.</param>
 internal sealed class SharedValues(Cache<ulong, byte[]>? cache) : IAsyncDisposable

@@ -6,7 +6,7 @@ using PolyType;
 
 namespace Mosaik.AspNetCore.RateLimits.Protocol;
 
-/// <summary>A hash of a limit and a partition: what clients choose as their key takes no room.</summary>
+/// <summary>A hash of a limit and a partition key, so that a client-chosen key has a fixed size.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct BucketKey(ulong High, ulong Low);
 
@@ -15,12 +15,12 @@ internal readonly record struct BucketKey(ulong High, ulong Low);
 [StructLayout(LayoutKind.Auto)]
 internal readonly partial record struct Take(BucketKey Key, Limit Limit, int Permits);
 
-/// <summary>A piece of the saved table.</summary>
+/// <summary>A chunk of a snapshot of the table.</summary>
 [GenerateShape]
 internal sealed partial record SavedBuckets(KeyValuePair<BucketKey, Bucket>[] Buckets);
 
-/// <summary>The state machine of all rate limits: the buckets that are not full. A query tells their number.</summary>
-/// <param name="capacity">The most that it keeps; beyond that the one is forgotten that would have been full first.</param>
+/// <summary>The state machine of all rate limits. It stores the buckets that are not full, and a query returns their count.</summary>
+/// <param name="capacity">The maximum number of buckets. Beyond it, the bucket that would refill first is evicted.</param>
 [WireName("mosaik::rate_limits")]
 internal sealed class BucketTable(int capacity = BucketTable.Capacity)
     : IStateMachine<Take, Unit, int, Decision>, ISnapshotable, IFeatureLevels<Take>
@@ -31,7 +31,8 @@ internal sealed class BucketTable(int capacity = BucketTable.Capacity)
 
     private readonly Dictionary<BucketKey, Bucket> _buckets = [];
 
-    // Each bucket once, at its end as it was when it was queued. Ends only grow, so the first that is up to date is the earliest.
+    // Holds each bucket once, ordered by its End (refill time) when it was queued. End only grows, so the first up-to-date item refills
+    // earliest.
     private readonly PriorityQueue<BucketKey, (long End, ulong High, ulong Low)> _ends = new();
 
     public UniqueId Signature { get; } = UniqueId.From("mosaik.net/rate-limits/1");
@@ -44,7 +45,7 @@ internal sealed class BucketTable(int capacity = BucketTable.Capacity)
     {
         var now = context.Time.UtcTicks;
         if (!command.Limit.Admits(command.Permits))
-            return new Decision(default, now, Limit.MaxPeriod); // no server asks for that
+            return new Decision(default, now, Limit.MaxPeriod); // no server sends such a request
         while (_ends.TryPeek(out _, out var first) && first.End <= now)
             ForgetFirstIfUpToDate();
         var isKnown = _buckets.TryGetValue(command.Key, out var bucket);

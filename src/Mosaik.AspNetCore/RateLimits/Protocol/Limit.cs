@@ -2,39 +2,41 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.AspNetCore.RateLimits.Protocol;
 
-/// <summary>How permits come back. The numbers travel.</summary>
+/// <summary>How permits are replenished. The numeric values are part of the wire format.</summary>
 internal enum LimitKind
 {
-    /// <summary>Evenly: <see cref="Limit.Parts"/> in each period.</summary>
+    /// <summary>Permits are replenished evenly, at <see cref="Limit.Parts"/> per period.</summary>
     TokenBucket = 0,
 
-    /// <summary>A period after the beginning of the segment in which they were taken. A period has <see cref="Limit.Parts"/> segments.</summary>
+    /// <summary>
+    /// Permits are replenished one period after the start of the segment in which they were acquired. A period has
+    /// <see cref="Limit.Parts"/> segments.
+    /// </summary>
     Window = 1,
 }
 
 /// <summary>The rule of a rate limit. Times are in ticks.</summary>
-/// <param name="Kind">How permits come back.</param>
-/// <param name="Permits">How many can be taken at once.</param>
-/// <param name="Period">See the kind.</param>
-/// <param name="Parts">See the kind.</param>
+/// <param name="Kind">How permits are replenished.</param>
+/// <param name="Permits">The maximum number of available permits.</param>
+/// <param name="Period">The replenishment period or window length.</param>
+/// <param name="Parts">The tokens per period or segments per window.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct Limit(LimitKind Kind, int Permits, long Period, int Parts)
 {
     public const int MaxSegments = 64;
     public const long MaxPeriod = 3660 * TimeSpan.TicksPerDay;
 
-    /// <summary>Beyond all dates, and a period can still be added.</summary>
+    /// <summary>A time later than any date, to which a period can still be added without overflow.</summary>
     private const long Never = long.MaxValue / 2;
 
-    /// <summary>Whether the rule can work, and allows so many permits at all.</summary>
+    /// <summary>Whether the rule is valid and could ever grant this many permits.</summary>
     public bool Admits(int permits) => Permits >= 1 && permits >= 0 && permits <= Permits && Period is >= 1 and <= MaxPeriod && Parts >= 1
         && (Kind == LimitKind.TokenBucket || (Parts <= MaxSegments && Parts <= Period));
 
-    /// <summary>Takes permits if they are there. Taking none succeeds while there is one.</summary>
+    /// <summary>Acquires permits if they are available. A request for zero permits succeeds if at least one is available.</summary>
     public Decision Take(in Bucket bucket, int permits, long now) =>
         Kind == LimitKind.TokenBucket ? TakeTokens(bucket, permits, now) : TakeOfWindow(bucket, permits, now);
 
-    /// <summary>How many permits are there.</summary>
     public long Available(in Bucket bucket, long now) =>
         Kind == LimitKind.TokenBucket ? (long)((((Int128)Permits * Period) - Debt(bucket, now)) / Period) : Permits - Used(bucket, now);
 
@@ -46,7 +48,7 @@ internal readonly record struct Limit(LimitKind Kind, int Permits, long Period, 
         return used;
     }
 
-    /// <summary>The tokens that are missing, times the period: so that no rate is rounded.</summary>
+    /// <summary>Returns the number of missing tokens multiplied by the period, which avoids rounding the rate.</summary>
     private Int128 Debt(in Bucket bucket, long now) => bucket.End > now ? ((Int128)(bucket.End - now) * Parts) - bucket.Count : 0;
 
     private long TimeToRefill(Int128 debt) => (long)Int128.Min((debt + Parts - 1) / Parts, Never / 2);
@@ -92,20 +94,22 @@ internal readonly record struct Limit(LimitKind Kind, int Permits, long Period, 
         [.. (bucket.Earlier ?? []).Where(segment => segment.End > now), new Segment(bucket.End, bucket.Count)];
 }
 
-/// <summary>What has been taken under a limit; the default is nothing. Immutable.</summary>
-/// <param name="End">When all permits are back.</param>
-/// <param name="Count">Of a window: the permits that come back then. Of a token bucket: by how much the end was rounded up.</param>
-/// <param name="Earlier">Of a window: permits that come back before, ascending.</param>
+/// <summary>The immutable usage of one limit and key. The default value is a full bucket.</summary>
+/// <param name="End">The time at which all permits are replenished.</param>
+/// <param name="Count">
+/// For a window, the permits that are replenished at End. For a token bucket, the amount by which End was rounded up.
+/// </param>
+/// <param name="Earlier">For a window, the segments that are replenished before End, in ascending order.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct Bucket(long End, int Count, Segment[]? Earlier);
 
-/// <summary>Permits that come back together.</summary>
+/// <summary>Permits that are replenished at the same time.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct Segment(long End, int Count);
 
-/// <summary>What has become of a request for permits.</summary>
-/// <param name="Bucket">As it is afterwards.</param>
-/// <param name="Time">When that was.</param>
-/// <param name="Wait">0 = they were taken; else how long it takes until they are there, if nobody takes any.</param>
+/// <summary>The result of a request for permits.</summary>
+/// <param name="Bucket">The bucket after the request.</param>
+/// <param name="Time">The time of the decision.</param>
+/// <param name="Wait">0 if the permits were granted. Otherwise, the ticks until they are available, assuming no other requests.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct Decision(Bucket Bucket, long Time, long Wait);

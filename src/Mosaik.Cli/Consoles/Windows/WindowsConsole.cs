@@ -5,10 +5,10 @@ using Microsoft.Win32.SafeHandles;
 
 namespace Mosaik.Cli.Consoles.Windows;
 
-/// <summary>The console of Windows.</summary>
+/// <summary>The standard streams and signals of a process on Windows.</summary>
 /// <remarks>
-/// Text goes to and comes from a console as UTF-16. Its code page, which may lack most characters, then plays no part, and is not changed
-/// for the other programs that share it. Files and pipes get UTF-8.
+/// Console I/O uses UTF-16. This bypasses the code page, which may lack most characters, without changing it for other programs that share
+/// the console. Files and pipes use UTF-8.
 /// </remarks>
 internal sealed partial class WindowsConsole : SystemConsole
 {
@@ -24,7 +24,7 @@ internal sealed partial class WindowsConsole : SystemConsole
 
     private uint? _foundMode;
 
-    /// <summary>Ctrl+Break comes as SIGQUIT, a window that is closed as SIGHUP, a shutdown as SIGTERM.</summary>
+    /// <summary>Ctrl+Break maps to SIGQUIT, closing the window to SIGHUP, and a shutdown to SIGTERM.</summary>
     public override IReadOnlyList<PosixSignal> StopSignals => [.. base.StopSignals, PosixSignal.SIGQUIT];
 
     public override bool EndsLinesWithReturn => true;
@@ -41,7 +41,7 @@ internal sealed partial class WindowsConsole : SystemConsole
     public override void Restore()
     {
         if (_foundMode is { } mode)
-            _ = SetConsoleMode(GetStdHandle(StandardOutput), mode); // fails if the window has gone
+            _ = SetConsoleMode(GetStdHandle(StandardOutput), mode); // fails if the window is closed
     }
 
     public override bool TryUseEscapes()
@@ -73,7 +73,7 @@ internal sealed partial class WindowsConsole : SystemConsole
 
     public override bool HasNoReader(IOException error) => error.HResult is BrokenPipe or PipeIsClosing or PipeIsNotConnected;
 
-    /// <summary>Up to a line that begins with Ctrl+Z. The system takes that for the end only where it is asked for bytes.</summary>
+    /// <summary>Copies input until a line starts with Ctrl+Z. Windows treats Ctrl+Z as the end of input only for byte reads.</summary>
     private static void CopyTyped(PipeWriter target)
     {
         try

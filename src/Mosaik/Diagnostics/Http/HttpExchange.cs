@@ -3,14 +3,13 @@ using System.Text;
 
 namespace Mosaik.Diagnostics.Http;
 
-/// <summary>One request and the stream for its answer.</summary>
+/// <summary>One HTTP request and the stream for its response.</summary>
 /// <param name="method">For example <c>GET</c>.</param>
-/// <param name="path">Without the query.</param>
-/// <param name="host">The header; empty if there is none.</param>
+/// <param name="path">The path, without the query string.</param>
+/// <param name="host">The Host header, or empty if there is none.</param>
 /// <param name="stream">The connection.</param>
 internal sealed class HttpExchange(string method, string path, string host, Stream stream)
 {
-    /// <summary>How long a reader may take nothing.</summary>
     private static readonly TimeSpan WriteLimit = TimeSpan.FromSeconds(30);
 
     public string Method => method;
@@ -19,7 +18,7 @@ internal sealed class HttpExchange(string method, string path, string host, Stre
 
     public string Host => host;
 
-    /// <summary>Reads a request up to its empty line; null for what is no request.</summary>
+    /// <summary>Parses the request line and headers. Returns null if they are malformed.</summary>
     public static HttpExchange? Parse(ReadOnlySpan<byte> head, Stream stream)
     {
         var lines = Encoding.Latin1.GetString(head).Split("\r\n");
@@ -29,12 +28,12 @@ internal sealed class HttpExchange(string method, string path, string host, Stre
         return new HttpExchange(method, target.Split('?')[0], host?["Host:".Length..].Trim() ?? "", stream);
     }
 
-    /// <summary>A whole answer.</summary>
-    /// <param name="status">With its phrase: <c>200 OK</c>.</param>
-    /// <param name="type">The type of the body.</param>
+    /// <summary>Writes a complete response.</summary>
+    /// <param name="status">The status code and reason phrase, such as <c>200 OK</c>.</param>
+    /// <param name="type">The content type.</param>
     /// <param name="body">The body.</param>
-    /// <param name="headers">Further headers, each with its line end.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <param name="headers">Additional headers, each terminated by CRLF.</param>
+    /// <param name="cancellationToken">Cancels the write.</param>
     public async ValueTask AnswerAsync(
         string status, string type, ReadOnlyMemory<byte> body, string headers = "", CancellationToken cancellationToken = default)
     {
@@ -44,10 +43,10 @@ internal sealed class HttpExchange(string method, string path, string host, Stre
             await WriteAsync(body, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Writes a piece of the body. A reader that takes nothing for long is given up.</summary>
-    /// <param name="bytes">The piece.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    /// <exception cref="OperationCanceledException">It was given up, or the responder stops.</exception>
+    /// <summary>Writes part of the response, with a timeout in case the client stops reading.</summary>
+    /// <param name="bytes">The bytes to write.</param>
+    /// <param name="cancellationToken">Cancels the write.</param>
+    /// <exception cref="OperationCanceledException">The write timed out, or the server is stopping.</exception>
     public async ValueTask WriteAsync(ReadOnlyMemory<byte> bytes, CancellationToken cancellationToken = default)
     {
         using var limit = new CancellationTokenSource(WriteLimit, TimeProvider.System);
@@ -55,7 +54,7 @@ internal sealed class HttpExchange(string method, string path, string host, Stre
         await stream.WriteAsync(bytes, end.Token).ConfigureAwait(false);
     }
 
-    /// <summary>The head of an answer whose body follows in pieces, until the connection ends.</summary>
+    /// <summary>Writes the headers of a streaming response, whose body continues until the connection closes.</summary>
     /// <inheritdoc cref="AnswerAsync"/>
     public ValueTask BeginAsync(string status, string type, string headers = "", CancellationToken cancellationToken = default) =>
         WriteAsync(

@@ -6,20 +6,23 @@ using Mosaik.Waiting;
 namespace Mosaik.Diagnostics.Http;
 
 /// <summary>
-/// The least HTTP that a browser and a collector of metrics need: one request per connection, without a body. For few readers that are
-/// trusted to read: no encryption, no user.
+/// A minimal HTTP server for browsers and metrics collectors. It serves one request without a body per connection. It is meant for a few
+/// trusted clients, and has no TLS or authentication.
 /// </summary>
-/// <remarks>It owns its tasks. Bounded: connections, the size of a request and the time it may take.</remarks>
+/// <remarks>Disposal waits for all connection tasks. The number of connections and the size and duration of a request are limited.</remarks>
 internal sealed class HttpResponder : IAsyncDisposable
 {
-    /// <summary>Connections at a time. A further one takes the place of one that has had its time, a silent one first.</summary>
+    /// <summary>
+    /// The maximum number of connections. A new connection evicts one that is past its grace period, preferably one that has sent no
+    /// request.
+    /// </summary>
     public const int MaxConnections = 64;
 
     private const int MaxHead = 16 * 1024;
 
     private static readonly TimeSpan HeadLimit = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan Turn = TimeSpan.FromSeconds(1); // a place is safe for so long; a taken port is tried so often
+    private static readonly TimeSpan Turn = TimeSpan.FromSeconds(1); // minimum age for eviction; also the bind retry interval
 
     private readonly TcpListener _listener;
     private readonly Func<HttpExchange, CancellationToken, Task> _answer;
@@ -29,10 +32,10 @@ internal sealed class HttpResponder : IAsyncDisposable
     private readonly Lock _lock = new();
     private bool _isStopped;
 
-    /// <summary>Listens from now on.</summary>
-    /// <param name="endPoint">Where; port 0 = any.</param>
-    /// <param name="answer">Answers a <c>GET</c> or <c>HEAD</c>. The connection ends with it.</param>
-    /// <param name="waitsForPort">Whether a port that somebody else has is taken as soon as it is free, rather than an error.</param>
+    /// <summary>Starts to listen.</summary>
+    /// <param name="endPoint">The local address. Port 0 selects a free port.</param>
+    /// <param name="answer">Handles a <c>GET</c> or <c>HEAD</c> request. The connection closes when it returns.</param>
+    /// <param name="waitsForPort">Whether to retry in the background, instead of throwing, if the port is in use.</param>
     /// <exception cref="SocketException">The address cannot be bound.</exception>
     public HttpResponder(IPEndPoint endPoint, Func<HttpExchange, CancellationToken, Task> answer, bool waitsForPort = false)
     {
@@ -45,20 +48,20 @@ internal sealed class HttpResponder : IAsyncDisposable
         }
         catch (SocketException error) when (waitsForPort && error.SocketErrorCode == SocketError.AddressAlreadyInUse)
         {
-            // The loop tries again; the owner sees that it does not listen.
+            // The accept loop retries, and IsListening stays false until then.
         }
 
-        LocalEndPoint = (IPEndPoint)_listener.LocalEndpoint; // it listens on an IP address
+        LocalEndPoint = (IPEndPoint)_listener.LocalEndpoint;
         _loop = TaskScheduler.Default.StartForApplication(AcceptAsync);
     }
 
     /// <summary>The address with the port that was chosen.</summary>
     public IPEndPoint LocalEndPoint { get; }
 
-    /// <summary>False while it waits for its port.</summary>
+    /// <summary>False while the server is waiting for its port to become free.</summary>
     public bool IsListening { get; private set; }
 
-    /// <summary>Gives the address back at once. Disposal does the rest.</summary>
+    /// <summary>Releases the port immediately. Open connections are closed on disposal.</summary>
     public void StopListening()
     {
         lock (_lock)
@@ -95,7 +98,7 @@ internal sealed class HttpResponder : IAsyncDisposable
         }
         catch (Exception error) when (error is OperationCanceledException or InvalidOperationException)
         {
-            // It is over, or does not listen any more.
+            // The server was disposed or has stopped listening.
         }
         finally
         {
@@ -115,12 +118,12 @@ internal sealed class HttpResponder : IAsyncDisposable
             }
             catch (SocketException)
             {
-                return false; // still taken
+                return false; // the port is still in use
             }
         }
     }
 
-    /// <summary>Those who say nothing, or stay for long, do not keep short requests waiting for more than a turn.</summary>
+    /// <summary>Waits for a free slot. Idle or long-lived connections delay a new request by at most the grace period.</summary>
     private async Task MakeRoomAsync()
     {
         while (true)
@@ -132,11 +135,11 @@ internal sealed class HttpResponder : IAsyncDisposable
             if (TimeProvider.System.GetElapsedTime(first.CameAt) >= Turn)
                 first.SendAway();
             var ended = Task.WhenAny(_serving.Select(static caller => caller.Served));
-            await ((Task)ended).WaitAsync(Pause, TimeProvider.System).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // look again
+            await ((Task)ended).WaitAsync(Pause, TimeProvider.System).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // poll
         }
     }
 
-    /// <summary>Null for a caller that left before it was seen.</summary>
+    /// <summary>Accepts a connection, or returns null if that fails.</summary>
     private async ValueTask<TcpClient?> AcceptOneAsync()
     {
         try
@@ -145,7 +148,7 @@ internal sealed class HttpResponder : IAsyncDisposable
         }
         catch (SocketException)
         {
-            // Or the system has no connection left for us, which does not change at once.
+            // The client has already disconnected, or the OS is out of sockets, so back off.
             await new Signal().WaitAsync(Pause, _stop.Token).ConfigureAwait(false);
             return null;
         }
@@ -169,7 +172,7 @@ internal sealed class HttpResponder : IAsyncDisposable
         }
         catch (Exception error) when (error is IOException or SocketException or OperationCanceledException)
         {
-            // The reader has gone or was sent away, or the responder stops.
+            // The client disconnected or was evicted, or the server is stopping.
         }
     }
 
@@ -197,7 +200,7 @@ internal sealed class HttpResponder : IAsyncDisposable
         return null;
     }
 
-    /// <summary>A connection that has a place.</summary>
+    /// <summary>An accepted connection.</summary>
     private sealed class Caller(TcpClient client, CancellationTokenSource end) : IDisposable
     {
         private volatile bool _hasAsked;
@@ -224,7 +227,7 @@ internal sealed class HttpResponder : IAsyncDisposable
             }
             catch (ObjectDisposedException)
             {
-                // It has left in the same moment.
+                // The connection closed concurrently.
             }
         }
 

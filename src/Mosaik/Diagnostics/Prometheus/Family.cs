@@ -5,12 +5,12 @@ using System.Text;
 namespace Mosaik.Diagnostics.Prometheus;
 
 /// <summary>
-/// All series of one instrument, and their text (format 0.0.4). Recorded into by the threads that do the work, so that nothing is allocated
-/// for labels that are known.
+/// All series of one instrument, rendered in the Prometheus text format 0.0.4. Recording runs on the node's hot paths, so it allocates
+/// nothing for known labels.
 /// </summary>
 internal sealed class Family(Instrument instrument)
 {
-    /// <summary>Most sets of labels; what is recorded under others is left out.</summary>
+    /// <summary>The maximum number of label sets. Measurements with further label sets are dropped.</summary>
     public const int MaxSeries = 10_000;
 
     private readonly Lock _lock = new();
@@ -19,7 +19,7 @@ internal sealed class Family(Instrument instrument)
     private readonly double[] _buckets = instrument is Histogram<double> { Advice.HistogramBucketBoundaries: { } ends } ? [.. ends] : [];
     private int _count;
 
-    /// <summary>The name as collectors know it.</summary>
+    /// <summary>The Prometheus name of the metric.</summary>
     public string Name { get; } = instrument.Name.Replace('.', '_');
 
     private string Type => instrument switch
@@ -29,7 +29,6 @@ internal sealed class Family(Instrument instrument)
         _ => "gauge",
     };
 
-    /// <summary>A measurement.</summary>
     public void Record(double value, ReadOnlySpan<KeyValuePair<string, object?>> labels)
     {
         var hash = default(HashCode);
@@ -46,7 +45,6 @@ internal sealed class Family(Instrument instrument)
         }
     }
 
-    /// <summary>Forgets series.</summary>
     public void Remove(Predicate<Series> isGone)
     {
         lock (_lock)
@@ -60,7 +58,7 @@ internal sealed class Family(Instrument instrument)
         }
     }
 
-    /// <summary>Appends the series that a filter lets through, in the order of their labels.</summary>
+    /// <summary>Appends the series that match the filter, sorted by their labels.</summary>
     public void WriteTo(StringBuilder text, Func<Series, bool> filter)
     {
         Series[] shown;
@@ -98,7 +96,7 @@ internal sealed class Family(Instrument instrument)
         text.Append(CultureInfo.InvariantCulture, $"{Name}_sum{{{labels}}} {series.Value}\n{Name}_count{{{labels}}} {series.Count}\n");
     }
 
-    /// <summary>The series of these labels, a new one if there is room; else null.</summary>
+    /// <summary>Gets or creates the series for these labels. Returns null if <see cref="MaxSeries"/> is reached.</summary>
     private Series? Find(int hash, ReadOnlySpan<KeyValuePair<string, object?>> labels)
     {
         if (!_series.TryGetValue(hash, out var list))

@@ -9,10 +9,10 @@ using Mosaik.Primitives;
 namespace Mosaik.Diagnostics.Prometheus;
 
 /// <summary>
-/// What collectors of metrics read: every <c>GET</c> is answered with all series of the networks that name this address. They share it.
+/// A Prometheus scrape endpoint, shared by all nodes in the process that configure its address. Every <c>GET</c> returns all their series.
 /// </summary>
 /// <remarks>
-/// Gauges are recorded when they change, so it listens before the first network begins to record. Networks are told apart by their label.
+/// Gauges are recorded only when they change, so the endpoint must open before the node starts. A label distinguishes the networks.
 /// </remarks>
 internal sealed class MetricsEndpoint : IAsyncDisposable
 {
@@ -22,8 +22,8 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
     private static readonly Dictionary<IPEndPoint, MetricsEndpoint> Shared = [];
 
     private readonly ConcurrentDictionary<string, Family> _families = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, int> _networks = []; // how many nodes of each; under the lock
-    private readonly Dictionary<(string Network, string Group), int> _groups = []; // how many members of each; under the lock
+    private readonly Dictionary<string, int> _networks = []; // node counts; guarded by the lock
+    private readonly Dictionary<(string Network, string Group), int> _groups = []; // member counts; guarded by the lock
     private readonly MeterListener _listener;
     private readonly HttpResponder _responder;
     private readonly bool _isOnLoopback;
@@ -34,20 +34,20 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
         {
             InstrumentPublished = (instrument, listener) =>
             {
-                // Networks with meters of their own make the same instruments again: they are one family.
+                // Nodes with separate meters create instruments of the same name, which share one family.
                 if (instrument.Meter.Name == MosaikDiagnostics.Name)
                     listener.EnableMeasurementEvents(instrument, _families.GetOrAdd(instrument.Name, static (_, i) => new Family(i), instrument));
             },
         };
-        _listener.SetMeasurementEventCallback<long>(static (_, value, labels, family) => ((Family)family!).Record(value, labels)); // given above
-        _listener.SetMeasurementEventCallback<double>(static (_, value, labels, family) => ((Family)family!).Record(value, labels)); // as well
+        _listener.SetMeasurementEventCallback<long>(static (_, value, labels, family) => ((Family)family!).Record(value, labels)); // set above
+        _listener.SetMeasurementEventCallback<double>(static (_, value, labels, family) => ((Family)family!).Record(value, labels)); // set above
         _isOnLoopback = IPAddress.IsLoopback(endPoint.Address);
         _responder = new HttpResponder(endPoint, AnswerAsync, waitsForPort);
         _listener.Start();
     }
 
-    /// <summary>Begins to offer the metrics of a network.</summary>
-    /// <returns>What ends it.</returns>
+    /// <summary>Starts to serve the metrics of a network.</summary>
+    /// <returns>A registration to dispose when the node stops.</returns>
     /// <exception cref="MetricsEndpointException">The address cannot be opened.</exception>
     public static Share Open(IPEndPoint endPoint, NetworkId network, bool waitsForPort = false)
     {
@@ -74,8 +74,8 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
     }
 
     /// <summary>
-    /// A node has joined a group or left it. One without a member here is not shown any more: its last figures would look like those of a
-    /// member that does not follow.
+    /// Records that a node has joined or left a group. Removes the series of a group without local members, because their frozen values
+    /// would look like a lagging member.
     /// </summary>
     public static void OnMembership(string network, string group, bool isMember)
     {
@@ -94,7 +94,7 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
         }
     }
 
-    /// <summary>No network is left.</summary>
+    /// <summary>Closes the endpoint after its last registration is released.</summary>
     public ValueTask DisposeAsync()
     {
         _listener.Dispose();
@@ -113,15 +113,15 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
             if (_networks.Count > 0)
                 return;
             Shared.Remove(_responder.LocalEndPoint);
-            _responder.StopListening(); // who opens it from now on finds it free
+            _responder.StopListening(); // free the port before another Open can run
         }
 
         await DisposeAsync().ConfigureAwait(false);
     }
 
     /// <summary>
-    /// Whether a name is one that no stranger controls. A web page could have its own name lead to loopback, and so read what was
-    /// offered to this machine alone; collectors in containers use names such as <c>host.docker.internal</c>.
+    /// Whether a Host header is safe from DNS rebinding, by which a web page could read a loopback endpoint. Collectors in containers use
+    /// names such as <c>host.docker.internal</c>, which are allowed.
     /// </summary>
     private static bool IsOwnName(string host)
     {
@@ -152,16 +152,15 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
         return text.ToString();
     }
 
-    /// <summary>A network's part in an endpoint.</summary>
+    /// <summary>One node's registration with a shared endpoint.</summary>
     internal sealed class Share(MetricsEndpoint endpoint, string network) : IAsyncDisposable
     {
-        /// <summary>The address with its port.</summary>
         public IPEndPoint At => endpoint._responder.LocalEndPoint;
 
-        /// <summary>False while another program has the port.</summary>
+        /// <summary>False while another process is using the port.</summary>
         public bool IsListening => endpoint._responder.IsListening;
 
-        /// <summary>The network is not shown any more. Once.</summary>
+        /// <summary>Releases the registration. Call it only once.</summary>
         public ValueTask DisposeAsync() => endpoint.ReleaseAsync(network);
     }
 }

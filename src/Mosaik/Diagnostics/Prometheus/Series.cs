@@ -1,21 +1,21 @@
 namespace Mosaik.Diagnostics.Prometheus;
 
-/// <summary>The values of an instrument under one set of labels. Its family locks.</summary>
+/// <summary>The values of an instrument for one set of labels. Guarded by the lock of its <see cref="Family"/>.</summary>
 /// <param name="labels">The labels as they were recorded.</param>
-/// <param name="buckets">The upper ends of a histogram's buckets; none for another instrument.</param>
+/// <param name="buckets">The upper bounds of a histogram's buckets, or empty for other instruments.</param>
 internal sealed class Series(KeyValuePair<string, object?>[] labels, ReadOnlyMemory<double> buckets)
 {
     private long[] _counts = new long[buckets.Length];
 
     public IReadOnlyList<KeyValuePair<string, object?>> Labels => labels;
 
-    /// <summary>The value; of a histogram the sum.</summary>
+    /// <summary>The value, or the sum for a histogram.</summary>
     public double Value { get; private set; }
 
-    /// <summary>How often something was recorded.</summary>
+    /// <summary>The number of measurements.</summary>
     public long Count { get; private set; }
 
-    /// <summary>How many values were not above the end of each bucket.</summary>
+    /// <summary>The cumulative count of each bucket.</summary>
     public IReadOnlyList<long> Buckets => _counts;
 
     public void Set(double value) => Value = value;
@@ -29,7 +29,7 @@ internal sealed class Series(KeyValuePair<string, object?>[] labels, ReadOnlyMem
             _counts[i]++;
     }
 
-    /// <summary>The values of this moment, to be read without the lock.</summary>
+    /// <summary>Returns a snapshot that can be read without the lock.</summary>
     public Series Copy() => new(labels, buckets) { Value = Value, Count = Count, _counts = [.. _counts] };
 
     public bool Has(string label, string value) => labels.Any(l => l.Key == label && l.Value as string == value);
@@ -40,7 +40,7 @@ internal sealed class Series(KeyValuePair<string, object?>[] labels, ReadOnlyMem
             return false;
         for (var i = 0; i < labels.Length; i++)
         {
-            // Mostly the very same texts: they are made once per stream and group.
+            // Usually a reference comparison, because labels are created once per stream and group.
             if (labels[i].Key != others[i].Key || !Equals(labels[i].Value, others[i].Value))
                 return false;
         }

@@ -4,18 +4,20 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Driver;
 
-/// <summary>What other nodes are called: for the log of this one, and for watchers, who cannot ask a node that has died. Thread-safe.</summary>
+/// <summary>
+/// Caches the display names of peers, for this node's log and for watchers, which cannot query a node that has crashed. Thread-safe.
+/// </summary>
 internal sealed class Acquaintances(LocalNode node)
 {
     private const int Capacity = 4096;
 
-    /// <summary>A new connection after so long may be one of another process.</summary>
+    /// <summary>After this time, a new connection may belong to a restarted process, so the name is requested again.</summary>
     private static readonly TimeSpan AskAgainAfter = TimeSpan.FromMinutes(10);
 
     private readonly Lock _lock = new();
     private readonly Dictionary<PeerId, (string Name, TimeSpan At)> _known = [];
 
-    /// <summary>Empty = not known.</summary>
+    /// <summary>Returns a peer's name, or an empty string if it is unknown.</summary>
     public string NameOf(PeerId peer)
     {
         if (peer == node.Id)
@@ -24,7 +26,7 @@ internal sealed class Acquaintances(LocalNode node)
             return _known.TryGetValue(peer, out var known) ? known.Name : "";
     }
 
-    /// <summary>A node has answered.</summary>
+    /// <summary>Stores the name from a status report.</summary>
     public void Learn(NodeFigures figures)
     {
         if (figures.Name.Length == 0)
@@ -34,7 +36,7 @@ internal sealed class Acquaintances(LocalNode node)
         figures.Peer.Call(figures.Name);
     }
 
-    /// <summary>Asks a peer for its name beside everything else, unless it was asked lately.</summary>
+    /// <summary>Requests a peer's name in the background, unless it was requested recently.</summary>
     public void Meet(PeerId peer)
     {
         lock (_lock)
@@ -59,7 +61,7 @@ internal sealed class Acquaintances(LocalNode node)
         }
         catch (Exception e) when (e is MosaikException or OperationCanceledException)
         {
-            // It tells no figures, or has gone: the log has its id alone.
+            // The peer does not share its status or has left, so the log shows only its id.
         }
     }
 

@@ -8,10 +8,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Monitoring.Driver;
 
-/// <summary>Asks other nodes for their figures.</summary>
+/// <summary>Requests status reports from other nodes.</summary>
 internal sealed class FiguresClient(LocalNode node)
 {
-    /// <summary>A link is not left without a question for longer: nodes close it after a minute.</summary>
+    /// <summary>The longest that a link may be idle between requests. The remote node closes it after a minute.</summary>
     public static readonly TimeSpan LongestSilence = TimeSpan.FromSeconds(30);
 
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(5);
@@ -21,7 +21,6 @@ internal sealed class FiguresClient(LocalNode node)
         node.Links.TimeProvider, Limit, "Connecting", peer.Id,
         token => node.OpenLinkAsync(WireProtocol.Figures, peer, node.Termination, token), cancellationToken);
 
-    /// <summary>One question and its answer.</summary>
     public async ValueTask<NodeFigures> AskAsync(Link link, Question question, CancellationToken cancellationToken)
     {
         using var deadline = new Deadline(node.Links.TimeProvider, Limit, "The status exchange", link.RemoteId, null, cancellationToken);
@@ -32,7 +31,7 @@ internal sealed class FiguresClient(LocalNode node)
             : throw link.Receiver.Undecodable(new DecodeError("invalid status report", 0));
     }
 
-    /// <summary>The time between two questions.</summary>
+    /// <summary>Waits between two requests, on the node's clock.</summary>
     public async ValueTask PauseAsync(TimeSpan interval, CancellationToken cancellationToken) =>
         await new Signal(node.Links.Scheduler, node.Links.TimeProvider).WaitAsync(interval, cancellationToken).ConfigureAwait(false);
 }

@@ -8,16 +8,15 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Monitoring.Driver;
 
-/// <summary>Answers those who watch: one answer per question, for as long as questions come.</summary>
+/// <summary>Serves status reports: one response per request, until the client stops sending requests.</summary>
 internal sealed class FiguresHandler(NetworkId network, FiguresSource source, LinkContext context) : IProtocolHandler
 {
-    /// <summary>The least time between two answers on a connection.</summary>
+    /// <summary>The minimum time between two responses on a connection.</summary>
     public static readonly TimeSpan Pace = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>So long watchers get the same answer: many cost little more than one.</summary>
+    /// <summary>How long a basic report is reused, so that additional watchers cost little.</summary>
     private static readonly TimeSpan Shared = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>How long a watcher may be silent.</summary>
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
 
     private Answer? _last;
@@ -29,7 +28,8 @@ internal sealed class FiguresHandler(NetworkId network, FiguresSource source, Li
         var link = await inbound.AcceptLinkAsync(first, termination).ConfigureAwait(false);
         await using var closing = link.ConfigureAwait(false);
 
-        // The goodbye of discovery may be missed, and the node would count as dead. Registered later, this runs before the link's own end.
+        // The watcher may miss the gossiped leave notification and report a crash. Callbacks run in reverse order, so this runs before the
+        // link closes.
         await using var goodbye = termination.UnsafeRegister(_ => SayGoodbye(link), null).ConfigureAwait(false);
         link.Receiver.MaxPayload = 2 * UniqueId.Length; // one id, and a few bytes
         var question = await link.ReceiveAsync(first).ConfigureAwait(false);
@@ -62,7 +62,9 @@ internal sealed class FiguresHandler(NetworkId network, FiguresSource source, Li
         _ => CurrentAnswer(),
     };
 
-    /// <summary>A node with very much to tell leaves out the details of its streams and groups, then all details.</summary>
+    /// <summary>
+    /// Encodes a report within the size limit. If necessary, it omits the stream and group details first, and then all details.
+    /// </summary>
     private static byte[] Fitted(NodeFigures figures)
     {
         var bytes = FiguresCodec.Encode(figures);

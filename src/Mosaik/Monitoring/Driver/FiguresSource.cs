@@ -16,7 +16,7 @@ using Mosaik.Streams;
 
 namespace Mosaik.Monitoring.Driver;
 
-/// <summary>Puts together what a node tells: nothing is counted for it.</summary>
+/// <summary>Builds this node's status report from state and counters that the node maintains anyway.</summary>
 /// <remarks><c>seeds</c> is the value of <see cref="NodeConfiguration.Seeds"/>.</remarks>
 internal sealed class FiguresSource(
     NetworkDiscovery discovery, NetworkStreams streams, NetworkGroups groups, NetworkCollections collections, NetworkJobs jobs, Acquaintances acquaintances, int seeds)
@@ -30,10 +30,10 @@ internal sealed class FiguresSource(
     /// <inheritdoc cref="LocalNode.SaysGoodbye"/>
     public bool SaysGoodbye => _node.SaysGoodbye;
 
-    /// <summary>That the node is there, and what it is called.</summary>
+    /// <summary>Returns a minimal report with only the node's name, uptime and version.</summary>
     public NodeFigures ReadName() => new() { Peer = _node.Id, Name = _node.Name, Uptime = _node.Now, Version = Version };
 
-    /// <summary>The figures of this moment.</summary>
+    /// <summary>Returns the current report, without details.</summary>
     public NodeFigures Read() => ReadName() with
     {
         Streams =
@@ -53,7 +53,7 @@ internal sealed class FiguresSource(
         Bonds = discovery.Driver.Local.Entry.Groups.ToDictionary(static id => id, BondsOf),
     };
 
-    /// <summary>The same for a watcher.</summary>
+    /// <summary>Returns the current report with the details that a watcher needs.</summary>
     public NodeFigures ReadDetails(Question question)
     {
         var figures = Read();
@@ -92,7 +92,7 @@ internal sealed class FiguresSource(
         Suspended = [.. groups.Drivers.Select(SuspensionOf).OfType<SuspendedGroup>().OrderBy(static group => group.Id)],
     };
 
-    /// <summary>The events of this node behind a place, with the names that it knows by now.</summary>
+    /// <summary>Returns this node's events after a sequence number, with the currently known peer names.</summary>
     public IReadOnlyList<Happening> EventsAfter(ulong serial) =>
         [.. _node.Chronicle.After(serial).Select(item => item.Peer is { } peer ? item with { PeerName = acquaintances.NameOf(peer) } : item)];
 
@@ -110,7 +110,7 @@ internal sealed class FiguresSource(
     private GroupDetails DetailsOf(GroupFigures figures)
     {
         if (groups.Find(figures.Id) is not { } group)
-            return new GroupDetails("", 0, 0, 0, default, 0, default, 0); // it was left a moment ago
+            return new GroupDetails("", 0, 0, 0, default, 0, default, 0); // the node has just left the group
         var (attendance, account) = (group.Status.Current.Core.QuorumStatus, group.Account);
         var (writes, time) = account.Writes;
         return new GroupDetails(
@@ -120,7 +120,7 @@ internal sealed class FiguresSource(
     private GroupConfiguration ConfigurationOf(GroupFigures figures)
     {
         if (groups.Find(figures.Id) is not { } group)
-            return new GroupConfiguration(0, 0, MayBootstrap: false); // it was left a moment ago
+            return new GroupConfiguration(0, 0, MayBootstrap: false); // the node has just left the group
         var (configured, status) = (group.Options.Safety.RosterSize, group.Status.Current.Core);
         return new GroupConfiguration(configured, status.Voters.Count > 0 ? status.TargetVoters : configured, status.QuorumStatus.MayFound);
     }
@@ -147,7 +147,7 @@ internal sealed class FiguresSource(
     private GroupFigures? Describe(GroupId id)
     {
         if (groups.Find(id) is not { } group)
-            return null; // it is being left
+            return null; // the node is leaving the group
         var status = group.Status.Current;
         var collection = collections.Describe(id);
         return new GroupFigures
@@ -169,7 +169,7 @@ internal sealed class FiguresSource(
         };
     }
 
-    /// <summary>A type as C# writes it, without its namespace.</summary>
+    /// <summary>Formats a type in C# syntax, without its namespace.</summary>
     private static string NameOf(Type? type)
     {
         if (type is null)

@@ -8,20 +8,20 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Monitoring.Driver;
 
-/// <summary>Asks one node again and again, and knows whether it answers, and why not.</summary>
-/// <param name="node">Who asks.</param>
-/// <param name="peer">Who is asked.</param>
-/// <param name="pace">How often.</param>
-/// <param name="question">The next question.</param>
-/// <param name="told">Takes an answer, and says whether the connection is to be kept for more.</param>
+/// <summary>Polls one peer for status reports, and tracks whether it responds and why not.</summary>
+/// <param name="node">The local node.</param>
+/// <param name="peer">The peer to poll.</param>
+/// <param name="pace">The intervals and the timeout.</param>
+/// <param name="question">Creates the next request.</param>
+/// <param name="told">Receives each report, and returns whether to keep the connection open.</param>
 internal sealed class Inquiry(LocalNode node, PeerId peer, InquiryPace pace, Func<Question> question, Func<NodeFigures, bool> told) : IDisposable
 {
-    // Codes of QUIC, and alerts of TLS as it carries them.
+    // QUIC error codes. The last two are TLS alerts.
     private const ulong ConnectionRefused = 0x02, BadCertificate = 0x12a, NoApplicationProtocol = 0x178;
 
     private static readonly TimeSpan ShortPause = TimeSpan.FromMilliseconds(500), LongPause = TimeSpan.FromSeconds(5);
 
-    /// <summary>After so long a silent node is asked with long pauses.</summary>
+    /// <summary>A peer that has been unresponsive for this long is retried less often.</summary>
     private static readonly TimeSpan Hope = TimeSpan.FromMinutes(1);
 
     private readonly Lock _lock = new();
@@ -33,7 +33,7 @@ internal sealed class Inquiry(LocalNode node, PeerId peer, InquiryPace pace, Fun
     private TimeSpan? _rtt;
     private bool _isNotedSilent;
 
-    /// <summary>The path and its round-trip time at the last answer.</summary>
+    /// <summary>The path and its round-trip time at the last response.</summary>
     public (TransportAddress? Path, TimeSpan? Rtt) Way
     {
         get
@@ -50,7 +50,7 @@ internal sealed class Inquiry(LocalNode node, PeerId peer, InquiryPace pace, Fun
         node.Own(() => RunAsync(token));
     }
 
-    /// <summary>What has come of it by now. A node that has fallen silent goes into the chronicle.</summary>
+    /// <summary>Returns the current reachability, and records an event if the peer has just become unresponsive.</summary>
     public Reach Look()
     {
         lock (_lock)
@@ -65,10 +65,10 @@ internal sealed class Inquiry(LocalNode node, PeerId peer, InquiryPace pace, Fun
         }
     }
 
-    /// <summary>Somebody knows why it does not answer.</summary>
+    /// <summary>Records why the peer does not respond.</summary>
     public void Explain(Silence why) => Change(reach => reach.Failed(why));
 
-    /// <summary>There is a sign of life: one that is silent is asked now.</summary>
+    /// <summary>Retries an unresponsive peer immediately, after other evidence that it is running.</summary>
     public void Hurry() => _wake.Set();
 
     public void Dispose()
@@ -104,11 +104,11 @@ internal sealed class Inquiry(LocalNode node, PeerId peer, InquiryPace pace, Fun
         }
         catch (Exception e) when (e is OperationCanceledException or NetworkClosedException)
         {
-            // Nobody wants to know any more.
+            // The poller was disposed, or the node is stopping.
         }
     }
 
-    /// <summary>Asks over one connection for as long as it lasts, and says when to make the next one.</summary>
+    /// <summary>Polls over one connection until it closes, and returns the delay before the next connection.</summary>
     private async Task<TimeSpan> AskAsync(CancellationToken token)
     {
         try
@@ -162,8 +162,8 @@ internal sealed class Inquiry(LocalNode node, PeerId peer, InquiryPace pace, Fun
     }
 }
 
-/// <summary>How often a node is asked.</summary>
-/// <param name="Interval">Between an answer and the next question.</param>
-/// <param name="MuteInterval">The same where each question takes a new connection.</param>
-/// <param name="Patience">A node that takes longer to answer is silent.</param>
+/// <summary>The timing of a <see cref="Inquiry"/>.</summary>
+/// <param name="Interval">The delay between a response and the next request.</param>
+/// <param name="MuteInterval">The delay for peers that need a new connection for each request.</param>
+/// <param name="Patience">The response time after which a peer is considered unresponsive.</param>
 internal sealed record InquiryPace(TimeSpan Interval, TimeSpan MuteInterval, TimeSpan Patience);

@@ -4,25 +4,29 @@ using System.Net.Sockets;
 namespace Mosaik.Monitoring.Driver;
 
 /// <summary>
-/// Tells a process that has ended from one that is cut off: its host says that nobody has the port. Only a connected socket hears that, and
-/// those of QUIC are not.
+/// Distinguishes an exited process from an unreachable one by the ICMP "port unreachable" error of its host. Only a connected UDP socket
+/// receives that error, and the QUIC sockets are not connected.
 /// </summary>
 internal static class PortKnock
 {
-    /// <summary>Linux says it once a second to each host, to whoever asks first; and connections to the dead ask too.</summary>
+    /// <summary>
+    /// Many probes are needed: Linux sends each host one such error per second, and connections to the exited process compete for it.
+    /// </summary>
     private const int Knocks = 40;
 
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>Sends single bytes, which a node ignores, for some seconds. False also where nothing is known.</summary>
-    /// <param name="port">Where the node was.</param>
-    /// <param name="isOpenQuestion">Whether the answer is still wanted.</param>
-    /// <param name="cancellationToken">Ends it.</param>
+    /// <summary>
+    /// Sends one-byte datagrams, which a node ignores, for a few seconds. Returns false if the port is open or the result is inconclusive.
+    /// </summary>
+    /// <param name="port">The node's last known address.</param>
+    /// <param name="isOpenQuestion">Whether the result is still needed.</param>
+    /// <param name="cancellationToken">Stops the probe.</param>
     public static async Task<bool> IsClosedAsync(IPEndPoint port, Func<bool> isOpenQuestion, CancellationToken cancellationToken)
     {
         try
         {
-#pragma warning disable RS0030 // see the summary; simulated nodes do not knock
+#pragma warning disable RS0030 // needs a connected socket; simulated nodes do not probe
             using var socket = new Socket(port.AddressFamily, SocketType.Dgram, ProtocolType.Udp);
             await socket.ConnectAsync(port, cancellationToken).ConfigureAwait(false);
             for (var i = 0; i < Knocks && isOpenQuestion(); i++)
@@ -30,7 +34,7 @@ internal static class PortKnock
                 await socket.SendAsync(new byte[1], cancellationToken).ConfigureAwait(false);
                 await Task.Delay(Pause, TimeProvider.System, cancellationToken).ConfigureAwait(false);
                 if (socket.Poll(0, SelectMode.SelectRead))
-                    await socket.ReceiveAsync(new byte[1], cancellationToken).ConfigureAwait(false); // where the next send would not tell it
+                    await socket.ReceiveAsync(new byte[1], cancellationToken).ConfigureAwait(false); // throws the error on systems where the next send would not
             }
 #pragma warning restore RS0030
 

@@ -8,12 +8,11 @@ using Mosaik.Waiting;
 namespace Mosaik.Monitoring.Driver;
 
 /// <summary>
-/// Finds out, while somebody watches the network, whether this node reaches those that it works with. Connections notice that too, but
-/// only after up to half a minute. Thread-safe.
+/// While a watcher requests it, probes whether this node can reach the peers that it works with. Connections also detect an outage, but
+/// take up to 30 s. Thread-safe.
 /// </summary>
 internal sealed class Prober(NetworkDiscovery discovery, NetworkStreams streams, Acquaintances acquaintances)
 {
-    /// <summary>Partners that are asked at a time.</summary>
     private const int MaxAsked = 32;
 
     private static readonly TimeSpan ChooseEvery = TimeSpan.FromSeconds(2);
@@ -23,10 +22,10 @@ internal sealed class Prober(NetworkDiscovery discovery, NetworkStreams streams,
 
     private readonly Lock _lock = new();
     private readonly LocalNode _node = discovery.Driver.Node;
-    private readonly SortedDictionary<PeerId, (Inquiry Inquiry, DateTimeOffset StartedAt)> _asked = [];
-    private TimeSpan? _until; // null = nobody watches
+    private readonly SortedDictionary<PeerId, (Inquiry Poller, DateTimeOffset StartedAt)> _asked = [];
+    private TimeSpan? _until; // null while no watcher requests probing
 
-    /// <summary>Goes on for a time at least, and says what is known by now.</summary>
+    /// <summary>Keeps probing for at least <paramref name="time"/>, and returns the current results.</summary>
     public IReadOnlyList<Contact> Keep(TimeSpan time)
     {
         lock (_lock)
@@ -41,7 +40,7 @@ internal sealed class Prober(NetworkDiscovery discovery, NetworkStreams streams,
 
             if (_until < now + time)
                 _until = now + time;
-            return [.. _asked.Select(asked => ContactOf(asked.Key, asked.Value.Inquiry, now))];
+            return [.. _asked.Select(asked => ContactOf(asked.Key, asked.Value.Poller, now))];
         }
     }
 
@@ -83,14 +82,14 @@ internal sealed class Prober(NetworkDiscovery discovery, NetworkStreams streams,
             foreach (var (inquiry, _) in _asked.Values)
                 inquiry.Dispose();
             _asked.Clear();
-            _until = isEnding ? TimeSpan.MaxValue : null; // never again
+            _until = isEnding ? TimeSpan.MaxValue : null; // MaxValue prevents a restart
             return false;
         }
     }
 
     /// <summary>
-    /// Members of its groups first, then those with a connection, and producers that a consumer waits for. Who is silent stays: the
-    /// connection with it ends because of that.
+    /// Selects group members first, then connected peers, then producers that a consumer is waiting for. An unresponsive peer stays
+    /// selected, although the outage closes its connection.
     /// </summary>
     private void Choose()
     {
@@ -98,7 +97,7 @@ internal sealed class Prober(NetworkDiscovery discovery, NetworkStreams streams,
         var members = own.Groups.IsEmpty ? [] : catalog.Peers.Where(peer => peer.Groups.Any(own.Groups.Contains)).Select(static peer => peer.Id).Order().ToList();
         var awaited = streams.Tallies().Where(static end => end is { IsProducer: false, Connected: 0 })
             .SelectMany(end => catalog.PeersOf(end.Stream)).Select(static peer => peer.Id).Order();
-        var silent = _asked.Where(asked => asked.Value.Inquiry.Look().SilenceAt(now) is not null).Select(static asked => asked.Key);
+        var silent = _asked.Where(asked => asked.Value.Poller.Look().SilenceAt(now) is not null).Select(static asked => asked.Key);
         var chosen = members.Concat(silent).Concat(_node.Partners()).Concat(awaited).Distinct().Where(peer => peer != _node.Id)
             .Select(catalog.Get).OfType<PeerInfo>().Take(MaxAsked).ToList();
         foreach (var (peer, (inquiry, startedAt)) in _asked.ToList())
@@ -117,7 +116,9 @@ internal sealed class Prober(NetworkDiscovery discovery, NetworkStreams streams,
         }
     }
 
-    /// <summary>A node without a name is of an earlier version, which has few places for those who ask: they are left to watchers.</summary>
+    /// <summary>
+    /// Returns false for a node without a name. It runs an earlier version with few status connection slots, which are left to watchers.
+    /// </summary>
     private bool Learn(NodeFigures figures)
     {
         acquaintances.Learn(figures);

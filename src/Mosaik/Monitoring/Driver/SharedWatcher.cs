@@ -4,8 +4,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Monitoring.Driver;
 
 /// <summary>
-/// One watcher for all pages and health checks of an application. It begins with the first look, and ends ten minutes after the last, so
-/// that its history survives a page that is loaded again. Thread-safe.
+/// Shares one watcher among an application's dashboards and health checks. The watcher starts on first use and stops ten minutes after the
+/// last use, so that its history survives a page reload. Thread-safe.
 /// </summary>
 internal sealed class SharedWatcher(LocalNode node, Func<WatchSettings, Watcher> watch)
 {
@@ -15,7 +15,7 @@ internal sealed class SharedWatcher(LocalNode node, Func<WatchSettings, Watcher>
     private Watcher? _watcher;
     private TimeSpan _usedAt;
 
-    /// <summary>The watcher; who goes on using it says so by calling again.</summary>
+    /// <summary>Returns the watcher. Callers must call this method repeatedly to keep the watcher running.</summary>
     /// <exception cref="NetworkClosedException">The node has stopped.</exception>
     public Watcher Use()
     {
@@ -47,7 +47,7 @@ internal sealed class SharedWatcher(LocalNode node, Func<WatchSettings, Watcher>
         }
     }
 
-    /// <summary>Null when the time is over; the next look begins anew then.</summary>
+    /// <summary>Returns null if the watcher has expired, in which case the next <see cref="Use"/> starts a new one.</summary>
     private TimeSpan? TimeLeft()
     {
         lock (_lock)

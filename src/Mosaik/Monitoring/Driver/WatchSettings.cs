@@ -1,20 +1,20 @@
 namespace Mosaik.Monitoring.Driver;
 
-/// <summary>How a network is watched.</summary>
+/// <summary>The options of a <see cref="Watcher"/>.</summary>
 internal sealed record WatchSettings
 {
-    /// <summary>The time between an answer of a node and the next question.</summary>
+    /// <summary>The delay between a node's response and the next request.</summary>
     public TimeSpan Interval { get; init; } = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>Whether the node that watches is part of the picture, as that of an application is.</summary>
+    /// <summary>Whether the overview includes the local node, as it does in an application.</summary>
     public bool ShowsItself { get; init; }
 
-    /// <summary>Whether nodes are to find out whom they reach, which costs each a connection per partner.</summary>
+    /// <summary>Whether the nodes should probe their peers, which costs each node one connection per peer.</summary>
     public bool Probes { get; init; } = true;
 
-    /// <summary>Texts from which ids were made, for those that no node tells.</summary>
+    /// <summary>Names that the user has supplied, to label ids whose names no node reports.</summary>
     public IReadOnlyList<string> Names { get; init; } = [];
 
-    /// <summary>Nodes that are asked at a time; of further ones only what discovery knows is shown.</summary>
+    /// <summary>The maximum number of nodes to poll. Further nodes are shown with their discovery data only.</summary>
     public int MaxAsked { get; init; } = 256;
 }

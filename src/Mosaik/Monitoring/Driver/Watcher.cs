@@ -8,7 +8,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Monitoring.Driver;
 
-/// <summary>Follows a network: asks everybody in the catalog again and again, and has a picture of it. Thread-safe.</summary>
+/// <summary>Monitors a network: polls the nodes in the catalog and periodically publishes a <see cref="Picture"/>. Thread-safe.</summary>
 internal sealed class Watcher : IAsyncDisposable
 {
     private static readonly TimeSpan LongestTurn = TimeSpan.FromMilliseconds(500), MuteInterval = TimeSpan.FromSeconds(5);
@@ -28,11 +28,11 @@ internal sealed class Watcher : IAsyncDisposable
     private Picture _picture;
     private Completion _painted;
 
-    /// <summary>Begins at once.</summary>
-    /// <param name="discovery">Of the node that watches.</param>
-    /// <param name="source">Its own figures.</param>
-    /// <param name="settings">How.</param>
-    /// <param name="isClosed">Says whether nobody has a port; null = that cannot be found out.</param>
+    /// <summary>Starts monitoring immediately.</summary>
+    /// <param name="discovery">The local node's discovery.</param>
+    /// <param name="source">Provides the local node's status.</param>
+    /// <param name="settings">The options.</param>
+    /// <param name="isClosed">Probes whether a UDP port is closed, or null if probing is unavailable.</param>
     public Watcher(
         NetworkDiscovery discovery, FiguresSource source, WatchSettings settings, Func<IPEndPoint, Func<bool>, CancellationToken, Task<bool>>? isClosed)
     {
@@ -45,10 +45,10 @@ internal sealed class Watcher : IAsyncDisposable
         _loop = _node.Links.Scheduler.Start(RunAsync);
     }
 
-    /// <summary>The network as it was a moment ago.</summary>
+    /// <summary>The latest overview of the network.</summary>
     public Picture Picture => Volatile.Read(ref _picture);
 
-    /// <summary>The last ten minutes of all curves, the oldest value first.</summary>
+    /// <summary>The last ten minutes of all time series, oldest value first.</summary>
     public IReadOnlyList<(string Key, double?[] Values)> History
     {
         get
@@ -58,18 +58,18 @@ internal sealed class Watcher : IAsyncDisposable
         }
     }
 
-    /// <summary>Nodes go on finding out whom they reach for a little longer than until the next question.</summary>
+    /// <summary>How long nodes should keep probing their peers: somewhat beyond the next request.</summary>
     private TimeSpan ProbeFor => _settings.Probes ? (2 * _settings.Interval) + MuteInterval : TimeSpan.Zero;
 
-    /// <summary>Waits for the next picture.</summary>
-    /// <exception cref="NetworkClosedException">The watcher or its node has ended.</exception>
+    /// <summary>Waits for the next overview.</summary>
+    /// <exception cref="NetworkClosedException">The watcher or its node has stopped.</exception>
     public async ValueTask<Picture> NextAsync(CancellationToken cancellationToken)
     {
         await Volatile.Read(ref _painted).WaitAsync(cancellationToken).ConfigureAwait(false);
         return Picture;
     }
 
-    /// <summary>Waits until nodes were found and all that can be known of them is, but no longer than for a time from its beginning.</summary>
+    /// <summary>Waits until the overview is settled, or until <paramref name="wait"/> has elapsed since the watcher started.</summary>
     public async ValueTask<Picture> SettleAsync(TimeSpan wait, CancellationToken cancellationToken)
     {
         var picture = Picture;
@@ -104,7 +104,7 @@ internal sealed class Watcher : IAsyncDisposable
         }
         catch (Exception error)
         {
-            end = error; // for those who wait for pictures: an old one must not pass for the present
+            end = error; // fail the waiters, so that a stale overview is not mistaken for a current one
         }
 
         foreach (var asked in _asked.Values)
@@ -139,12 +139,12 @@ internal sealed class Watcher : IAsyncDisposable
         }
     }
 
-    /// <summary>The inquiry of a peer; null where there is no place for one.</summary>
+    /// <summary>Gets or starts the poller of a peer. Returns null if too many peers are being polled.</summary>
     private Inquiry? Follow(PeerInfo peer)
     {
         if (_asked.TryGetValue(peer.Id, out var asked) && asked.Entry.StartedAt != peer.StartedAt)
         {
-            asked.Inquiry.Dispose(); // it may still be dialling where the process before was
+            asked.Inquiry.Dispose(); // it may still be connecting to the previous process's address
             _asked.Remove(peer.Id);
             asked = null;
         }
@@ -165,7 +165,7 @@ internal sealed class Watcher : IAsyncDisposable
         return asked.Inquiry;
     }
 
-    /// <summary>Once in a silence, at the address that has worked last, or else at all that the peer has named.</summary>
+    /// <summary>Probes for a closed port once per outage, at the last working address or else at all of the peer's addresses.</summary>
     private void Knock(Asked asked)
     {
         if (_isClosed is null || asked.Inquiry.Look().AskedAt is not { } since || _node.Now - since < KnockAfter || asked.KnockedFor == since)

@@ -4,13 +4,15 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol;
 
-/// <summary>With whom a node is bonded, behind the other figures (docs/protocol/figures.md#bonds). Each peer is named once.</summary>
+/// <summary>
+/// Encodes the bonds section of a status report (docs/protocol/figures.md#bonds). Each peer id is written once and referenced by index.
+/// </summary>
 internal static class BondsCodec
 {
     private const byte Mark = 0xb0;
     private const int MaxPeers = 1024, MaxBonds = 16 * 1024;
 
-    /// <summary>Writes nothing where they are too many for one answer.</summary>
+    /// <summary>Omits the section if there are too many peers or bonds for one response.</summary>
     public static void Write(ref PostcardWriter writer, NodeFigures figures)
     {
         var lists = figures.Groups.Take(FiguresCodec.MaxListed).Select(g => figures.Bonds.GetValueOrDefault(g.Id, [])).ToList();

@@ -8,18 +8,15 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol;
 
 /// <summary>
-/// The answer of a node (docs/protocol/figures.md#the-response). Bytes after the known fields are ignored, so that later versions can add
-/// to them.
+/// Encodes a status report (docs/protocol/figures.md#the-response). Bytes after the known fields are ignored, so that later versions can
+/// add fields.
 /// </summary>
-/// <remarks>
-/// Names are shown to people, on terminals and in pages: whatever could be more than a name there becomes a question mark.
-/// </remarks>
+/// <remarks>Names are displayed on terminals and web pages, so unsafe characters are replaced with question marks.</remarks>
 internal static class FiguresCodec
 {
-    /// <summary>Most streams, and most groups, in one answer.</summary>
+    /// <summary>The maximum number of streams, and of groups, in one report.</summary>
     public const int MaxListed = 512;
 
-    /// <summary>Most characters of a name.</summary>
     public const int MaxName = 64;
 
     private const int IsProducer = 1;
@@ -27,7 +24,6 @@ internal static class FiguresCodec
     private const int SmallestStream = UniqueId.Length + 6, SmallestGroup = UniqueId.Length + 5;
     private const ulong LongestUptimeMs = 100UL * 365 * 24 * 3600 * 1000;
 
-    /// <summary>Writes figures.</summary>
     public static byte[] Encode(NodeFigures figures)
     {
         var writer = new PostcardWriter([]);
@@ -47,7 +43,6 @@ internal static class FiguresCodec
         return writer.Finish();
     }
 
-    /// <summary>Reads the figures of a peer.</summary>
     public static bool TryDecode(ReadOnlySpan<byte> payload, PeerId peer, [NotNullWhen(true)] out NodeFigures? figures)
     {
         var reader = new PostcardReader(payload);
@@ -129,7 +124,7 @@ internal static class FiguresCodec
     public static string ReadName(ref PostcardReader reader, int maxLength = MaxName) =>
         string.Concat(reader.ReadString(maxLength).Select(static c => IsHarmless(c) ? c : '?'));
 
-    /// <summary>A text that is not longer than allowed, and ends with a whole character.</summary>
+    /// <summary>Truncates a string with an ellipsis, without splitting a surrogate pair.</summary>
     public static string Shorten(string text, int longest = MaxName) => text.Length <= longest
         ? text
         : string.Concat(text.AsSpan(0, longest - (char.IsHighSurrogate(text[longest - 4]) ? 4 : 3)), "...");

@@ -5,7 +5,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol;
 
-/// <summary>Voters and disks, behind the other figures (docs/protocol/figures.md#voters-and-disks). Only groups that have any are named.</summary>
+/// <summary>
+/// Encodes the voters and disks section of a status report (docs/protocol/figures.md#voters-and-disks). Groups without such data are
+/// omitted.
+/// </summary>
 internal static class KeepingCodec
 {
     private const byte Mark = 0xb1;
@@ -14,8 +17,8 @@ internal static class KeepingCodec
     public static void Write(ref PostcardWriter writer, NodeFigures figures)
     {
         var items = figures.Groups.Take(FiguresCodec.MaxListed)
-            .Select((group, at) => (At: at, Clause: group.MissingVoters ?? "", group.Keeping))
-            .Where(static item => item.Clause.Length > 0 || item.Keeping is not null).ToList();
+            .Select((group, at) => (At: at, Clause: group.MissingVoters ?? "", Persistence: group.Keeping))
+            .Where(static item => item.Clause.Length > 0 || item.Persistence is not null).ToList();
         if (items.Count == 0)
             return;
         writer.WriteByte(Mark);

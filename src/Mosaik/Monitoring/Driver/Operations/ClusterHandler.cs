@@ -19,7 +19,7 @@ namespace Mosaik.Monitoring.Driver.Operations;
 /// <summary>Serves one request of an operator per connection (docs/protocol/cluster.md). Only a caller that could join a group may operate it.</summary>
 internal sealed partial class ClusterHandler(NetworkGroups groups, NetworkCollections collections) : IProtocolHandler
 {
-    /// <summary>The longest time that one message of an answer may take.</summary>
+    /// <summary>The timeout for each message of a response.</summary>
     public static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
 
     private const int BatchBytes = 256 * 1024;
@@ -65,7 +65,7 @@ internal sealed partial class ClusterHandler(NetworkGroups groups, NetworkCollec
         return (group.Status.Current.Core.History?.Id ?? GroupHistory.Unnamed) == request.History ? null : "its history has changed in the meantime";
     }
 
-    // The state is immutable, so a slow reader delays nothing. Rows that belong to a process are left out, as in every export.
+    // The state is immutable, so a slow reader delays nothing. Ephemeral rows are omitted, as in every export.
     private static IEnumerable<ClusterReply> Export(GroupContext group, CollectionState state, int parts)
     {
         yield return new ClusterReply.Content(GroupFile.DescriptionOf(group.Label), group.Layouts?.Record.Text ?? "", state.Items.Count);

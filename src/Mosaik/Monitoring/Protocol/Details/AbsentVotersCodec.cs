@@ -6,7 +6,7 @@ using static Mosaik.Monitoring.Protocol.Details.DetailFields;
 
 namespace Mosaik.Monitoring.Protocol.Details;
 
-/// <summary>The voters that a node's groups are missing (docs/protocol/figures.md#missing-voters).</summary>
+/// <summary>Encodes the voters that a node's groups are missing (docs/protocol/figures.md#missing-voters).</summary>
 internal static class AbsentVotersCodec
 {
     private const byte Mark = 0xb7;

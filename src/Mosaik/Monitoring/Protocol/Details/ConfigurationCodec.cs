@@ -8,7 +8,7 @@ namespace Mosaik.Monitoring.Protocol.Details;
 /// <summary>Encodes a node's configuration, which follows its details (docs/protocol/figures.md#configuration).</summary>
 internal static class ConfigurationCodec
 {
-    /// <summary>The most faults, and the most suspended groups.</summary>
+    /// <summary>The maximum number of faults, and of suspended groups.</summary>
     public const int MaxListed = 128;
 
     private const int MaxTarget = 300, MaxDetail = 160, MaxReason = 600;

@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Details;
 
-/// <summary>The groups of a node that have conflicting histories (docs/protocol/cluster.md#conflicts-in-the-status-report).</summary>
+/// <summary>Encodes the groups of a node that have conflicting histories (docs/protocol/cluster.md#conflicts-in-the-status-report).</summary>
 internal static class ConflictsCodec
 {
     private const byte Mark = 0xb8;

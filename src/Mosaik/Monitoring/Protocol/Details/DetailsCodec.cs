@@ -5,10 +5,10 @@ using static Mosaik.Monitoring.Protocol.Details.DetailFields;
 
 namespace Mosaik.Monitoring.Protocol.Details;
 
-/// <summary>A node's name, details and events, behind its figures (docs/protocol/figures.md#details).</summary>
+/// <summary>Encodes the name, details and events sections of a status report (docs/protocol/figures.md#details).</summary>
 internal static class DetailsCodec
 {
-    /// <summary>Most tags, most consumers of a stream, and most contacts.</summary>
+    /// <summary>The maximum length of lists such as the tags, a stream's consumers and the probe results.</summary>
     public const int MaxListed = 64;
 
     private const byte NameMark = 0xb2, DetailsMark = 0xb3, ConfigurationMark = 0xb4;

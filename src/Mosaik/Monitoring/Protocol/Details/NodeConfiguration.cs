@@ -3,22 +3,22 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Details;
 
-/// <summary>How a node is configured, and what is wrong with that (docs/protocol/figures.md#configuration).</summary>
+/// <summary>A node's configuration and its configuration faults (docs/protocol/figures.md#configuration).</summary>
 internal sealed record NodeConfiguration
 {
     /// <summary>The node's zone; empty if it has none.</summary>
     public string Zone { get; init; } = "";
 
-    /// <summary>How many ways to find a first peer are configured: host names, addresses, mDNS and the DHT.</summary>
+    /// <summary>The number of configured seed sources: host names, addresses, mDNS and the DHT.</summary>
     public int Seeds { get; init; }
 
     /// <summary>The node's current faults.</summary>
     public IReadOnlyList<ContactFault> Faults { get; init; } = [];
 
-    /// <summary>One item for each group of the figures, in the same order; or none.</summary>
+    /// <summary>One item for each of <see cref="NodeFigures.Groups"/>, in the same order, or empty.</summary>
     public IReadOnlyList<GroupConfiguration> Groups { get; init; } = [];
 
-    /// <summary>The groups that the node has opened but takes no part in. The figures do not list them.</summary>
+    /// <summary>The groups that the node has opened but does not participate in. <see cref="NodeFigures.Groups"/> omits them.</summary>
     public IReadOnlyList<SuspendedGroup> Suspended { get; init; } = [];
 }
 
@@ -29,7 +29,7 @@ internal sealed record NodeConfiguration
 internal sealed record GroupConfiguration(int ConfiguredVoters, int TargetVoters, bool MayBootstrap);
 
 /// <summary>A group that a node has opened but takes no part in.</summary>
-/// <param name="Id">The id that follows from the node's own definition of the group.</param>
+/// <param name="Id">The id that is derived from the node's own definition of the group.</param>
 /// <param name="Cause">Why it is suspended.</param>
 /// <param name="Reason">The node's explanation, without a final period.</param>
 internal sealed record SuspendedGroup(GroupId Id, SuspensionCause Cause, string Reason)

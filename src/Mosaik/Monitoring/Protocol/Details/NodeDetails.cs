@@ -6,31 +6,31 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Details;
 
-/// <summary>What a node tells a watcher beside its figures (docs/protocol/figures.md#details).</summary>
+/// <summary>The additional status that a node reports to watchers (docs/protocol/figures.md#details).</summary>
 internal sealed record NodeDetails
 {
-    /// <summary>What its process has used so far, divided by the processors that it has; zero = not known.</summary>
+    /// <summary>The process's total CPU time divided by its processor count, or zero if unknown.</summary>
     public TimeSpan ProcessorTime { get; init; }
 
-    /// <summary>Bytes of its process; 0 = not known.</summary>
+    /// <summary>The process's working set in bytes, or 0 if unknown.</summary>
     public long Memory { get; init; }
 
-    /// <summary>The texts of its tags, as far as it knows them.</summary>
+    /// <summary>The node's tags whose names it knows.</summary>
     public IReadOnlyList<(Tag Id, string Name)> Tags { get; init; } = [];
 
-    /// <summary>One for each stream of the figures, in their order; or none.</summary>
+    /// <summary>One item for each of <see cref="NodeFigures.Streams"/>, in the same order, or empty.</summary>
     public IReadOnlyList<StreamDetails> Streams { get; init; } = [];
 
-    /// <summary>One for each group of the figures, in their order; or none.</summary>
+    /// <summary>One item for each of <see cref="NodeFigures.Groups"/>, in the same order, or empty.</summary>
     public IReadOnlyList<GroupDetails> Groups { get; init; } = [];
 
-    /// <summary>Its groups that have conflicting histories.</summary>
+    /// <summary>The node's groups that have conflicting histories.</summary>
     public IReadOnlyList<MemberReport> Conflicts { get; init; } = [];
 
-    /// <summary>How it reaches those that it works with.</summary>
+    /// <summary>The reachability of the peers that the node works with.</summary>
     public IReadOnlyList<Contact> Contacts { get; init; } = [];
 
-    /// <summary>Its events behind the place that was asked for, the oldest first.</summary>
+    /// <summary>The node's events after the requested sequence number, oldest first.</summary>
     public IReadOnlyList<Happening> Events { get; init; } = [];
 
     /// <summary>The voters that the node's groups are missing.</summary>
@@ -43,44 +43,44 @@ internal sealed record NodeDetails
     public IReadOnlyList<(GroupId Id, WorkQueueStatistics Statistics)> Queues { get; init; } = [];
 }
 
-/// <summary>One end of a stream.</summary>
-/// <param name="Name">Empty = the node knows only the id.</param>
-/// <param name="Consumers">Of a producer; those in trouble first.</param>
+/// <summary>The details of a stream's producer or consumers on one node.</summary>
+/// <param name="Name">The stream's name, or empty if the node knows only the id.</param>
+/// <param name="Consumers">For a producer, its consumers, with the lagging consumers first.</param>
 internal sealed record StreamDetails(string Name, IReadOnlyList<ConsumerDetails> Consumers);
 
 /// <summary>A consumer as its producer sees it.</summary>
-/// <param name="Peer">Its node.</param>
-/// <param name="Behind">Datums that wait for it.</param>
-/// <param name="Missed">Datums that it has missed so far, in earlier subscriptions too.</param>
-/// <param name="MissingFor">How long ago the first of the latest run of misses was.</param>
-/// <param name="MissedAgo">How long ago the last one was.</param>
+/// <param name="Peer">The consumer's node.</param>
+/// <param name="Behind">The messages that are queued for the consumer.</param>
+/// <param name="Missed">The total messages that the consumer has missed, including in earlier subscriptions.</param>
+/// <param name="MissingFor">The time since the latest series of misses started.</param>
+/// <param name="MissedAgo">The time since the last miss.</param>
 internal sealed record ConsumerDetails(PeerId Peer, long Behind, long Missed, TimeSpan MissingFor, TimeSpan MissedAgo);
 
-/// <summary>A member of a group.</summary>
-/// <param name="Name">Empty = the node knows only the id, or keeps the name to itself.</param>
-/// <param name="Needed">Voters for a write; 0 where they are not counted.</param>
-/// <param name="Present">Voters that it is bonded with, and itself.</param>
-/// <param name="Forgetful">Voters that are there without their memory.</param>
-/// <param name="LeaderAge">For how long it has known the same leader, or none.</param>
-/// <param name="TimedWrites">Writes of this node that were timed so far.</param>
-/// <param name="WriteTime">Their time in all.</param>
-/// <param name="LogBytes">The log in memory.</param>
+/// <summary>The details of one member of a group.</summary>
+/// <param name="Name">The group's name, or empty if it is unknown or secret.</param>
+/// <param name="Needed">The quorum size, or 0 if the group needs no quorum.</param>
+/// <param name="Present">The number of voters that this member is connected to, including itself.</param>
+/// <param name="Forgetful">The number of voters that have restarted without their state.</param>
+/// <param name="LeaderAge">The time since this member last saw the leader change or disappear.</param>
+/// <param name="TimedWrites">The number of this node's writes whose latency was measured.</param>
+/// <param name="WriteTime">The total latency of those writes.</param>
+/// <param name="LogBytes">The size of the log in memory.</param>
 internal sealed record GroupDetails(
     string Name, int Needed, int Present, int Forgetful, TimeSpan LeaderAge, long TimedWrites, TimeSpan WriteTime, long LogBytes);
 
-/// <summary>What has come of a node's attempts to reach another one.</summary>
-/// <param name="Peer">The other one.</param>
-/// <param name="State">What has come of them.</param>
-/// <param name="Age">How long ago the last answer came, or else the first question without one was asked.</param>
+/// <summary>The result of a node's attempts to reach a peer.</summary>
+/// <param name="Peer">The peer.</param>
+/// <param name="State">Whether and how the peer is reached.</param>
+/// <param name="Age">The time since the last response or, if the peer is not reached, since the first unanswered request.</param>
 internal sealed record Contact(PeerId Peer, ContactState State, TimeSpan Age)
 {
-    /// <summary>Of one that is reached; zero = not known.</summary>
+    /// <summary>The round-trip time of a reachable peer, or zero if unknown.</summary>
     public TimeSpan Rtt { get; init; }
 
-    /// <summary>Of one that is silent.</summary>
+    /// <summary>Why the peer is unresponsive, if it is.</summary>
     public Silence Why { get; init; }
 
-    /// <summary>Of one that is not reached, and so cannot tell it; empty = not known.</summary>
+    /// <summary>The name of a peer that is not reached and so cannot report it, or empty if unknown.</summary>
     public string Name { get; init; } = "";
 }
 
@@ -90,11 +90,11 @@ internal enum ContactState : byte
     Relayed,
     Silent,
 
-    /// <summary>It was asked a moment ago for the first time.</summary>
+    /// <summary>The first request is still in flight.</summary>
     Asked,
 }
 
-/// <summary>Why a node does not answer. Later ones say more than earlier ones.</summary>
+/// <summary>Why a node does not respond. Higher values are more specific.</summary>
 internal enum Silence : byte
 {
     NoAnswer,

@@ -4,17 +4,20 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Details;
 
-/// <summary>What is asked for (docs/protocol/figures.md#the-request). Nodes of earlier versions read the network alone, and tell their figures.</summary>
-/// <param name="Depth">How much.</param>
-/// <param name="ProbeFor">For how long the node is to find out whom it reaches.</param>
-/// <param name="EventsAfter">The last of its events that is known.</param>
+/// <summary>
+/// A request for a status report (docs/protocol/figures.md#the-request). Earlier versions read only the network id and return the basic
+/// report.
+/// </summary>
+/// <param name="Depth">The level of detail.</param>
+/// <param name="ProbeFor">How long the node should keep probing its peers.</param>
+/// <param name="EventsAfter">The sequence number of the last event that the client has.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct Question(QuestionDepth Depth, TimeSpan ProbeFor = default, ulong EventsAfter = 0)
 {
     private const byte Mark = 0xd0;
     private const uint LongestProbeSeconds = 120;
 
-    /// <summary>Reads what follows the network. What it does not understand asks for figures.</summary>
+    /// <summary>Decodes the bytes after the network id. Anything unrecognized requests the basic report.</summary>
     public static Question Read(ReadOnlySpan<byte> rest)
     {
         var reader = new PostcardReader(rest);
@@ -43,9 +46,9 @@ internal enum QuestionDepth : byte
 {
     Figures,
 
-    /// <summary>Only that the node is there, and what it is called.</summary>
+    /// <summary>Only the node's name, uptime and version.</summary>
     Name,
 
-    /// <summary>Figures, details and events.</summary>
+    /// <summary>The basic report plus details and events.</summary>
     Details,
 }

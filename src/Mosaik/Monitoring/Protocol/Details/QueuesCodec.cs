@@ -5,7 +5,7 @@ using static Mosaik.Monitoring.Protocol.Details.DetailFields;
 
 namespace Mosaik.Monitoring.Protocol.Details;
 
-/// <summary>The statistics of a node's work queues (docs/protocol/figures.md#work-queues).</summary>
+/// <summary>Encodes the statistics of a node's work queues (docs/protocol/figures.md#work-queues).</summary>
 internal static class QueuesCodec
 {
     public const byte Mark = 0xb5;

@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Judging;
 
-/// <summary>The pairs of running nodes that do not reach each other: one of them has tried in vain, and the other not with success.</summary>
+/// <summary>The pairs of running nodes that cannot reach each other: a probe fails in one direction, and none succeeds in the other.</summary>
 internal sealed class BrokenWays
 {
     private readonly HashSet<(PeerId, PeerId)> _broken;
@@ -19,7 +19,7 @@ internal sealed class BrokenWays
         _broken = [.. Failing.Select(static path => PairOf(path.From, path.To))];
     }
 
-    /// <summary>The attempts that show it.</summary>
+    /// <summary>The failing probes.</summary>
     public IReadOnlyList<PathView> Failing { get; }
 
     public int Count => _broken.Count;
@@ -27,8 +27,8 @@ internal sealed class BrokenWays
     public bool Between(PeerId one, PeerId other) => _broken.Contains(PairOf(one, other));
 
     /// <summary>
-    /// The sides into which they divide the nodes that they touch; others reach all. Who reach each other are on one side. Empty where that
-    /// puts both ends of a broken way on the same one.
+    /// Groups the affected nodes into the sides of a partition. Nodes that reach each other are on the same side. Returns an empty list if
+    /// that would put both ends of a broken path on one side.
     /// </summary>
     public List<List<PeerId>> Sides()
     {
@@ -37,7 +37,7 @@ internal sealed class BrokenWays
             .SelectMany(static path => new[] { (path.From, path.To), (path.To, path.From) }).ToLookup(static pair => pair.Item1, static pair => pair.Item2);
         var sides = new List<HashSet<PeerId>>();
 
-        // Nodes of one side need not have tried each other. Going from foe to foe puts them together all the same.
+        // Nodes on one side may not have probed each other. Visiting them along the broken paths still groups them together.
         var placed = new HashSet<PeerId>();
         foreach (var node in foes.Select(static foe => foe.Key).Order().SelectMany(first => placed.Contains(first) ? [] : Around(first, foes)))
         {
@@ -59,7 +59,7 @@ internal sealed class BrokenWays
 
     private static (PeerId, PeerId) PairOf(PeerId one, PeerId other) => one < other ? (one, other) : (other, one);
 
-    /// <summary>All that can be got to from a node, the nearest first.</summary>
+    /// <summary>Returns all nodes that are reachable from <paramref name="first"/>, nearest first.</summary>
     private static List<PeerId> Around(PeerId first, ILookup<PeerId, PeerId> next)
     {
         List<PeerId> found = [first];

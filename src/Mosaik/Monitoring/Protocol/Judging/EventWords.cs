@@ -5,16 +5,16 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Judging;
 
-/// <summary>Says what has happened, and why.</summary>
-/// <param name="picture">Has the names.</param>
-/// <param name="events">All of them: one is the reason of another.</param>
-/// <param name="watcher">The node that watches.</param>
+/// <summary>Formats events as text, with their causes.</summary>
+/// <param name="picture">Provides the names.</param>
+/// <param name="events">All events, because one event can explain another.</param>
+/// <param name="watcher">The local node.</param>
 internal sealed class EventWords(Picture picture, IReadOnlyList<EventView> events, PeerId watcher)
 {
-    /// <summary>So close to the end of a leader is the election that follows from it.</summary>
+    /// <summary>An election within this time of the previous leader's departure or failure is attributed to it.</summary>
     private static readonly TimeSpan Election = TimeSpan.FromSeconds(45);
 
-    /// <summary>What the group or the stream of an event is called.</summary>
+    /// <summary>Returns the name of an event's group or stream.</summary>
     public static string SubjectOf(Picture picture, Happening what) =>
         picture.Groups.FirstOrDefault(group => (UniqueId)group.Id == what.Subject)?.Name
         ?? picture.Streams.FirstOrDefault(stream => (UniqueId)stream.Id == what.Subject)?.Name

@@ -4,12 +4,12 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Judging;
 
-// Settings that keep nodes apart: network keys, identities, peer names, clocks and network names.
+// Rules for settings that prevent nodes from connecting: network keys, identities, peer names, clocks and network names.
 internal sealed partial class Judge
 {
     private const string SeeDiscoveryLog = "The log of each node says why it finds no peer (events 2022, 2040, 2041).";
 
-    /// <summary>A command that was given the wrong key gives up sooner; a node keeps trying.</summary>
+    /// <summary>A client that retries for this long is probably a node. A CLI command with the wrong key gives up sooner.</summary>
     private static readonly TimeSpan PersistentCaller = TimeSpan.FromSeconds(20);
 
     /// <summary>Replicas that start together may precede their DNS records by a few seconds.</summary>
@@ -17,7 +17,9 @@ internal sealed partial class Judge
 
     private IEnumerable<PeerId> Running => _picture.Nodes.Where(static node => node.State != NodeState.Silent).Select(static node => node.Id);
 
-    /// <summary>Anyone who can reach a port can be refused there, so a caller counts only if something shows that it should be a member.</summary>
+    /// <summary>
+    /// Anyone who can reach the port can be refused, so a refused client is a problem only if there is evidence that it should be a member.
+    /// </summary>
     private void FindKeyMismatches()
     {
         var refusals = _picture.Faults.Where(fault => fault.What.IsAboutKey && !(IsCaller(fault) && IsUp(fault.What.Peer.GetValueOrDefault()))).ToList();
@@ -121,7 +123,7 @@ internal sealed partial class Judge
             [.. UnexplainedGroups.Where(group => MissingFrom(group) > 0 || (group.Size > 0 && group.Leader is null))]);
     }
 
-    private (string Why, string Cure) WhyApart(List<PeerId> nodes)
+    private (string Cause, string Fix) WhyApart(List<PeerId> nodes)
     {
         var faults = _picture.Faults.Where(fault => fault.What.IsAboutPeerSetting && nodes.Contains(fault.Node)).ToList();
         if (Lately(HappeningKind.ClocksDiffer, StillTold).FirstOrDefault(item => nodes.Contains(item.What.Peer.GetValueOrDefault()) && item.Witnesses.Any(nodes.Contains)) is { } skew)
@@ -135,7 +137,7 @@ internal sealed partial class Judge
             : ($"No catalog lists nodes of two clusters, so the configured peers are wrong or unreachable. {SeeDiscoveryLog}", cure);
     }
 
-    /// <summary>Nodes none of whose configured peers resolves. Where only some do not, those replicas may simply not be running.</summary>
+    /// <summary>Finds nodes for which no configured peer resolves. If only some names fail, those replicas may simply not be running.</summary>
     private void FindUnresolvedPeers()
     {
         var lost = _picture.Faults
@@ -159,7 +161,7 @@ internal sealed partial class Judge
     }
 
     /// <summary>A name that does not resolve is the more specific cause, so it is described first.</summary>
-    private (string Why, string Cure) DescribePeerFaults(List<FaultView> faults)
+    private (string Cause, string Fix) DescribePeerFaults(List<FaultView> faults)
     {
         var unresolved = faults.FindAll(static fault => fault.What.Kind == ContactFaultKind.NameNotResolved);
         var shown = unresolved.Count > 0 ? unresolved : faults;
@@ -172,7 +174,9 @@ internal sealed partial class Judge
                 $"Check the address and port in Mosaik:Peers (NetworkOptions.Peers) on {nodes}, and allow UDP to that port.");
     }
 
-    /// <summary>These nodes are missing from the picture. Only the nodes that have tried to contact them know of them.</summary>
+    /// <summary>
+    /// Finds nodes that are rejected for clock skew or a different network name. They appear only in the events of other nodes.
+    /// </summary>
     private void FindRejectedNodes()
     {
         foreach (var item in Lately(HappeningKind.ClocksDiffer, StillTold).Concat(Lately(HappeningKind.OtherNetwork, StillTold)).DistinctBy(static item => item.What.Peer))
@@ -190,10 +194,10 @@ internal sealed partial class Judge
 
     private static int CountOf(List<FaultView> faults) => faults.DistinctBy(static fault => fault.What.Target, StringComparer.Ordinal).Count();
 
-    /// <summary>Whether the other node of a fault has been a member: a refused node cannot report its name.</summary>
+    /// <summary>Whether the peer's name is known. That shows it was once a member, because a refused node cannot report its name.</summary>
     private bool IsNamed(FaultView fault) => fault.What.Peer is { } peer && _picture.NameOf(peer) != peer.ToString("S", null);
 
-    /// <summary>The other nodes of some faults, by name or else by address.</summary>
+    /// <summary>Lists the peers of the faults, by name or else by address.</summary>
     private string LabelsOf(List<FaultView> faults) => Words.List(faults.GroupBy(static fault => fault.What.Target, StringComparer.Ordinal)
         .Select(alike => alike.FirstOrDefault(IsNamed)?.What.Peer is { } peer ? _picture.NameOf(peer) : alike.Key));
 }

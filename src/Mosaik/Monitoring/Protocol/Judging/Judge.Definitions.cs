@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Judging;
 
-// Nodes that define one group differently, and voters that are placed badly.
+// Rules for nodes that define a group differently, and for badly placed voters.
 internal sealed partial class Judge
 {
     private const string OrSafety = "If the code sets a Safety option for the group, correct that instead.";
@@ -105,7 +105,7 @@ internal sealed partial class Judge
             [.. weakened]);
     }
 
-    /// <summary>The group keeps its size until its members agree on another one.</summary>
+    /// <summary>Finds voters with different Replicas settings. The group keeps its size until they agree.</summary>
     private void FindVoterCountMismatches()
     {
         var mismatches =
@@ -114,10 +114,10 @@ internal sealed partial class Judge
             where @group.Voters.Count > 0 && voters.DistinctBy(static member => member.ConfiguredVoters).Skip(1).Any()
             let counts = voters.GroupBy(static member => member.ConfiguredVoters.GetValueOrDefault(), static member => member.Node).OrderBy(static count => count.Key).ToList()
             let odd = counts.Where(count => count.Key != @group.Size).SelectMany(static count => count).Order().ToList()
-            group (Group: @group, Odd: odd) by (Why: string.Join("; ", counts.Select(count => $"Replicas={count.Key} on {NamesOf(count)}")), @group.Size);
+            group (Group: @group, Outliers: odd) by (Why: string.Join("; ", counts.Select(count => $"Replicas={count.Key} on {NamesOf(count)}")), @group.Size);
         foreach (var alike in mismatches.ToList())
         {
-            var (groups, odd, size) = (alike.Select(static mismatch => mismatch.Group).ToList(), alike.First().Odd, alike.Key.Size);
+            var (groups, odd, size) = (alike.Select(static mismatch => mismatch.Group).ToList(), alike.First().Outliers, alike.Key.Size);
             _problems.Add(new Problem(
                 Level.Impaired,
                 $"{NamesOf(odd)} {Words.Of(odd.Count, "has", "have")} a different Replicas setting.",
@@ -153,7 +153,7 @@ internal sealed partial class Judge
         }
     }
 
-    /// <summary>One way in which some nodes have opened a name.</summary>
+    /// <summary>One definition with which some nodes have opened a named group.</summary>
     /// <param name="Name">The name, or the id of a collection that keeps its name secret.</param>
     /// <param name="Type">The type of the state machine, or the kind of collection with its types.</param>
     /// <param name="Store">The id of a collection's name; null for other groups.</param>
@@ -167,7 +167,7 @@ internal sealed partial class Judge
         /// <summary>Why it is suspended; null if it is not.</summary>
         public string? Reason { get; init; }
 
-        /// <summary>What the definitions of one name share. The name of a hosted group is only a label, so its type counts too.</summary>
+        /// <summary>The key that competing definitions share. It includes the type of a hosted group, whose name is only a label.</summary>
         public (StoreId?, string, string) Family => Store is null ? (null, Name, Type) : (Store, "", "");
     }
 

@@ -5,12 +5,12 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Judging;
 
-// Groups that do not write, or might soon not.
+// Rules for groups that cannot accept writes, or are at risk of that.
 internal sealed partial class Judge
 {
     private const int MostLeaders = 5;
 
-    /// <summary>A founding and an election are over sooner.</summary>
+    /// <summary>Longer than a normal bootstrap or election.</summary>
     private static readonly TimeSpan LongestElection = TimeSpan.FromSeconds(8);
 
     private static readonly TimeSpan LongestStandstill = TimeSpan.FromSeconds(15), LeaderWindow = TimeSpan.FromMinutes(10);
@@ -75,7 +75,7 @@ internal sealed partial class Judge
             + (isStored ? "A restarted voter needs its data directory." : $"A restarted voter has lost its state; in that case, {recoverySteps}");
     }
 
-    /// <summary>The member has stopped because of a transient fault, and retries by itself.</summary>
+    /// <summary>Finds members that have stopped because of a transient fault and retry automatically.</summary>
     private void FindRejoiningGroups()
     {
         foreach (var node in _picture.Suspensions.Where(static one => one.What.Cause is not (SuspensionCause.DefinitionConflict or SuspensionCause.HistoryConflict)).GroupBy(static one => one.Node))
@@ -94,7 +94,7 @@ internal sealed partial class Judge
         }
     }
 
-    /// <summary>The problem lasts until the node is restarted or joins the group again.</summary>
+    /// <summary>Finds groups that have failed on a node. The problem lasts until the node restarts or rejoins the group.</summary>
     private void FindEndedGroups()
     {
         var ended = _picture.Events.Where(item => item.What is { Kind: HappeningKind.GroupEnded, Peer: { } node } && IsUp(node)
@@ -121,7 +121,7 @@ internal sealed partial class Judge
         }
     }
 
-    /// <summary>Voters that have left the network or the group, or have restarted without their state.</summary>
+    /// <summary>Finds voters that have left the network or the group, or have restarted without their state.</summary>
     private void FindMissingVoters()
     {
         var (stopped, weak) = (UnexplainedGroups.Where(IsStopped).ToList(), UnexplainedGroups.Where(IsWeak).ToList());
@@ -146,8 +146,8 @@ internal sealed partial class Judge
         }
     }
 
-    /// <summary>The cause, and a fix if starting a replica is not the right one.</summary>
-    private (string Why, string? Cure) WhyMissing(List<GroupView> groups)
+    /// <summary>Returns the cause, and a fix unless the default fix of starting a replica applies.</summary>
+    private (string Cause, string? Fix) WhyMissing(List<GroupView> groups)
     {
         var absent = groups.SelectMany(static group => group.Voters.Where(voter => !IsMember(group, voter))).Distinct().ToList();
 
@@ -226,7 +226,7 @@ internal sealed partial class Judge
         }
     }
 
-    /// <summary>Collections merge what a division has left.</summary>
+    /// <summary>Finds rolled-back writes. Collections are excluded, because they merge their writes after a partition.</summary>
     private void FindTakenBack()
     {
         foreach (var item in Lately(HappeningKind.TakenBack, TimeSpan.FromMinutes(1)).DistinctBy(static item => item.What.Subject))

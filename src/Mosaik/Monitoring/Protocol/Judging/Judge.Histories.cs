@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Judging;
 
-// Groups that have been bootstrapped or recovered more than once.
+// Rules for groups that have been bootstrapped or recovered more than once.
 internal sealed partial class Judge
 {
     /// <summary>Groups whose conflict divides the nodes in the same way have one cause, and are one problem.</summary>

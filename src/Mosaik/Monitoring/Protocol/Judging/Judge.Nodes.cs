@@ -4,12 +4,12 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Judging;
 
-// Nodes that are gone, or do not reach each other.
+// Rules for nodes that are down or cannot reach each other.
 internal sealed partial class Judge
 {
     private const string CheckNetwork = "check firewalls, network policies and routes";
 
-    /// <summary>If all fall silent at once the watcher suspects itself.</summary>
+    /// <summary>If all nodes stop responding, the watcher has probably lost its own connection.</summary>
     private bool FindWatcherCutOff()
     {
         var nodes = _picture.Nodes;
@@ -63,8 +63,11 @@ internal sealed partial class Judge
         });
     }
 
-    /// <summary>The sentence, the ends between which nothing passes, and whether more than one node is on the far side.</summary>
-    private (string What, string Ends, bool IsSplit) DescribeSplit(List<List<PeerId>> sides)
+    /// <summary>
+    /// Returns the summary, the names of the disconnected parties, and whether this is a partition rather than one isolated node or some
+    /// broken paths.
+    /// </summary>
+    private (string Summary, string Parties, bool IsPartition) DescribeSplit(List<List<PeerId>> sides)
     {
         if (sides.Count == 0 || _broken.Count == 1)
         {

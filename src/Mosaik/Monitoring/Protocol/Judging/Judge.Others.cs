@@ -4,20 +4,22 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Judging;
 
-// Consumers that lose messages.
+// Rules for consumers that lose messages.
 internal sealed partial class Judge
 {
-    /// <summary>A consumer that takes less than this part of a stream falls behind.</summary>
+    /// <summary>A consumer that reads less than this fraction of a stream's rate is falling behind.</summary>
     private const double KeepingUp = 0.8;
 
     private const double BusyProcessor = 90;
 
     private static readonly TimeSpan JustNow = TimeSpan.FromSeconds(3), BetweenMisses = TimeSpan.FromMinutes(1);
 
-    /// <summary>Nodes tell of trouble that goes on about once a minute.</summary>
+    /// <summary>The age up to which an event indicates an ongoing problem. Nodes repeat such events about once a minute.</summary>
     private static readonly TimeSpan StillTold = TimeSpan.FromSeconds(150);
 
-    /// <summary>One that was sent away misses nothing until all buffers are full again, and is as slow meanwhile.</summary>
+    /// <summary>
+    /// Also checks the read rate, because a consumer that was disconnected for lagging misses nothing until its buffers fill up again.
+    /// </summary>
     private void FindSlowConsumers()
     {
         var slow =
@@ -67,6 +69,6 @@ internal sealed partial class Judge
     private IEnumerable<EventView> Lately(HappeningKind kind, TimeSpan time) =>
         _picture.Events.Where(item => item.What.Kind == kind && _picture.At - item.At < time);
 
-    /// <summary>Whether a node is still the process that it was at an event.</summary>
+    /// <summary>Whether a node has been running without a restart since an event.</summary>
     private bool RunsSince(PeerId node, EventView item) => _picture.At - item.At <= _nodes.GetValueOrDefault(node)?.Uptime + JustNow;
 }

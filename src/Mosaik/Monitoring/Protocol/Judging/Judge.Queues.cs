@@ -2,7 +2,7 @@ using Mosaik.Jobs;
 
 namespace Mosaik.Monitoring.Protocol.Judging;
 
-// Work queues whose jobs are not being processed.
+// Rules for work queues whose jobs are not being processed.
 internal sealed partial class Judge
 {
     private const double NearlyFull = 0.9;

@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Judging;
 
-// Streams and hubs that a renamed class has separated.
+// Rules for streams and hubs that were split by renaming a class.
 internal sealed partial class Judge
 {
     /// <summary>Bounds the number of pairs.</summary>
@@ -14,7 +14,7 @@ internal sealed partial class Judge
     private static bool IsNamedAfterClass(StreamView stream) => IsHub(stream) || (stream.Type.Length > 0 && !stream.Name.Contains('/', StringComparison.Ordinal)
         && (stream.Name.Contains("::", StringComparison.Ordinal) || stream.Name.StartsWith(stream.Type, StringComparison.Ordinal)));
 
-    /// <summary>It is a notice, because two unrelated streams can look the same.</summary>
+    /// <summary>Reports only a notice, because two unrelated streams can look like a rename.</summary>
     private void FindRenamedStreams()
     {
         var streams = _picture.Streams.Where(stream => IsNamedAfterClass(stream) && !IsExplained(stream.Id))

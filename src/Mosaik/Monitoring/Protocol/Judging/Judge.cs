@@ -76,11 +76,11 @@ internal sealed partial class Judge
 
     private static (UniqueId, Level)[] Subjects(IEnumerable<GroupView> groups, Level level) => [.. groups.Select(group => ((UniqueId)group.Id, level))];
 
-    /// <summary>A sentence that begins with the names of groups; none where there are none.</summary>
+    /// <summary>Returns a sentence with the group names as its subject, or an empty string if there are no groups.</summary>
     private static string Say(List<GroupView> groups, string ofOne, string ofMany) =>
         groups.Count == 0 ? "" : $"{NamesOf(groups)} {Words.Of(groups.Count, ofOne, ofMany)}";
 
-    /// <summary>Of groups that write with fewer voters than they have: those with the least to spare.</summary>
+    /// <summary>Describes the degraded groups that are closest to losing their quorum.</summary>
     private static string RiskOf(List<GroupView> weak)
     {
         if (weak.MinBy(static group => group.Present - group.Needed) is not { } worst)
@@ -123,7 +123,7 @@ internal sealed partial class Judge
 
     private bool IsUp(PeerId node) => _nodes.GetValueOrDefault(node)?.State == NodeState.Up;
 
-    /// <summary>A tag that all of these nodes have and none of those; null = there is none.</summary>
+    /// <summary>Returns a tag that all <paramref name="these"/> nodes have and no <paramref name="those"/> node has, or null.</summary>
     private string? TagOf(List<PeerId> these, IEnumerable<PeerId> those) => _nodes[these[0]].Tags
         .Where(tag => these.All(node => _nodes[node].Tags.Contains(tag)) && !those.Any(node => _nodes[node].Tags.Contains(tag)))
         .Select(static tag => tag.Name).FirstOrDefault();

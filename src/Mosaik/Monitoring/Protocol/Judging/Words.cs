@@ -4,13 +4,13 @@ using Mosaik.Monitoring.Protocol.Details;
 
 namespace Mosaik.Monitoring.Protocol.Judging;
 
-/// <summary>Pieces of the sentences about a network.</summary>
+/// <summary>Helpers for composing the English text of health reports and events.</summary>
 internal static class Words
 {
-    /// <summary>As people sort names: <c>web-2</c> before <c>web-10</c>.</summary>
+    /// <summary>Natural sort order: <c>web-2</c> before <c>web-10</c>.</summary>
     public static IComparer<string> Order { get; } = Comparer<string>.Create(static (one, other) => Compare(one, other));
 
-    /// <summary><c>a, b and c</c>; of more than three the first two, and how many follow.</summary>
+    /// <summary>Formats <c>a, b and c</c>. A longer list shows two names and the number of the others.</summary>
     public static string List(IEnumerable<string> names) => names.Distinct(StringComparer.Ordinal).Order(Order).ToList() switch
     {
         [] => "no node",
@@ -20,18 +20,17 @@ internal static class Words
         var all => $"{all[0]}, {all[1]} and {Count(all.Count - 2)} more",
     };
 
-    /// <summary>Lists of names, separated by semicolons; at most four.</summary>
+    /// <summary>Joins up to four lists of names with semicolons.</summary>
     public static string Parts(IReadOnlyList<string> lists) => string.Join("; ", lists.Take(4)) + (lists.Count > 4 ? "; and more" : "");
 
-    /// <summary>The form that goes with a number.</summary>
     public static string Of(long count, string one, string many) => count == 1 ? one : many;
 
-    /// <summary>A number with the matching form of a noun: <c>1 voter</c>, <c>3 voters</c>.</summary>
+    /// <summary>Formats a number with the matching form of a noun: <c>1 voter</c>, <c>3 voters</c>.</summary>
     public static string Count(long number, string noun) => $"{Count(number)} {noun}{Of(number, "", "s")}";
 
     public static string Count(long number) => number.ToString("N0", CultureInfo.InvariantCulture);
 
-    /// <summary>Two digits are enough, and change less often.</summary>
+    /// <summary>Rounds to two significant digits (at most one decimal), so that displayed values change less often.</summary>
     public static double Round(double number)
     {
         if (number < 10)
@@ -42,13 +41,13 @@ internal static class Words
 
     public static string About(double number) => Round(number).ToString("#,0.#", CultureInfo.InvariantCulture);
 
-    /// <summary>Sentences one after the other, without the empty ones.</summary>
+    /// <summary>Joins the non-empty sentences with spaces.</summary>
     public static string Join(params string[] sentences) => string.Join(' ', sentences.Where(static sentence => sentence.Length > 0));
 
-    /// <summary>A clause that begins with a word of this class as a sentence.</summary>
+    /// <summary>Capitalizes a clause and appends a period. The clause must not start with a name.</summary>
     public static string Sentence(string clause) => $"{char.ToUpperInvariant(clause[0])}{clause[1..]}.";
 
-    /// <summary>Why nodes do not answer, as a clause.</summary>
+    /// <summary>Returns a clause that explains why nodes do not respond.</summary>
     public static string Reason(Silence why, int nodes = 1) => why switch
     {
         Silence.PortClosed => Of(nodes, "its port is closed, so the process has exited", "their ports are closed, so the processes have exited"),
@@ -59,10 +58,10 @@ internal static class Words
         _ => "requests time out, so the process is paused or hung, or its host is down or unreachable",
     };
 
-    /// <summary>Why a group has ended on a node, as a clause, and what to do.</summary>
-    /// <param name="number">Of the event.</param>
-    /// <param name="node">Its name.</param>
-    public static (string Reason, string Cure) Ending(long number, string node) => number is < 1 or > byte.MaxValue
+    /// <summary>Returns a clause that explains why a group has stopped on a node, and the fix.</summary>
+    /// <param name="number">The <c>Number</c> of the event.</param>
+    /// <param name="node">The node's name.</param>
+    public static (string Reason, string Fix) Ending(long number, string node) => number is < 1 or > byte.MaxValue
         ? ("its state machine threw an exception", $"Fix the cause of the exception in the log of {node} (event 4003), then restart {node}.")
         : (StorageProblem)(number - 1) switch
         {
@@ -73,7 +72,7 @@ internal static class Words
             _ => ("its disk has failed", $"Repair or replace the disk of {node}, then restart it."),
         };
 
-    /// <summary>Not by a culture: every process has to say the same sentence.</summary>
+    /// <summary>Culture-independent, so that every process produces the same text.</summary>
     private static int Compare(ReadOnlySpan<char> one, ReadOnlySpan<char> other)
     {
         var same = one.CommonPrefixLength(other);

@@ -16,7 +16,7 @@ internal abstract record ClusterReply
     private const int MaxText = 4096, MaxName = 256, MaxVoters = 64, MaxParts = 3;
     private const long MaxTime = 253_402_300_799_999;
 
-    /// <summary>Reads a reply; null if it is malformed. Bytes after the last field are left to later releases.</summary>
+    /// <summary>Reads a reply, or returns null if it is malformed. Trailing bytes are reserved for later releases.</summary>
     public static ClusterReply? Decode(ReadOnlySpan<byte> bytes)
     {
         var reader = new PostcardReader(bytes);
@@ -98,7 +98,10 @@ internal abstract record ClusterReply
         }
     }
 
-    /// <summary>The first message of an export: the collection's kind and types, its layout in Base64 if it has one, and the most items that follow.</summary>
+    /// <summary>
+    /// The first message of an export: the collection's kind and types, its layout in Base64 if it has one, and an upper bound of the item
+    /// count.
+    /// </summary>
     internal sealed record Content(string Description, string Layout, int Count) : ClusterReply
     {
         protected override void Write(ref PostcardWriter writer)

@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol.Operations;
 
 /// <summary>An operator's request to one node (docs/protocol/cluster.md#requests).</summary>
-/// <param name="Network">The network that the operator means.</param>
+/// <param name="Network">The target network.</param>
 /// <param name="Operation">What the node should do.</param>
 /// <param name="Group">The group; unused in a survey.</param>
 /// <param name="History">The history that the operator has seen on the node, so that a late or repeated request changes no other one.</param>
@@ -15,7 +15,7 @@ internal sealed record ClusterRequest(NetworkId Network, ClusterOperation Operat
 {
     public const int MaxBytes = 4096;
 
-    /// <summary>Reads a request; null if it is malformed. Bytes after the last field are left to later releases.</summary>
+    /// <summary>Reads a request, or returns null if it is malformed. Trailing bytes are reserved for later releases.</summary>
     public static ClusterRequest? Decode(ReadOnlySpan<byte> bytes)
     {
         var reader = new PostcardReader(bytes);

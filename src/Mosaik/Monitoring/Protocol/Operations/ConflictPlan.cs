@@ -20,7 +20,7 @@ internal sealed record ConflictPlan(IReadOnlyList<ConflictSide> Sides)
             .Select(static side => new ConflictSide(side.Key.HistoryId, [.. side])).ToList();
         foreach (var member in holders)
         {
-            // A fence outlasts the members that have caused it.
+            // A member stays fenced even after the members of the conflicting history have left.
             if (member.Rival is { } rival && !sides.Exists(side => side.Id == rival && !side.Members.Contains(member)) && !holders.Exists(other => other.Supersedes(rival)))
                 sides.Insert(member.Has(MemberFacts.IsFenced) ? 0 : sides.Count, new ConflictSide(rival, []));
         }

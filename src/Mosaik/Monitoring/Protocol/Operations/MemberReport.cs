@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Operations;
 
-/// <summary>What a running node reports about its copy of a group with a quorum (docs/protocol/cluster.md#reports).</summary>
+/// <summary>A running node's report on its copy of a quorum-based group (docs/protocol/cluster.md#reports).</summary>
 internal sealed record MemberReport(PeerId Node, GroupId Group, MemberFacts Facts)
 {
     /// <summary>The name of the group; empty if it is unknown or secret.</summary>
@@ -13,7 +13,7 @@ internal sealed record MemberReport(PeerId Node, GroupId Group, MemberFacts Fact
     /// <summary>The hashed name of a collection or work queue, from which its key is derived; zero for other groups.</summary>
     public StoreId Store { get; init; }
 
-    /// <summary>Lets a client recognize the key that it has to prove; null if the key is not a secret.</summary>
+    /// <summary>A fingerprint by which a client selects the group key, or null if the key is not secret.</summary>
     public UniqueId? KeyCheck { get; init; }
 
     public GroupHistory? History { get; init; }

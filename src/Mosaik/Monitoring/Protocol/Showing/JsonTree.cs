@@ -4,10 +4,10 @@ using System.Text.Json;
 
 namespace Mosaik.Monitoring.Protocol.Showing;
 
-/// <summary>A JSON object that can say how it differs from another one, as a merge patch (RFC 7396). What is not known is left out.</summary>
+/// <summary>A JSON object that can compute a merge patch (RFC 7396) from an earlier version. Null values are omitted.</summary>
 internal sealed class JsonTree
 {
-    private readonly OrderedDictionary<string, object> _members = new(StringComparer.Ordinal); // trees, and JSON as text
+    private readonly OrderedDictionary<string, object> _members = new(StringComparer.Ordinal); // each value is a JsonTree or raw JSON
 
     public static string Text(string text) => $"\"{JsonEncodedText.Encode(text)}\"";
 
@@ -41,7 +41,7 @@ internal sealed class JsonTree
         return this;
     }
 
-    /// <summary>What makes this of the other one.</summary>
+    /// <summary>Returns the patch that transforms <paramref name="before"/> into this object.</summary>
     public string PatchFrom(JsonTree before)
     {
         var patch = new StringBuilder();

@@ -8,18 +8,18 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol.Showing;
 
 /// <summary>
-/// The messages for one open page: the whole document, then what has changed in it. Trouble is sent at once; figures every few seconds and with
-/// two digits, so that the page is calm and the messages are small.
+/// Produces the messages for one open dashboard: the whole document, and then patches. Health changes are sent immediately. Statistics are
+/// rounded and sent every few seconds, so that the page is stable and the messages are small.
 /// </summary>
-/// <param name="history">The curves up to now, for the first message.</param>
-/// <param name="here">How others join the watcher; null = not to be shown.</param>
+/// <param name="history">The time series for the first message.</param>
+/// <param name="here">The address at which nodes can join the watcher, or null to hide it.</param>
 internal sealed class PageFeed(IReadOnlyList<(string Key, double?[] Values)> history, string? here = null)
 {
     private JsonTree? _sent;
     private DateTimeOffset _sentAt;
     private string _news = "";
 
-    /// <summary>One line of JSON. <c>{}</c> says that the page is up to date.</summary>
+    /// <summary>Returns the next patch as one line of JSON. <c>{}</c> means that nothing has changed.</summary>
     public string Next(Picture picture)
     {
         var news = NewsOf(picture);
@@ -39,7 +39,7 @@ internal sealed class PageFeed(IReadOnlyList<(string Key, double?[] Values)> his
         return message;
     }
 
-    /// <summary>What must not wait.</summary>
+    /// <summary>Returns a fingerprint of the state whose changes must be sent immediately.</summary>
     private static string NewsOf(Picture picture) => string.Join(
         '\n',
         [
@@ -95,7 +95,9 @@ internal sealed class PageFeed(IReadOnlyList<(string Key, double?[] Values)> his
             consumer => keys[consumer.Node],
             static consumer => new JsonTree().Add("taken", Calm(consumer.Taken)).Add("behind", Calm(Unless0(consumer.Behind))).Add("missed", Calm(Unless0(consumer.Missed)))));
 
-    /// <summary>The ways from one node: milliseconds; the same in a list through a relay; or why it fails.</summary>
+    /// <summary>
+    /// Encodes the paths from one node: the round-trip time in ms if direct, that time in an array if relayed, or the reason for a failure.
+    /// </summary>
     private static JsonTree TreeOf(IEnumerable<PathView> paths, Dictionary<PeerId, string> keys)
     {
         var tree = new JsonTree();
@@ -113,7 +115,7 @@ internal sealed class PageFeed(IReadOnlyList<(string Key, double?[] Values)> his
         return tree;
     }
 
-    /// <summary>Nodes are named by their numbers.</summary>
+    /// <summary>Builds the whole document, in which nodes are keyed by <see cref="NodeView.Number"/>.</summary>
     private JsonTree DocumentOf(Picture picture)
     {
         var (verdict, keys) = (picture.Verdict, picture.Nodes.ToDictionary(static node => node.Id, static node => Key(node.Number)));

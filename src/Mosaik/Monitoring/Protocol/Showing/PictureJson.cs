@@ -7,7 +7,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Showing;
 
-/// <summary>A picture as one JSON object on one line; ids are whole, what is not known is left out.</summary>
+/// <summary>Formats a network overview as one line of JSON, with full ids. Unknown values are omitted.</summary>
 internal static class PictureJson
 {
     public static string Of(Picture picture, bool isVerdictOnly = false, Guid? cluster = null)
@@ -38,14 +38,14 @@ internal static class PictureJson
         return Encoding.UTF8.GetString(buffer.GetBuffer(), 0, (int)buffer.Length);
     }
 
-    /// <summary>What scripts know a group by: its type, behind the name if the watcher was given that.</summary>
+    /// <summary>Returns a group's JSON <c>name</c>: its type, prefixed with its name if the user has supplied that.</summary>
     public static string NameOf(GroupView group, Picture picture) =>
         group.Store is { } store && picture.GivenNames.TryGetValue(store, out var name) ? $"{name}: {group.Type}" : group.Type;
 
     public static string HealthOf(Level level) =>
         level switch { Level.Well => "healthy", Level.Impaired => "degraded", _ => "unhealthy" };
 
-    /// <summary>The value of the released field <c>level</c>, which <see cref="HealthOf"/> supersedes.</summary>
+    /// <summary>Returns the value of the legacy field <c>level</c>, which <see cref="HealthOf"/> supersedes.</summary>
     public static string NameOf(Level level) => level switch { Level.Well => "well", Level.Impaired => "impaired", _ => "broken" };
 
     public static string NameOf(NodeState state) => state switch
@@ -89,7 +89,7 @@ internal static class PictureJson
         writer.WriteString("why", problem.Why);
         writer.WriteString("means", problem.Means);
         writer.WriteString("fix", problem.Cure);
-        writer.WriteString("cure", problem.Cure); // the released name of "fix"
+        writer.WriteString("cure", problem.Cure); // the former name of "fix"
     }
 
     private static void Write(Utf8JsonWriter writer, NodeView node, Picture picture)

@@ -4,15 +4,15 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Watching;
 
-/// <summary>The last events of a whole network. What several nodes tell at about the same time is one.</summary>
-/// <param name="self">The node that watches.</param>
+/// <summary>Collects the recent events of a whole network. Reports of the same event from several nodes are merged.</summary>
+/// <param name="self">The local node.</param>
 internal sealed class EventBook(PeerId self)
 {
     private const int MaxWitnesses = 256;
 
     private static readonly TimeSpan Together = TimeSpan.FromSeconds(10);
 
-    /// <summary>Some notice a silence only when their connection ends.</summary>
+    /// <summary>The merge window for outages is longer, because some nodes detect an outage only when their connection times out.</summary>
     private static readonly TimeSpan SilentTogether = TimeSpan.FromSeconds(40);
 
     private readonly List<Entry> _entries = []; // the oldest first
@@ -21,7 +21,7 @@ internal sealed class EventBook(PeerId self)
     public void Add(PeerId witness, Happening item, TimeSpan at)
     {
         if (!Enum.IsDefined(item.Kind))
-            return; // of a later version
+            return; // a kind from a later version
         if (item.Kind is HappeningKind.GroupEnded or HappeningKind.IdentityShared or HappeningKind.IdentityFree)
             item = item with { Peer = witness };
         if (_entries.FindLast(entry => IsSame(entry, item, at)) is { } same)
@@ -39,10 +39,10 @@ internal sealed class EventBook(PeerId self)
 
     public bool Mentions(PeerId peer) => _entries.Exists(entry => entry.What.Peer == peer || entry.What.Other == peer || entry.Witnesses.Contains(peer));
 
-    /// <summary>When somebody has last told something of a node.</summary>
+    /// <summary>Returns the time of the last event of this kind about a peer.</summary>
     public TimeSpan? LastOf(HappeningKind kind, PeerId peer) => _entries.FindLast(entry => entry.What.Kind == kind && entry.What.Peer == peer)?.At;
 
-    /// <summary>In words, with the names of a picture; the newest first. A watcher that is no part of it is not spoken of.</summary>
+    /// <summary>Returns the formatted events, newest first. Omits events about the local node unless the overview includes it.</summary>
     public List<EventView> Read(Picture picture, DateTimeOffset epoch)
     {
         var isShown = picture.Nodes.Any(node => node.Id == self);
@@ -55,7 +55,7 @@ internal sealed class EventBook(PeerId self)
         });
     }
 
-    /// <summary>The events of a picture in which the same thing happening to several groups or streams is one event.</summary>
+    /// <summary>Combines events that differ only in their group or stream.</summary>
     public List<EventView> Merge(Picture picture)
     {
         var runs = new List<List<EventView>>();
@@ -83,7 +83,7 @@ internal sealed class EventBook(PeerId self)
             || (entry.At - at).Duration() > (item.Kind == HappeningKind.Silent ? SilentTogether : Together))
             return false;
 
-        // What was undone in between has happened twice.
+        // If the opposite event occurred in between, these are two separate events.
         var undoing = item.Kind switch
         {
             HappeningKind.Silent => HappeningKind.Back,

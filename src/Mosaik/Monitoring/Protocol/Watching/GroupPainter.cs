@@ -5,14 +5,16 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Watching;
 
-/// <summary>Puts the members of groups together. Entries list the groups of all nodes, also of those that tell no figures.</summary>
+/// <summary>
+/// Aggregates the members' reports into one view per group. Peer entries supply the memberships of nodes that report no status.
+/// </summary>
 internal sealed class GroupPainter
 {
     private Dictionary<(GroupId, PeerId), (LogIndex Committed, DateTimeOffset Since)> _behind = [];
 
     /// <summary>
-    /// Commands that a member lacks. Nodes are asked one after the other, so only what the leader had committed before the member answered
-    /// counts; null where that is not known.
+    /// Returns how many entries a member is behind the leader, or null if unknown. Nodes are polled at different times, so the comparison
+    /// uses the leader's last report before the member's report.
     /// </summary>
     public static ulong? LagOf(NodeSamples member, NodeSamples leader, GroupId group)
     {
@@ -35,7 +37,7 @@ internal sealed class GroupPainter
         return views.ConvertAll(view => view with { Name = distinct(view.Name, view.Id.ToString("S", null)) });
     }
 
-    /// <summary>Over the last seconds; where nothing was written in them, over all time.</summary>
+    /// <summary>Returns the mean write latency over the recent samples, or over all time if they contain no writes.</summary>
     private static TimeSpan? WriteTimeOf(GroupId id, List<Member> told)
     {
         var count = told.Sum(m => m.Node.Samples.RateOf(s => s.DetailsOf(id)?.TimedWrites) ?? 0);
@@ -45,7 +47,10 @@ internal sealed class GroupPainter
         return count > 0 ? TimeSpan.FromSeconds(Math.Min(seconds / count, int.MaxValue)) : null;
     }
 
-    /// <summary>What the members remember comes first, because a node may have returned without its disk.</summary>
+    /// <summary>
+    /// Lists the absent voters and whether each had a disk. The members' records take precedence, because a node may have returned without
+    /// its disk.
+    /// </summary>
     private static List<(PeerId, bool?)> AbsentVotersOf(GroupId id, IReadOnlyList<PeerId> voters, List<Member> told, List<Seen> nodes)
     {
         var reported = told.SelectMany(static m => m.Node.Current?.Figures.Details?.AbsentVoters ?? []).Where(absent => absent.Group == id)
@@ -59,12 +64,17 @@ internal sealed class GroupPainter
         ];
     }
 
-    /// <summary>Members count bonds, which outlive a voter by seconds; the watcher knows sooner who is gone, or out of reach.</summary>
+    /// <summary>
+    /// Counts the voters that a member can reach. The watcher detects failures sooner than the member, whose bonds outlive a voter by
+    /// seconds.
+    /// </summary>
     private static int PresentAround(Member member, IReadOnlyList<PeerId> voters, Scene scene) => Math.Min(
         voters.Count(voter => scene.Alive.Contains(voter) && !scene.Broken.Between(member.Node.Id, voter)),
         member.Details?.Present ?? int.MaxValue);
 
-    /// <summary>A member of an earlier version that must not bootstrap says so in words, instead of counting the voters that are present.</summary>
+    /// <summary>
+    /// Earlier versions do not report whether they may bootstrap. If they may, their <c>MissingVoters</c> text starts with a voter count.
+    /// </summary>
     private static bool AwaitsBootstrap(Member member) =>
         member is { Figures: { Leader: null, LogEnd.Value: 0, Keeping: null or { Voters.Count: 0 } }, Details: { } details } && details.Present < details.Needed
         && (member.Configuration?.MayBootstrap ?? member.Figures.MissingVoters is [>= '0' and <= '9', ..]);
@@ -73,7 +83,7 @@ internal sealed class GroupPainter
     {
         var told = nodes.Select(node => node.Current is { } sample && sample.Group(id) is { } figures ? new Member(node, figures, sample.DetailsOf(id), sample.At) : null)
             .OfType<Member>().ToList();
-        var ever = nodes.Select(static node => node.Samples.Newest).OfType<Sample>().ToList(); // names and disks outlive nodes
+        var ever = nodes.Select(static node => node.Samples.Newest).OfType<Sample>().ToList(); // includes nodes that are down, for names and disks
         var known = ever.Select(sample => sample.Group(id)).OfType<GroupFigures>().ToList();
         var leader = told.Where(static m => m.Figures.Leader == m.Node.Id).MaxBy(static m => m.Figures.Committed);
         var furthest = told.MaxBy(static m => m.Figures.Committed);
@@ -101,7 +111,7 @@ internal sealed class GroupPainter
             Needed = voters.Count == 0 ? 0 : furthest?.Details?.Needed is > 0 and var needed ? needed : (voters.Count / 2) + 1,
             Forgetful = furthest?.Details?.Forgetful ?? 0,
 
-            // Who has come back empty does not know that there were voters.
+            // Prefer the longest log: a member that restarted without its state does not know the voters.
             MissingVoters = leader is not null ? null
                 : told.OrderByDescending(static m => m.Figures.LogEnd).Select(static m => m.Figures.MissingVoters).FirstOrDefault(static m => m is not null),
             AbsentVoters = AbsentVotersOf(id, voters, told, nodes),

@@ -1,6 +1,6 @@
 namespace Mosaik.Monitoring.Protocol.Watching;
 
-/// <summary>The last ten minutes of the curves of the page: one value each 5 s.</summary>
+/// <summary>The last ten minutes of the dashboard's time series, with one point every 5 s.</summary>
 internal sealed class History
 {
     public const int Points = 120;
@@ -10,7 +10,7 @@ internal sealed class History
     private Dictionary<string, Queue<double?>> _curves = new(StringComparer.Ordinal);
     private TimeSpan? _lastAt;
 
-    /// <summary>Takes a value for each curve if it is time for one. Curves of what has gone end.</summary>
+    /// <summary>Appends a point to each series if one is due. Drops the series of nodes, groups and streams that no longer exist.</summary>
     public void Add(Picture picture, TimeSpan now)
     {
         if (now - _lastAt < Step || (_lastAt is null && !picture.IsSettled))
@@ -28,11 +28,11 @@ internal sealed class History
         _curves = curves;
     }
 
-    /// <summary>Those that have any value; the oldest value first.</summary>
+    /// <summary>Returns the series that have at least one value, oldest value first.</summary>
     public IReadOnlyList<(string Key, double?[] Values)> Read() =>
         [.. _curves.Where(static curve => curve.Value.Any(static value => value is not null)).Select(static curve => (curve.Key, curve.Value.ToArray()))];
 
-    /// <summary>The page goes on with the same keys and values by itself.</summary>
+    /// <summary>The dashboard's script continues these series, so it must use the same keys and values.</summary>
     private static (string Key, double? Value)[] ValuesOf(Picture picture) =>
     [
         ("up", picture.Nodes.Count(static node => node.State is NodeState.Up or NodeState.Mute)),

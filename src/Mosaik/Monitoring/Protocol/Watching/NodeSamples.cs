@@ -3,28 +3,28 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Watching;
 
-/// <summary>The last figures of a node.</summary>
+/// <summary>The most recent status reports of one node.</summary>
 internal sealed class NodeSamples
 {
-    /// <summary>Rates are taken over so many questions.</summary>
+    /// <summary>The number of reports over which rates are computed.</summary>
     private const int Kept = 5;
 
     private readonly List<Sample> _samples = [];
 
-    /// <summary>The oldest first.</summary>
+    /// <summary>The samples, oldest first.</summary>
     public IReadOnlyList<Sample> All => _samples;
 
-    /// <summary>Null = it has told nothing.</summary>
+    /// <summary>The latest sample, or null if the node has sent no report.</summary>
     public Sample? Newest => _samples is [.., var last] ? last : null;
 
-    /// <summary>The place of the last event that it has told.</summary>
+    /// <summary>The sequence number of the last event that the node has reported.</summary>
     public ulong LastEvent { get; private set; }
 
     public void Add(NodeFigures figures, TimeSpan at)
     {
         if (figures.Uptime < Newest?.Figures.Uptime)
         {
-            Clear(); // another process, whose events were asked for from the wrong place
+            Clear(); // the node restarted, so the events were requested from the wrong sequence number
         }
         else if (figures.Details?.Events is [.., var last])
         {
@@ -36,14 +36,14 @@ internal sealed class NodeSamples
         _samples.Add(new Sample(figures, at));
     }
 
-    /// <summary>The node was started again.</summary>
+    /// <summary>Discards the samples after the node has restarted.</summary>
     public void Clear()
     {
         _samples.Clear();
         LastEvent = 0;
     }
 
-    /// <summary>How a counter grows per second; null while that is not known.</summary>
+    /// <summary>Returns a counter's increase per second, or null if it is not known yet.</summary>
     public double? RateOf(Func<Sample, double?> counter)
     {
         if (_samples is not [var first, .., var last] || counter(first) is not { } before || counter(last) is not { } after)
@@ -53,7 +53,7 @@ internal sealed class NodeSamples
     }
 }
 
-/// <summary>Figures, and when they came.</summary>
+/// <summary>A status report and the time at which it was received.</summary>
 internal sealed class Sample(NodeFigures figures, TimeSpan at)
 {
     private Dictionary<GroupId, int>? _groups;

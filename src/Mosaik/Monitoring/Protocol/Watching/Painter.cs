@@ -4,22 +4,24 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Watching;
 
-/// <summary>Says of one moment who is there, and who reaches whom.</summary>
-/// <param name="epoch">What the clock showed when no time had passed.</param>
-/// <param name="now">The moment.</param>
-/// <param name="given">Texts by the ids that they make.</param>
+/// <summary>Builds the node and path views for one point in time, and provides shared helpers for the other view builders.</summary>
+/// <param name="epoch">The wall-clock time at which the watcher's uptime was zero.</param>
+/// <param name="now">The watcher's uptime.</param>
+/// <param name="given">The names that the user has supplied, by id.</param>
 internal sealed class Painter(DateTimeOffset epoch, TimeSpan now, IReadOnlyDictionary<UniqueId, string> given)
 {
-    /// <summary>Nodes are asked one after the other: what one has heard so shortly after another has not says nothing.</summary>
+    /// <summary>Nodes are polled at different times, so observations that are closer together than this cannot be ordered.</summary>
     private static readonly TimeSpan Margin = TimeSpan.FromSeconds(1);
 
     public DateTimeOffset Now => epoch + now;
 
-    /// <summary>A sum of numbers from 0 that does not overflow: what nodes tell may be anything.</summary>
+    /// <summary>Sums non-negative numbers without overflow, because nodes may report any value.</summary>
     public static long TotalOf(IEnumerable<long> numbers) =>
         numbers.Aggregate(0L, static (sum, number) => sum + Math.Min(number, long.MaxValue - sum));
 
-    /// <summary>Names that tell things apart: where two have the same, or one has none, the beginning of the id helps.</summary>
+    /// <summary>
+    /// Returns a function that makes a name unique: it appends an id prefix to a duplicate name, and replaces an empty name with the id.
+    /// </summary>
     public static Func<string, string, string> Distinct(IEnumerable<string> names)
     {
         var twice = names.CountBy(static name => name, StringComparer.Ordinal).Where(static name => name.Value > 1)
@@ -29,11 +31,11 @@ internal sealed class Painter(DateTimeOffset epoch, TimeSpan now, IReadOnlyDicti
 
     public DateTimeOffset ClockAt(TimeSpan time) => epoch + time;
 
-    /// <summary>The first name that somebody has told, or else the one that the watcher was given; empty = none.</summary>
-    public string NameOf(UniqueId? id, IEnumerable<string?> told) =>
-        told.FirstOrDefault(static name => name?.Length > 0) ?? (id is { } known ? given.GetValueOrDefault(known) : null) ?? "";
+    /// <summary>Returns the first reported name, or else the name that the user has supplied, or else an empty string.</summary>
+    public string NameOf(UniqueId? id, IEnumerable<string?> reported) =>
+        reported.FirstOrDefault(static name => name?.Length > 0) ?? (id is { } known ? given.GetValueOrDefault(known) : null) ?? "";
 
-    /// <summary>As far as the watcher's own questions tell.</summary>
+    /// <summary>Returns a node's state according to the watcher's own polling.</summary>
     public NodeState StateOf(Sighting sighting, NodeSamples samples) => sighting.Reach switch
     {
         { } reach when reach.SilenceAt(now) is not null => NodeState.Silent,
@@ -42,18 +44,18 @@ internal sealed class Painter(DateTimeOffset epoch, TimeSpan now, IReadOnlyDicti
         _ => NodeState.Unknown,
     };
 
-    /// <summary>Whether somebody has heard the goodbye of a node, and the watcher nothing of it since.</summary>
+    /// <summary>Whether a graceful departure of the node was reported, and the watcher has received nothing from the node since.</summary>
     public bool HasLeft(Seen node, EventBook events) => events.LastOf(HappeningKind.Left, node.Id) + Margin is { } at
         && (node.Sighting.Reach?.HeardAt is { } heardAt ? at > heardAt : ClockAt(at) > node.Entry.UpdatedAt);
 
-    /// <summary>The nodes with all that is said of them, without those that have left, and dead ones whose place another process has taken.</summary>
-    /// <param name="listed">With their number, and the state of <see cref="StateOf"/>.</param>
-    /// <param name="names">What nodes are called.</param>
-    /// <param name="events">What others have noticed.</param>
+    /// <summary>Completes the views of the nodes. Omits nodes that have left, and crashed nodes that a new process has replaced.</summary>
+    /// <param name="listed">The nodes, with their number and the state from <see cref="StateOf"/>.</param>
+    /// <param name="names">The known node names.</param>
+    /// <param name="events">The events that the nodes have reported.</param>
     public List<Seen> Nodes(List<Seen> listed, IReadOnlyDictionary<PeerId, string> names, EventBook events)
     {
-        var heardByOthers = Told(listed).Where(static told => told.Contact.State is ContactState.Direct or ContactState.Relayed)
-            .ToLookup(static told => told.Contact.Peer, static told => told.At);
+        var heardByOthers = Told(listed).Where(static reported => reported.Contact.State is ContactState.Direct or ContactState.Relayed)
+            .ToLookup(static reported => reported.Contact.Peer, static reported => reported.At);
         var nodes = listed.ConvertAll(node => node.View.State == NodeState.Silent && heardByOthers[node.Id].Any(at => at > node.Sighting.Reach?.AskedAt + Margin)
             ? node with { View = node.View with { State = NodeState.Unseen } }
             : node);
@@ -84,26 +86,26 @@ internal sealed class Painter(DateTimeOffset epoch, TimeSpan now, IReadOnlyDicti
     }
 
     /// <summary>
-    /// The ways between the nodes. One that fails to a node which has not answered the watcher since is left out: that node may have died,
-    /// which will be known in a moment.
+    /// Returns the paths between the nodes. A failing path is omitted until the watcher has checked its target after the failure, because
+    /// the target may have crashed.
     /// </summary>
     public List<PathView> Paths(List<Seen> nodes)
     {
         var byId = nodes.ToDictionary(static node => node.Id);
         return
         [
-            .. from told in Told(nodes)
-               let contact = told.Contact
+            .. from reported in Told(nodes)
+               let contact = reported.Contact
                let to = byId.GetValueOrDefault(contact.Peer)
-               where to is not null && to.Id != told.From && contact.State != ContactState.Asked
+               where to is not null && to.Id != reported.From && contact.State != ContactState.Asked
                where contact.State == ContactState.Silent
-                   ? to.View.State is NodeState.Silent or NodeState.Unseen || to.Sighting.Reach?.HeardAt > told.At + Margin
+                   ? to.View.State is NodeState.Silent or NodeState.Unseen || to.Sighting.Reach?.HeardAt > reported.At + Margin
                    : to.View.State != NodeState.Silent
-               select new PathView(told.From, to.Id, contact.State) { Rtt = contact.Rtt, Since = ClockAt(told.At), Why = contact.Why },
+               select new PathView(reported.From, to.Id, contact.State) { Rtt = contact.Rtt, Since = ClockAt(reported.At), Why = contact.Why },
         ];
     }
 
-    /// <summary>The contacts of those that answer, each with the time that its age names.</summary>
+    /// <summary>Returns the probe results of the responsive nodes, with each age converted to the watcher's uptime.</summary>
     private static IEnumerable<(PeerId From, Contact Contact, TimeSpan At)> Told(List<Seen> nodes) =>
         from node in nodes
         let sample = node.Current
@@ -112,8 +114,8 @@ internal sealed class Painter(DateTimeOffset epoch, TimeSpan now, IReadOnlyDicti
         select (node.Id, contact, sample.At - contact.Age);
 
     /// <summary>
-    /// Whether a node is a dead one started again with a new key: it came after the other's last sign of life, does the same work, and
-    /// is called the same. Where the name has died with it, work or address have to say so.
+    /// Whether a node is a restart of a crashed node with a new identity: it started after the crashed node was last seen, and has the same
+    /// tags, groups, streams and name. If the old name is unknown, they must share at least one tag, group, stream or address.
     /// </summary>
     private bool Replaces(Seen node, Seen dead, IReadOnlyDictionary<PeerId, string> names)
     {
@@ -150,7 +152,7 @@ internal sealed class Painter(DateTimeOffset epoch, TimeSpan now, IReadOnlyDicti
             };
         }
 
-        // Of one that was silent before the watcher came others may know since when. If not, its entry is its last sign of life.
+        // If the outage started before the watcher did, use another node's event as its start, or else the last update of the peer entry.
         var since = ClockAt(reach.AskedAt ?? now);
         if (reach.HeardAt is null && entry.UpdatedAt < since)
             since = events.LastOf(HappeningKind.Silent, node.Id) is { } noticed && ClockAt(noticed) is var at && at > entry.UpdatedAt && at < since ? at : entry.UpdatedAt;

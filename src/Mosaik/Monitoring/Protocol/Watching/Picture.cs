@@ -7,25 +7,25 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Watching;
 
-/// <summary>A network as it is seen at one moment. All times are those of the watcher's clock.</summary>
+/// <summary>The state of a network at one point in time, as a watcher sees it. All times use the watcher's clock.</summary>
 internal sealed record Picture(NetworkId Network, DateTimeOffset At)
 {
-    /// <summary>The name of the node that watches.</summary>
+    /// <summary>The name of the watcher's node.</summary>
     public string SeenFrom { get; init; } = "";
 
     public IReadOnlyList<NodeView> Nodes { get; init; } = [];
 
-    /// <summary>What nodes that answer say about their ways to others of the picture.</summary>
+    /// <summary>The paths between the nodes, as reported by the responsive nodes.</summary>
     public IReadOnlyList<PathView> Paths { get; init; } = [];
 
     public IReadOnlyList<StreamView> Streams { get; init; } = [];
 
     public IReadOnlyList<GroupView> Groups { get; init; } = [];
 
-    /// <summary>The newest first.</summary>
+    /// <summary>The recent events, newest first.</summary>
     public IReadOnlyList<EventView> Events { get; init; } = [];
 
-    /// <summary>The same events for display: what happens to several groups or streams at the same time is listed once.</summary>
+    /// <summary>The events for display, in which simultaneous events for several groups or streams are combined.</summary>
     public IReadOnlyList<EventView> Digest { get; init; } = [];
 
     /// <summary>The current faults of the nodes that answer, and of the watcher.</summary>
@@ -40,81 +40,81 @@ internal sealed record Picture(NetworkId Network, DateTimeOffset At)
     /// <summary>Sets of nodes that do not know each other, the largest first; empty if all nodes are one cluster, or if that is unknown.</summary>
     public IReadOnlyList<IReadOnlyList<PeerId>> Clusters { get; init; } = [];
 
-    /// <summary>Those of visitors, which are worth a word only while they happen.</summary>
+    /// <summary>The joins and departures of transient nodes, which only live output shows.</summary>
     public IReadOnlyList<EventView> Visits { get; init; } = [];
 
-    /// <summary>What a node is called, also one that has gone; the beginning of its id where nobody knows.</summary>
+    /// <summary>Returns the name of a current or former node, or its short id if the name is unknown.</summary>
     public Func<PeerId, string> NameOf { get; init; } = static id => id.ToString("S", null);
 
-    /// <summary>The texts that the watcher was given, by the ids that they make.</summary>
+    /// <summary>The names that the user has supplied, by id.</summary>
     public IReadOnlyDictionary<UniqueId, string> GivenNames { get; init; } = new Dictionary<UniqueId, string>();
 
     public Verdict Verdict { get; init; } = new([]);
 
-    /// <summary>When something was wrong last; null = never, as far as is known.</summary>
+    /// <summary>The last time at which there was a problem, or null if none is known.</summary>
     public DateTimeOffset? QuietSince { get; init; }
 
-    /// <summary>Whether nodes were found, and nothing more is to be learnt by waiting.</summary>
+    /// <summary>Whether nodes were found and the initial discovery and polling are complete.</summary>
     public bool IsSettled { get; init; }
 }
 
 internal enum NodeState
 {
-    /// <summary>It was not asked, or a moment ago for the first time.</summary>
+    /// <summary>The node is not polled, or its first request is in flight.</summary>
     Unknown,
 
-    /// <summary>It tells its figures.</summary>
+    /// <summary>The node sends status reports.</summary>
     Up,
 
-    /// <summary>It answers, but tells no figures.</summary>
+    /// <summary>The node responds, but does not share its status.</summary>
     Mute,
 
-    /// <summary>It answers others, but not the watcher.</summary>
+    /// <summary>The node responds to other nodes, but not to the watcher.</summary>
     Unseen,
 
-    /// <summary>It answers nobody who has tried.</summary>
+    /// <summary>The node responds to no node that has tried to reach it.</summary>
     Silent,
 }
 
-/// <summary>A node. Of one that is silent nothing is said that only a running one has.</summary>
-/// <param name="Id">Its id.</param>
-/// <param name="Name">No other node of the picture has the same.</param>
-/// <param name="State">Whether it answers.</param>
+/// <summary>The state of a node. Live values, such as the uptime, are null while the node is unresponsive.</summary>
+/// <param name="Id">The node's id.</param>
+/// <param name="Name">A name that is unique within the overview.</param>
+/// <param name="State">Whether the node responds.</param>
 internal sealed record NodeView(PeerId Id, string Name, NodeState State)
 {
-    /// <summary>Stays the same for as long as it is watched.</summary>
+    /// <summary>A short key that is stable while the node is monitored.</summary>
     public int Number { get; init; }
 
-    /// <summary>Since when the watcher has no answer, and why; null = it has one.</summary>
+    /// <summary>When and why the node stopped responding to the watcher, or null if it responds.</summary>
     public (DateTimeOffset Since, Silence Why)? Silence { get; init; }
 
-    /// <summary>Where it says that it is; null = nowhere.</summary>
+    /// <summary>The node's advertised address, or null if it has none.</summary>
     public string? Address { get; init; }
 
-    /// <summary>How the watcher reaches it; null = not known.</summary>
+    /// <summary>The path from the watcher to the node, or null if unknown.</summary>
     public TransportAddress? Path { get; init; }
 
-    /// <summary>From the watcher.</summary>
+    /// <summary>The round-trip time from the watcher.</summary>
     public TimeSpan? Rtt { get; init; }
 
     public TimeSpan? Uptime { get; init; }
 
-    /// <summary>By its own clock.</summary>
+    /// <summary>The start time according to the node's own clock.</summary>
     public DateTimeOffset StartedAt { get; init; }
 
-    /// <summary>Of its library; null = it has told no figures.</summary>
+    /// <summary>The node's Mosaik version, or null if it has sent no report.</summary>
     public string? Version { get; init; }
 
-    /// <summary>What it last reported about its configuration; null if it reports none.</summary>
+    /// <summary>The last reported configuration, or null if the node reports none.</summary>
     public NodeConfiguration? Configuration { get; init; }
 
-    /// <summary>Its zone; null if it has none, or does not report it.</summary>
+    /// <summary>The node's zone, or null if it has none or does not report it.</summary>
     public string? Zone => Configuration?.Zone is { Length: > 0 } zone ? zone : null;
 
-    /// <summary>In the order of their names.</summary>
+    /// <summary>The node's tags, sorted by name.</summary>
     public IReadOnlyList<(Tag Id, string Name)> Tags { get; init; } = [];
 
-    /// <summary>Percent of all processors that its process has.</summary>
+    /// <summary>The CPU usage, as a percentage of all processors that are available to the process.</summary>
     public double? Processor { get; init; }
 
     public long? Memory { get; init; }
@@ -129,164 +129,163 @@ internal sealed record FaultView(PeerId Node, ContactFault What, DateTimeOffset 
 /// <summary>A group that is suspended on a node.</summary>
 /// <param name="Node">The node.</param>
 /// <param name="Name">The name of the group; never empty.</param>
-/// <param name="What">What the node reports.</param>
+/// <param name="What">The node's report of the suspension.</param>
 internal sealed record SuspensionView(PeerId Node, string Name, SuspendedGroup What);
 
-/// <summary>The way from one node to another.</summary>
-/// <param name="From">Who has tried it.</param>
-/// <param name="To">The other one.</param>
+/// <summary>The network path from one node to another.</summary>
+/// <param name="From">The node that probed the path.</param>
+/// <param name="To">The target node.</param>
 /// <param name="State">Never <see cref="ContactState.Asked"/>.</param>
 internal sealed record PathView(PeerId From, PeerId To, ContactState State)
 {
     public TimeSpan Rtt { get; init; }
 
-    /// <summary>Of one that is silent.</summary>
+    /// <summary>For a failing path, when it started to fail.</summary>
     public DateTimeOffset Since { get; init; }
 
-    /// <summary>Of one that is silent.</summary>
+    /// <summary>For a failing path, why it fails.</summary>
     public Silence Why { get; init; }
 }
 
-/// <summary>A stream, all nodes together. Rates are per second; null = not known yet.</summary>
+/// <summary>The state of a stream across all nodes. Rates are per second, and null until they are known.</summary>
 /// <param name="Id">The stream.</param>
-/// <param name="Name">Never empty, and no other stream of the picture has the same.</param>
+/// <param name="Name">A non-empty name that is unique among the streams.</param>
 internal sealed record StreamView(StreamId Id, string Name)
 {
-    /// <summary>Of its datums; empty = not known.</summary>
+    /// <summary>The message type, or empty if unknown.</summary>
     public string Type { get; init; } = "";
 
-    /// <summary>Those that are silent too.</summary>
+    /// <summary>The producers, including unresponsive nodes.</summary>
     public IReadOnlyList<PeerId> Producers { get; init; } = [];
 
     public IReadOnlyList<ConsumerView> Consumers { get; init; } = [];
 
     public long Subscriptions { get; init; }
 
-    /// <summary>Datums that a consumer gets who keeps up.</summary>
+    /// <summary>The message rate for a consumer that keeps up.</summary>
     public double? Rate { get; init; }
 
-    /// <summary>Datums, once per consumer.</summary>
+    /// <summary>The rate of sent messages, counted once per consumer.</summary>
     public double? Sent { get; init; }
 
-    /// <summary>Datums that applications have taken.</summary>
+    /// <summary>The rate at which applications read messages.</summary>
     public double? Taken { get; init; }
 
-    /// <summary>Payload bytes sent.</summary>
+    /// <summary>The rate of payload bytes sent.</summary>
     public double? Bytes { get; init; }
 
-    /// <summary>Datums that consumers have missed so far.</summary>
+    /// <summary>The total number of messages that consumers have missed.</summary>
     public long Missed { get; init; }
 }
 
 /// <summary>A node that consumes a stream.</summary>
 /// <param name="Node">The node.</param>
-/// <param name="Taken">Datums per second.</param>
-/// <param name="Behind">Datums that wait for it at producers.</param>
-/// <param name="Missed">Datums that it has missed so far.</param>
-/// <param name="Misses">The first and the last miss of the latest run; null = there was none.</param>
+/// <param name="Taken">The messages read per second.</param>
+/// <param name="Behind">The messages that producers have queued for the node.</param>
+/// <param name="Missed">The total number of messages that the node has missed.</param>
+/// <param name="Misses">The start and end of the latest series of misses, or null if there were none.</param>
 internal sealed record ConsumerView(PeerId Node, double? Taken, long Behind = 0, long Missed = 0, (DateTimeOffset First, DateTimeOffset Last)? Misses = null);
 
-/// <summary>A group, or a collection.</summary>
+/// <summary>The state of a group or collection across all nodes.</summary>
 /// <param name="Id">The group.</param>
-/// <param name="Name">Never empty, and no other group of the picture has the same.</param>
+/// <param name="Name">A non-empty name that is unique among the groups.</param>
 internal sealed record GroupView(GroupId Id, string Name)
 {
     /// <summary>The name that its members or the user have given it, which other groups may have too; empty if there is none.</summary>
     public string GivenName { get; init; } = "";
 
-    /// <summary>Of its machine, or the kind of collection with its types; empty = not known.</summary>
+    /// <summary>The type of the state machine, or the kind of collection with its types. Empty if unknown.</summary>
     public string Type { get; init; } = "";
 
-    /// <summary>Of a collection.</summary>
+    /// <summary>The id of a collection's name, or null for other groups.</summary>
     public StoreId? Store { get; init; }
 
     /// <summary>The statistics of a work queue; null for any other group.</summary>
     public WorkQueueStatistics? Queue { get; init; }
 
-    /// <summary>All that are known.</summary>
     public IReadOnlyList<MemberView> Members { get; init; } = [];
 
-    /// <summary>Never a node that is silent.</summary>
+    /// <summary>The leader, or null if there is none or it is unresponsive.</summary>
     public PeerId? Leader { get; init; }
 
-    /// <summary>Since when no member that answers knows a leader; null = one does, or they do not tell.</summary>
+    /// <summary>The time since which no responsive member has known a leader. Null if one does, or if the members do not report it.</summary>
     public DateTimeOffset? LeaderlessSince { get; init; }
 
-    /// <summary>The roster; empty where voters are not counted, or the group has not begun.</summary>
+    /// <summary>The voter set. Empty if the group needs no quorum or has not been bootstrapped.</summary>
     public IReadOnlyList<PeerId> Voters { get; init; } = [];
 
-    /// <summary>How many voters the group maintains, or needs to be bootstrapped; 0 where voters are not counted.</summary>
+    /// <summary>How many voters the group maintains, or needs to be bootstrapped. 0 if it needs no quorum.</summary>
     public int Size { get; init; }
 
     /// <summary>If the group has never been bootstrapped and waits for more members, how many it has and needs; otherwise null.</summary>
     public (int Present, int Needed)? AwaitsBootstrap { get; init; }
 
-    /// <summary>The most voters that reach each other.</summary>
+    /// <summary>The largest number of voters that any one member can reach.</summary>
     public int Present { get; init; }
 
-    /// <summary>For a write.</summary>
+    /// <summary>The number of voters that a write needs.</summary>
     public int Needed { get; init; }
 
-    /// <summary>Voters that run, but without their memory.</summary>
+    /// <summary>The number of voters that have restarted without their state.</summary>
     public int Forgetful { get; init; }
 
-    /// <summary>Why too few voters are there, as a member says it; null = there are enough, or nobody has said.</summary>
+    /// <summary>A member's explanation of the missing quorum. Null if there is a quorum or no member reports this.</summary>
     public string? MissingVoters { get; init; }
 
     /// <summary>The voters that no member reaches, and whether each has a disk; null if no member knows that.</summary>
     public IReadOnlyList<(PeerId Peer, bool? HasDisk)> AbsentVoters { get; init; } = [];
 
-    /// <summary>Whether all members that have told have it on a disk.</summary>
+    /// <summary>Whether all voters that have reported persist the group.</summary>
     public bool IsStored { get; init; }
 
-    /// <summary>The furthest position.</summary>
+    /// <summary>The highest commit index of any member.</summary>
     public ulong? Committed { get; init; }
 
     /// <summary>Commands per second.</summary>
     public double? Rate { get; init; }
 
-    /// <summary>From the call to the commit, on average.</summary>
+    /// <summary>The mean latency from a call to its commit.</summary>
     public TimeSpan? WriteTime { get; init; }
 
-    /// <summary>Of a collection; null for other groups.</summary>
+    /// <summary>The number of items in a collection, or null for other groups.</summary>
     public long? Items { get; init; }
 
     public long? LogBytes { get; init; }
 }
 
 /// <summary>A member of a group.</summary>
-/// <param name="Node">Where.</param>
-/// <param name="Role"><c>leader</c>, <c>follower</c>, <c>learner</c>, <c>offline</c>; <c>?</c> where it tells no figures.</param>
+/// <param name="Node">The member's node.</param>
+/// <param name="Role"><c>leader</c>, <c>follower</c>, <c>learner</c> or <c>offline</c>, or <c>?</c> without a status report.</param>
 internal sealed record MemberView(PeerId Node, string Role)
 {
-    /// <summary>What it tells; null = nothing.</summary>
+    /// <summary>The member's current report, or null.</summary>
     public GroupFigures? Figures { get; init; }
 
     /// <summary>The voter count that it is configured with; null if it does not report it.</summary>
     public int? ConfiguredVoters { get; init; }
 
-    /// <summary>Commands that the leader had committed and this member had not; null = not known.</summary>
+    /// <summary>The number of committed entries by which the member trails the leader, or null if unknown.</summary>
     public ulong? Lag { get; init; }
 
-    /// <summary>Since when it is behind and has applied nothing.</summary>
+    /// <summary>The time since which the member has been behind without applying any entry.</summary>
     public DateTimeOffset? StuckSince { get; init; }
 }
 
-/// <summary>Something that has happened, however many nodes have told of it.</summary>
-/// <param name="Number">Later ones that are learnt have greater ones.</param>
-/// <param name="At">When.</param>
-/// <param name="What">As the first has told it.</param>
-/// <param name="Witnesses">Who has told it.</param>
+/// <summary>One event, merged from the reports of all nodes.</summary>
+/// <param name="Number">A sequence number, in the order in which the watcher received the events.</param>
+/// <param name="At">The time of the event.</param>
+/// <param name="What">The event as it was first reported.</param>
+/// <param name="Witnesses">The nodes that reported the event.</param>
 internal sealed record EventView(long Number, DateTimeOffset At, Happening What, IReadOnlyList<PeerId> Witnesses)
 {
     public Level Level { get; init; }
 
-    /// <summary>Whether it is the coming or going of a node that stayed for seconds, such as a command.</summary>
+    /// <summary>Whether this is the join or departure of a node that stayed for only seconds, such as a CLI command.</summary>
     public bool IsOfVisit { get; init; }
 
-    /// <summary>What has happened, without a full stop.</summary>
+    /// <summary>The description, without a final period.</summary>
     public string Text { get; init; } = "";
 
-    /// <summary>Whole sentences; empty = there is no more to say.</summary>
+    /// <summary>The cause as full sentences, or empty.</summary>
     public string Why { get; init; } = "";
 }

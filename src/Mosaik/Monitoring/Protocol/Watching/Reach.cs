@@ -2,23 +2,26 @@ using Mosaik.Monitoring.Protocol.Details;
 
 namespace Mosaik.Monitoring.Protocol.Watching;
 
-/// <summary>What has come of the questions to a node.</summary>
-/// <param name="Patience">For so long a question may be without an answer.</param>
+/// <summary>Tracks whether a node responds to status requests. Immutable.</summary>
+/// <param name="Patience">How long a request may remain unanswered.</param>
 internal sealed record Reach(TimeSpan Patience)
 {
-    /// <summary>Even a clear no is not believed sooner: a node that leaves closes its doors before others hear its goodbye.</summary>
+    /// <summary>
+    /// The timeout after an explicit failure. It is not zero, because a leaving node refuses connections before its leave notification
+    /// arrives.
+    /// </summary>
     private static readonly TimeSpan Shortest = TimeSpan.FromSeconds(1);
 
-    /// <summary>The first answer needs a connection, and perhaps a process that has just started.</summary>
+    /// <summary>Extra time for the first response, which needs a handshake with a process that may have just started.</summary>
     private static readonly TimeSpan FirstTime = TimeSpan.FromSeconds(1.5);
 
-    /// <summary>When the first question was asked that has no answer; null = all have.</summary>
+    /// <summary>The time of the oldest unanswered request, or null if there is none.</summary>
     public TimeSpan? AskedAt { get; private init; }
 
-    /// <summary>When the last answer came.</summary>
+    /// <summary>The time of the last response.</summary>
     public TimeSpan? HeardAt { get; private init; }
 
-    /// <summary>Whether that was that it tells no figures.</summary>
+    /// <summary>Whether the last response showed that the node does not share its status.</summary>
     public bool IsMute { get; private init; }
 
     private Silence Why { get; init; }
@@ -27,10 +30,10 @@ internal sealed record Reach(TimeSpan Patience)
 
     public Reach Heard(TimeSpan now, bool isMute = false) => new(Patience) { HeardAt = now, IsMute = isMute };
 
-    /// <summary>An attempt has failed. One that learns nothing does not undo what an earlier one has learnt.</summary>
+    /// <summary>Records a failed attempt. A mere timeout does not overwrite a more specific earlier reason.</summary>
     public Reach Failed(Silence why) => why == Silence.NoAnswer || AskedAt is null ? this : this with { Why = why };
 
-    /// <summary>Why the node counts as silent; null = it does not.</summary>
+    /// <summary>Returns why the node is considered unresponsive, or null if it is not.</summary>
     public Silence? SilenceAt(TimeSpan now) =>
         now - AskedAt >= (Why != Silence.NoAnswer ? Shortest : HeardAt is null ? Patience + FirstTime : Patience) ? Why : null;
 }

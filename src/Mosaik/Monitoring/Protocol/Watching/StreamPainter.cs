@@ -3,7 +3,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Watching;
 
-/// <summary>Puts the ends of streams together. Entries list the producers of all nodes, also of those that tell no figures.</summary>
+/// <summary>
+/// Aggregates producers and consumers into one view per stream. Peer entries supply the producers on nodes that report no status.
+/// </summary>
 internal static class StreamPainter
 {
     public static List<StreamView> Paint(List<Seen> nodes, Painter painter)
@@ -19,7 +21,7 @@ internal static class StreamPainter
     private static StreamView ViewOf(StreamId id, List<Seen> nodes, Painter painter)
     {
         var (producers, consumers) = (EndsOf(id, nodes, isProducer: true), EndsOf(id, nodes, isProducer: false));
-        var ever = nodes.Select(static node => node.Samples.Newest).OfType<Sample>().ToList(); // names outlive nodes
+        var ever = nodes.Select(static node => node.Samples.Newest).OfType<Sample>().ToList(); // includes nodes that are down, for names
         var type = ever.Select(s => (s.Stream(id, true) ?? s.Stream(id, false))?.Datum).FirstOrDefault(static datum => datum is not null) ?? "";
         var name = painter.NameOf(id, ever.Select(s => (s.DetailsOf(id, true) ?? s.DetailsOf(id, false))?.Name));
         var lags = producers.SelectMany(end => end.Sample.DetailsOf(id, true)?.Consumers ?? [], static (end, lag) => (end.Sample.At, Lag: lag))

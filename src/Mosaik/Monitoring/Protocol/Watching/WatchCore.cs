@@ -7,21 +7,21 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol.Watching;
 
 /// <summary>
-/// Makes pictures of a network from what discovery knows and what nodes tell (docs/protocol/figures.md), and remembers what lies between them:
-/// names, events, curves.
+/// Builds network overviews from discovery data and status reports (docs/protocol/figures.md). It retains names, events and time series
+/// between overviews.
 /// </summary>
 /// <param name="network">The network.</param>
-/// <param name="self">The node that watches.</param>
-/// <param name="selfName">Its name.</param>
-/// <param name="texts">Texts from which ids were made, for those that no node tells.</param>
+/// <param name="self">The local node.</param>
+/// <param name="selfName">The local node's name.</param>
+/// <param name="texts">Names that the user has supplied, to label ids whose names no node reports.</param>
 internal sealed class WatchCore(NetworkId network, PeerId self, string selfName, IEnumerable<string> texts)
 {
     private const int MaxNames = 4096;
 
-    /// <summary>With no new node for so long all have been found.</summary>
+    /// <summary>Discovery is considered complete after this time without a new node.</summary>
     private static readonly TimeSpan Quiet = TimeSpan.FromSeconds(1);
 
-    /// <summary>The clock of the machine was set if it has moved by more than this against the time that has passed.</summary>
+    /// <summary>A larger difference between the wall clock and the elapsed uptime means that the clock has jumped.</summary>
     private static readonly TimeSpan Drift = TimeSpan.FromSeconds(2);
 
     private readonly Dictionary<UniqueId, string> _given = texts.DistinctBy(UniqueId.From).ToDictionary(UniqueId.From, SettingText.Visible);
@@ -37,10 +37,10 @@ internal sealed class WatchCore(NetworkId network, PeerId self, string selfName,
 
     public History History { get; } = new();
 
-    /// <summary>The place of the last event that a node has told.</summary>
+    /// <summary>Returns the sequence number of the last event that a node has reported.</summary>
     public ulong LastEventOf(PeerId peer) => _samples.GetValueOrDefault(peer)?.LastEvent ?? 0;
 
-    /// <summary>A node has answered, or the watcher's own was read.</summary>
+    /// <summary>Records a status report of a peer or of the local node.</summary>
     public void OnFigures(NodeFigures figures, TimeSpan now)
     {
         SamplesOf(figures.Peer).Add(figures, now);
@@ -56,10 +56,10 @@ internal sealed class WatchCore(NetworkId network, PeerId self, string selfName,
         }
     }
 
-    /// <summary>The picture of this moment.</summary>
-    /// <param name="sightings">The nodes that discovery lists; the watcher's own if it is to be shown.</param>
-    /// <param name="now">The time that has passed.</param>
-    /// <param name="clock">What the clock shows.</param>
+    /// <summary>Builds the current overview.</summary>
+    /// <param name="sightings">The nodes in the catalog, and the local node if it should be shown.</param>
+    /// <param name="now">The local node's uptime.</param>
+    /// <param name="clock">The wall-clock time.</param>
     /// <param name="catalogs">The catalogs of other nodes, if the watcher is an observer.</param>
     public Picture Look(IReadOnlyList<Sighting> sightings, TimeSpan now, DateTimeOffset clock, IReadOnlyList<RemoteCatalog>? catalogs = null)
     {
@@ -108,7 +108,6 @@ internal sealed class WatchCore(NetworkId network, PeerId self, string selfName,
         _ => true,
     };
 
-    /// <summary>Brings the list of nodes up to date.</summary>
     private void List(IReadOnlyList<Sighting> sightings, Painter painter, TimeSpan now)
     {
         foreach (var sighting in sightings)
@@ -122,7 +121,7 @@ internal sealed class WatchCore(NetworkId network, PeerId self, string selfName,
             _listed[id] = new Seen(sighting, samples, new NodeView(id, "", painter.StateOf(sighting, samples)) { Number = before?.View.Number ?? ++_numbers });
         }
 
-        // A watcher that is cut off forgets everybody after some minutes. What it knew last is better than an empty network.
+        // An isolated watcher's catalog empties after a few minutes. Keep the last known nodes instead of showing an empty network.
         var present = sightings.Select(static sighting => sighting.Entry.Id).ToHashSet();
         var isCutOff = _listed.Values.All(static node => node.View.State == NodeState.Silent);
         foreach (var gone in _listed.Values.Where(node => !isCutOff && !present.Contains(node.Id)).OrderBy(static node => node.Id).ToList())
@@ -142,7 +141,7 @@ internal sealed class WatchCore(NetworkId network, PeerId self, string selfName,
 
     private NodeSamples SamplesOf(PeerId peer) => _samples.TryGetValue(peer, out var samples) ? samples : _samples[peer] = new NodeSamples();
 
-    /// <summary>What others call a node counts until it has spoken itself.</summary>
+    /// <summary>Stores a name that another node has reported, unless the name is already known.</summary>
     private void Hear(PeerId peer, string name)
     {
         if (name.Length > 0)
