@@ -56,7 +56,7 @@ public static class MosaikApplicationBuilderExtensions
         ArgumentException.ThrowIfNullOrEmpty(ready);
         var both = endpoints.MapGroup("");
         both.MapHealthChecks(live, new HealthCheckOptions { Predicate = static check => check.Tags.Contains("live") });
-        both.MapHealthChecks(ready, new HealthCheckOptions { Predicate = ReadinessProbe.IsOfOthers })
+        both.MapHealthChecks(ready, new HealthCheckOptions { Predicate = ReadinessProbe.IsApplicationCheck })
             .Finally(static endpoint => endpoint.RequestDelegate = new ReadinessProbe(endpoint.RequestDelegate!).InvokeAsync); // MapHealthChecks sets the delegate
         return both;
     }

@@ -61,8 +61,8 @@ public static class MosaikCachingExtensions
         services.RemoveAll<IDistributedCache>();
         services.AddSingleton<IDistributedCache>(static provider => provider.GetRequiredService<MosaikDistributedCache>());
         services.AddSingleton<IBufferDistributedCache>(static provider => provider.GetRequiredService<MosaikDistributedCache>());
-        services.AddHostedService<Opening<MosaikDistributedCache>>();
-        services.AddHealthChecks().Add(NodeHealth.OfPart("mosaik-cache", "cache", name));
+        services.AddHostedService<EagerActivator<MosaikDistributedCache>>();
+        services.AddHealthChecks().Add(NodeHealth.ForComponent("mosaik-cache", "cache", name));
         return services;
     }
 
@@ -120,7 +120,7 @@ public static class MosaikCachingExtensions
         ArgumentException.ThrowIfNullOrEmpty(name);
         services.AddOutputCache(configure ?? (static _ => { }));
         services.Decorate<IOutputCacheStore, MosaikOutputCacheStore>(nameof(AddMosaikOutputCache), (provider, inner) =>
-            new MosaikOutputCacheStore(inner, new Removals(provider, nameof(AddMosaikOutputCache), $"output-cache/1/{name}")));
+            new MosaikOutputCacheStore(inner, new EvictionBroadcaster(provider, nameof(AddMosaikOutputCache), $"output-cache/1/{name}")));
         return services.AddSingleton<IStartupFilter>(static provider => provider.GetRequiredService<MosaikOutputCacheStore>());
     }
 }

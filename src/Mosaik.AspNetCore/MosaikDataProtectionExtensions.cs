@@ -49,8 +49,8 @@ public static class MosaikDataProtectionExtensions
         ArgumentNullException.ThrowIfNull(protection);
         ArgumentException.ThrowIfNullOrEmpty(name);
         var services = protection.Services;
-        services.Decorate<IKeyManager, FollowingKeyManager>(
-            nameof(PersistKeysToMosaik), static (provider, inner) => new FollowingKeyManager(inner, provider.GetRequiredService<KeyRepository>()));
+        services.Decorate<IKeyManager, ReloadingKeyManager>(
+            nameof(PersistKeysToMosaik), static (provider, inner) => new ReloadingKeyManager(inner, provider.GetRequiredService<KeyRepository>()));
         services.AddSingleton(new CollectionInUse(name));
         services.AddSingleton(provider => new KeyRepository(provider, name, configure));
         services.AddOptions<KeyManagementOptions>().Configure<KeyRepository>(static (options, keys) => (keys.Replaced, options.XmlRepository) = (options.XmlRepository, keys));
@@ -63,7 +63,7 @@ public static class MosaikDataProtectionExtensions
         }
 
         services.AddHostedService(static provider => provider.GetRequiredService<KeyRepository>());
-        services.AddHealthChecks().Add(NodeHealth.OfPart("mosaik-keys", "map", name));
+        services.AddHealthChecks().Add(NodeHealth.ForComponent("mosaik-keys", "map", name));
         return protection;
     }
 

@@ -55,19 +55,19 @@ public static class MosaikRateLimitExtensions
             return new MosaikRateLimits(new PermitBatcher(group, timeout, time, TaskScheduler.Default, logger), logger);
         });
         mosaik.Services.PostConfigure<RateLimiterOptions>(AddRetryAfter);
-        mosaik.Services.PostConfigure<RateLimiterOptions>(static options => options.GlobalLimiter = options.GlobalLimiter is { } own ? new SinglePassLimiter(own) : null);
+        mosaik.Services.PostConfigure<RateLimiterOptions>(static options => options.GlobalLimiter = options.GlobalLimiter is { } original ? new SinglePassLimiter(original) : null);
         return mosaik;
     }
 
     /// <summary>Sets the header before the application's callback runs, because the callback may change it or start the response.</summary>
     private static void AddRetryAfter(RateLimiterOptions options)
     {
-        var own = options.OnRejected;
+        var original = options.OnRejected;
         options.OnRejected = (rejected, cancellationToken) =>
         {
             if (rejected.Lease is SharedLease { RetryAfter: { } wait })
                 rejected.HttpContext.Response.Headers.RetryAfter = Math.Ceiling(wait.TotalSeconds).ToString("0", CultureInfo.InvariantCulture);
-            return own?.Invoke(rejected, cancellationToken) ?? default;
+            return original?.Invoke(rejected, cancellationToken) ?? default;
         };
     }
 }

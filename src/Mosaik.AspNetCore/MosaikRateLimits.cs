@@ -22,18 +22,18 @@ namespace Mosaik.AspNetCore;
 /// </remarks>
 public sealed partial class MosaikRateLimits
 {
-    private const int MaxWatchedLimits = 1024;
+    private const int MaxTrackedLimits = 1024;
 
-    private readonly PermitBatcher _arbiter;
+    private readonly PermitBatcher _batcher;
     private readonly ILogger _logger;
 
     // The options factory that first created each unnamed limit. Null means that a duplicate has already been logged.
-    private readonly ConcurrentDictionary<Limit, MethodInfo?> _makers = new();
+    private readonly ConcurrentDictionary<Limit, MethodInfo?> _factories = new();
 
     // The limiters that unnamed policies have created recently.
     private readonly ConcurrentDictionary<BucketKey, SharedLimiter> _unnamed = new();
 
-    internal MosaikRateLimits(PermitBatcher arbiter, ILogger logger) => (_arbiter, _logger) = (arbiter, logger);
+    internal MosaikRateLimits(PermitBatcher batcher, ILogger logger) => (_batcher, _logger) = (batcher, logger);
 
     /// <summary>
     /// Creates a shared token bucket limiter. Tokens are replenished evenly, at <c>TokensPerPeriod</c> per
@@ -77,8 +77,8 @@ public sealed partial class MosaikRateLimits
     /// <param name="key">The partition.</param>
     /// <param name="rule">The limit.</param>
     /// <param name="name">The name of the limit.</param>
-    /// <param name="maker">The options factory, if the limiter belongs to a policy.</param>
-    internal RateLimiter Create(string key, (Limit Limit, int Queue) rule, string name, Delegate? maker = null)
+    /// <param name="factory">The options factory, if the limiter belongs to a policy.</param>
+    internal RateLimiter Create(string key, (Limit Limit, int Queue) rule, string name, Delegate? factory = null)
     {
         ArgumentNullException.ThrowIfNull(key);
         ArgumentNullException.ThrowIfNull(name);
@@ -88,9 +88,9 @@ public sealed partial class MosaikRateLimits
         var text = FormattableString.Invariant($"{(int)limit.Kind} {limit.Permits} {limit.Period} {limit.Parts} {name.Length} {name}{key}");
         var hash = UniqueId.Hash(MemoryMarshal.AsBytes(text.AsSpan()));
         var bucket = new BucketKey(BinaryPrimitives.ReadUInt64LittleEndian(hash.AsSpan()), BinaryPrimitives.ReadUInt64LittleEndian(hash.AsSpan()[8..]));
-        var limiter = new SharedLimiter(_arbiter, bucket, limit, rule.Queue);
-        if (name.Length == 0 && maker is not null)
-            WatchMaker(limit, maker.Method, bucket, limiter);
+        var limiter = new SharedLimiter(_batcher, bucket, limit, rule.Queue);
+        if (name.Length == 0 && factory is not null)
+            WarnIfDuplicate(limit, factory.Method, bucket, limiter);
         return limiter;
     }
 
@@ -110,22 +110,22 @@ public sealed partial class MosaikRateLimits
 
     [LoggerMessage(7552, LogLevel.Warning,
         "Two unnamed rate limits with {Permits} permits have identical options, so they share their permits for each partition key. "
-        + "Name each limit, as in GetFixedWindowLimiter(context, key, factory, name: \"login\"). Use the same name if they should share permits.")]
-    private static partial void Alike(ILogger logger, int permits);
+        + "Name each limit, as in GetFixedWindowLimiter(context, key, factory, name: \"login\"). Use the same name if they should share permits.", EventName = "Alike")]
+    private static partial void DuplicateLimits(ILogger logger, int permits);
 
     /// <summary>
     /// Warns if two unnamed policies share permits. ASP.NET Core separates policies by name, but does not pass the name to a partition.
     /// </summary>
-    private void WatchMaker(Limit limit, MethodInfo maker, BucketKey bucket, SharedLimiter limiter)
+    private void WarnIfDuplicate(Limit limit, MethodInfo factory, BucketKey bucket, SharedLimiter limiter)
     {
         // Policies that a loop or a helper method adds have the same factory, but each has its own limiter for a key.
-        var hasTwin = _unnamed.TryGetValue(bucket, out var other) && !other.IsDisposed;
-        if (_unnamed.Count >= MaxWatchedLimits)
+        var hasDuplicate = _unnamed.TryGetValue(bucket, out var other) && !other.IsDisposed;
+        if (_unnamed.Count >= MaxTrackedLimits)
             _unnamed.Clear();
         _unnamed[bucket] = limiter;
-        if (!_makers.TryGetValue(limit, out var first) && _makers.Count < MaxWatchedLimits)
-            first = _makers.GetOrAdd(limit, maker);
-        if (first is not null && (first != maker || hasTwin) && _makers.TryUpdate(limit, null, first))
-            Alike(_logger, limit.Permits);
+        if (!_factories.TryGetValue(limit, out var first) && _factories.Count < MaxTrackedLimits)
+            first = _factories.GetOrAdd(limit, factory);
+        if (first is not null && (first != factory || hasDuplicate) && _factories.TryUpdate(limit, null, first))
+            DuplicateLimits(_logger, limit.Permits);
     }
 }

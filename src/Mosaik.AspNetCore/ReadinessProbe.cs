@@ -9,16 +9,16 @@ namespace Mosaik.AspNetCore;
 /// Runs Mosaik's readiness checks before the application's checks. It bypasses <see cref="HealthCheckService"/>, which logs every unhealthy
 /// result as an error.
 /// </summary>
-internal sealed class ReadinessProbe(RequestDelegate others)
+internal sealed class ReadinessProbe(RequestDelegate next)
 {
-    public static bool IsOfOthers(HealthCheckRegistration check) => check.Tags.Contains("ready") && !check.Tags.Contains("mosaik");
+    public static bool IsApplicationCheck(HealthCheckRegistration check) => check.Tags.Contains("ready") && !check.Tags.Contains("mosaik");
 
     public async Task InvokeAsync(HttpContext context)
     {
         var (isReady, sentences) = (true, new List<string>());
         foreach (var check in context.RequestServices.GetRequiredService<IOptions<HealthCheckServiceOptions>>().Value.Registrations)
         {
-            if (!check.Tags.Contains("ready") || IsOfOthers(check))
+            if (!check.Tags.Contains("ready") || IsApplicationCheck(check))
                 continue;
             var result = await check.Factory(context.RequestServices)
                 .CheckHealthAsync(new HealthCheckContext { Registration = check }, context.RequestAborted).ConfigureAwait(false);
@@ -31,7 +31,7 @@ internal sealed class ReadinessProbe(RequestDelegate others)
 
         if (isReady)
         {
-            await others(context).ConfigureAwait(false);
+            await next(context).ConfigureAwait(false);
             return;
         }
 

@@ -59,8 +59,8 @@ internal sealed partial class UnavailableMiddleware(RequestDelegate next, ILogge
             ? "This replica cannot serve the request at the moment. Retry the request."
             : "This replica cannot determine whether the request took effect. Check the outcome before you retry.";
         var problem = new ProblemDetails { Status = context.Response.StatusCode, Title = Title, Detail = detail, Extensions = { [SafeToRepeat] = isSafe } };
-        if (context.RequestServices.GetService<IProblemDetailsService>() is { } own
-            && await own.TryWriteAsync(new ProblemDetailsContext { HttpContext = context, ProblemDetails = problem }).ConfigureAwait(false))
+        if (context.RequestServices.GetService<IProblemDetailsService>() is { } service
+            && await service.TryWriteAsync(new ProblemDetailsContext { HttpContext = context, ProblemDetails = problem }).ConfigureAwait(false))
         {
             return;
         }

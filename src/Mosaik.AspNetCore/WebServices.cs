@@ -31,7 +31,7 @@ internal static class WebServices
         services.Add(inner switch
         {
             { ImplementationInstance: { } instance } => new ServiceDescriptor(typeof(TService), key, instance),
-            { ImplementationFactory: { } make } => new ServiceDescriptor(typeof(TService), key, (provider, _) => make(provider), inner.Lifetime),
+            { ImplementationFactory: { } factory } => new ServiceDescriptor(typeof(TService), key, (provider, _) => factory(provider), inner.Lifetime),
             _ => new ServiceDescriptor( // without an instance or a factory, ImplementationType is set
                 typeof(TService), key, (provider, _) => ActivatorUtilities.CreateInstance(provider, inner.ImplementationType!), inner.Lifetime),
         });
@@ -41,7 +41,7 @@ internal static class WebServices
 }
 
 /// <summary>Resolves a service when the host starts, so that the service joins the network before its first use.</summary>
-internal sealed class Opening<TService>(IServiceProvider provider, object? key = null) : IHostedService
+internal sealed class EagerActivator<TService>(IServiceProvider provider, object? key = null) : IHostedService
     where TService : notnull
 {
     public Task StartAsync(CancellationToken cancellationToken)

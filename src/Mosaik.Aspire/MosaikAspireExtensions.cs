@@ -35,7 +35,7 @@ public static partial class MosaikAspireExtensions
         key ??= builder.AddParameter($"{name}-key", new GenerateParameterDefault { MinLength = 32, Special = false }, secret: true, persist: true);
         var resource = new MosaikResource(name, key.Resource, replicas);
         if (builder.ExecutionContext.IsRunMode)
-            builder.Services.AddSingleton<IHostedService>(provider => ActivatorUtilities.CreateInstance<ContactService>(provider, resource));
+            builder.Services.AddSingleton<IHostedService>(provider => ActivatorUtilities.CreateInstance<SeedNodeService>(provider, resource));
         else
             builder.Eventing.Subscribe<BeforeStartEvent>((start, _) => WarnOfTargetsAsync(start, resource));
         return builder.AddResource(resource).ExcludeFromManifest().WithInitialState(
@@ -89,7 +89,7 @@ public static partial class MosaikAspireExtensions
         }
 
         resource.Members.Add(member);
-        return builder.WithReferenceRelationship(resource).WithEnvironment(context => SetAsync(context, resource));
+        return builder.WithReferenceRelationship(resource).WithEnvironment(context => SetEnvironmentAsync(context, resource));
     }
 
     private static Task WarnOfTargetsAsync(BeforeStartEvent start, MosaikResource network)
@@ -103,7 +103,7 @@ public static partial class MosaikAspireExtensions
     [LoggerMessage(7206, LogLevel.Warning, "The Mosaik network \"{Network}\" may not work in the deployment target: {Problem}")]
     private static partial void LogTarget(ILogger logger, string network, string problem);
 
-    private static async Task SetAsync(EnvironmentCallbackContext context, MosaikResource network)
+    private static async Task SetEnvironmentAsync(EnvironmentCallbackContext context, MosaikResource network)
     {
         var (variables, isPublished) = (context.EnvironmentVariables, context.ExecutionContext.IsPublishMode);
         variables["Mosaik__Network"] = network.Name;
@@ -113,6 +113,6 @@ public static partial class MosaikAspireExtensions
         variables["Mosaik__Listen"] = isPublished ? $"0.0.0.0:{Port}" : "127.0.0.1:0";
         variables["Mosaik__Peers"] = isPublished
             ? string.Join(',', network.PublishedPeers ?? network.Members.Select(static member => $"dns:{member.Name.ToLowerInvariant()}:{Port}"))
-            : await network.Contact.AddressAsync(context.CancellationToken).ConfigureAwait(false);
+            : await network.SeedNode.AddressAsync(context.CancellationToken).ConfigureAwait(false);
     }
 }

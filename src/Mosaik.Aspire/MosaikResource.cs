@@ -13,7 +13,7 @@ public sealed class MosaikResource : Resource
         : base(name)
     {
         (Key, Replicas) = (key, replicas);
-        Contact = new FirstContact(name, key);
+        SeedNode = new AppHostSeedNode(name, key);
     }
 
     /// <summary>The parameter that holds the network key.</summary>
@@ -22,7 +22,7 @@ public sealed class MosaikResource : Resource
     /// <summary>The number of voting replicas, or null if each project's configuration sets it.</summary>
     public int? Replicas { get; }
 
-    internal FirstContact Contact { get; }
+    internal AppHostSeedNode SeedNode { get; }
 
     /// <summary>The resources that reference this network.</summary>
     internal List<IResource> Members { get; } = [];

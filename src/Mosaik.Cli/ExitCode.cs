@@ -13,8 +13,8 @@ internal static class ExitCode
     public const int Usage = 2;
 
     /// <summary><c>status</c> found a problem, but the network still works.</summary>
-    public const int Impaired = 3;
+    public const int Degraded = 3;
 
     /// <summary><c>status</c> found a part of the network that does not work.</summary>
-    public const int Broken = 4;
+    public const int Unhealthy = 4;
 }

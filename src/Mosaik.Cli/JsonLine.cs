@@ -28,8 +28,8 @@ internal static class JsonLine
                     case ulong number:
                         writer.WriteNumber(name, number);
                         break;
-                    case bool truth:
-                        writer.WriteBoolean(name, truth);
+                    case bool flag:
+                        writer.WriteBoolean(name, flag);
                         break;
                     case double number:
                         writer.WriteNumber(name, number);

@@ -10,16 +10,16 @@ internal static class Logging
     public const string Variable = "MOSAIK_LOG";
 
     /// <summary>
-    /// Creates the logger factory, in which the <paramref name="quieter"/> log only warnings and errors. <c>MOSAIK_LOG</c> overrides the
+    /// Creates the logger factory, in which the <paramref name="quietCategories"/> log only warnings and errors. <c>MOSAIK_LOG</c> overrides the
     /// arguments with a level or with comma-separated <c>Category=level</c> pairs.
     /// </summary>
-    public static ILoggerFactory Create(LogLevel level, params IReadOnlyList<string> quieter)
+    public static ILoggerFactory Create(LogLevel level, params IReadOnlyList<string> quietCategories)
     {
         var setting = Environment.GetEnvironmentVariable(Variable) ?? "";
         return LoggerFactory.Create(builder =>
         {
             builder.SetMinimumLevel(level);
-            foreach (var category in setting.Length == 0 ? quieter : [])
+            foreach (var category in setting.Length == 0 ? quietCategories : [])
                 builder.AddFilter(category, LogLevel.Warning);
             foreach (var part in setting.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries))
             {

@@ -13,18 +13,18 @@ internal sealed class Node
     private const string DataProperty = "NetworkOptions.DataDirectory";
 
     /// <summary>How long a cancelled command may take to stop.</summary>
-    private static readonly TimeSpan LongestEnd = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>How long to wait for a relay connection before printing the address, and how often to check.</summary>
-    private static readonly TimeSpan RelayPatience = TimeSpan.FromSeconds(5), Look = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan RelayTimeout = TimeSpan.FromSeconds(5), PollInterval = TimeSpan.FromMilliseconds(20);
 
-    private Node(Network network, ILoggerFactory logging, ParseResult parsed, NodeSettings settings, CancellationToken end)
+    private Node(Network network, ILoggerFactory logging, ParseResult parsed, NodeSettings settings, CancellationToken stop)
     {
         Network = network;
         Logging = logging;
         Parsed = parsed;
         Settings = settings;
-        AddressTold = TellAddressAsync(end);
+        AddressPrinted = PrintAddressAsync(stop);
     }
 
     public Network Network { get; }
@@ -36,7 +36,7 @@ internal sealed class Node
     public NodeSettings Settings { get; }
 
     /// <summary>Completes when the address is ready to be shared and has been printed.</summary>
-    public Task AddressTold { get; }
+    public Task AddressPrinted { get; }
 
     public StreamId Stream => Parsed.GetRequiredValue(NodeOptions.Stream);
 
@@ -51,11 +51,11 @@ internal sealed class Node
     {
         try
         {
-            using var logging = Cli.Logging.Create(settings.LogLevel, settings.Quieter);
+            using var logging = Cli.Logging.Create(settings.LogLevel, settings.QuietCategories);
             var options = new NetworkOptions
             {
                 Name = settings.Name,
-                DefaultName = $"{FirstWordOf(parsed.CommandResult.Command)}@{Environment.MachineName}",
+                DefaultName = $"{TopLevelNameOf(parsed.CommandResult.Command)}@{Environment.MachineName}",
                 SecretKey = settings.Secret is { } secret ? SecretKey.FromText(secret) : null,
                 Key = settings.Key,
                 PreviousKey = settings.PreviousKey,
@@ -77,7 +77,7 @@ internal sealed class Node
             };
             await using var network = await Network.StartAsync(settings.Network, options, cancellation).ConfigureAwait(false);
             var node = new Node(network, logging, parsed, settings, network.Local.Termination);
-            return await WhileItLivesAsync(network, token => command(node, token), cancellation).ConfigureAwait(false);
+            return await RunCommandAsync(network, token => command(node, token), cancellation).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
         {
@@ -96,16 +96,16 @@ internal sealed class Node
         }
     }
 
-    private static string FirstWordOf(Command command) =>
-        command.Parents.OfType<Command>().FirstOrDefault() is { } parent and not RootCommand ? FirstWordOf(parent) : command.Name;
+    private static string TopLevelNameOf(Command command) =>
+        command.Parents.OfType<Command>().FirstOrDefault() is { } parent and not RootCommand ? TopLevelNameOf(parent) : command.Name;
 
-    private async Task TellAddressAsync(CancellationToken end)
+    private async Task PrintAddressAsync(CancellationToken stop)
     {
-        var began = TimeProvider.System.GetTimestamp();
-        while (Settings.Relay.Urls.Count > 0 && !Network.Local.Address.Relays.Any() && TimeProvider.System.GetElapsedTime(began) < RelayPatience)
+        var startedAt = TimeProvider.System.GetTimestamp();
+        while (Settings.Relay.Urls.Count > 0 && !Network.Local.Address.Relays.Any() && TimeProvider.System.GetElapsedTime(startedAt) < RelayTimeout)
         {
-            await Task.Delay(Look, end).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (end.IsCancellationRequested)
+            await Task.Delay(PollInterval, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (stop.IsCancellationRequested)
                 return;
         }
 
@@ -115,20 +115,20 @@ internal sealed class Node
 
     /// <summary>
     /// Runs the command, and fails it if the node fails, because it could otherwise wait indefinitely. A command that ignores cancellation,
-    /// for example because nothing reads its output, is abandoned after <see cref="LongestEnd"/>.
+    /// for example because nothing reads its output, is abandoned after <see cref="StopTimeout"/>.
     /// </summary>
-    private static async Task<int> WhileItLivesAsync(
+    private static async Task<int> RunCommandAsync(
         Network network, Func<CancellationToken, Task<int>> command, CancellationToken cancellation)
     {
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        using var tooLate = new CancellationTokenSource();
-        using var onStop = cancellation.Register(() => tooLate.CancelAfter(LongestEnd));
-        var work = Task.Run(() => command(end.Token), CancellationToken.None);
-        await Task.WhenAny(work, network.Completion).WaitAsync(tooLate.Token).ConfigureAwait(false);
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        using var deadline = new CancellationTokenSource();
+        using var onStop = cancellation.Register(() => deadline.CancelAfter(StopTimeout));
+        var work = Task.Run(() => command(stop.Token), CancellationToken.None);
+        await Task.WhenAny(work, network.Completion).WaitAsync(deadline.Token).ConfigureAwait(false);
         if (!network.Local.Termination.IsCancellationRequested)
             return await work.ConfigureAwait(false);
-        await end.CancelAsync().ConfigureAwait(false);
-        await ((Task)work).WaitAsync(tooLate.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // report the node's error instead
+        await stop.CancelAsync().ConfigureAwait(false);
+        await ((Task)work).WaitAsync(deadline.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // report the node's error instead
         try
         {
             await network.Completion.ConfigureAwait(false);

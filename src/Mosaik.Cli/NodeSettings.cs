@@ -60,7 +60,7 @@ internal sealed record NodeSettings
     public LogLevel LogLevel { get; init; } = LogLevel.Warning;
 
     /// <summary>The log categories that are limited to warnings and errors.</summary>
-    public IReadOnlyList<string> Quieter { get; init; } = [];
+    public IReadOnlyList<string> QuietCategories { get; init; } = [];
 
     /// <summary>Whether the node's address is printed at startup.</summary>
     public bool ShowsAddress { get; init; } = true;
@@ -97,11 +97,11 @@ internal sealed record NodeSettings
     /// Reads the settings of a read-only command, whose node is an observer. A node that has no way to discover peers can only be a seed
     /// node for others, so it joins as a member.
     /// </summary>
-    public static NodeSettings OfObserver(ParseResult parsed)
+    public static NodeSettings ForObserver(ParseResult parsed)
     {
         var settings = Of(parsed);
-        var searches = settings.BootstrapPeers.Count > 0 || settings.Mdns || settings.DhtNodes.Count > 0;
-        return settings with { Discovery = settings.Discovery with { IsObserver = searches } };
+        var canDiscover = settings.BootstrapPeers.Count > 0 || settings.Mdns || settings.DhtNodes.Count > 0;
+        return settings with { Discovery = settings.Discovery with { IsObserver = canDiscover } };
     }
 
     /// <summary>Returns a copy that measures the round-trip time to every node.</summary>

@@ -11,22 +11,22 @@ internal sealed class PeerChanges
     private readonly Dictionary<PeerId, (PeerEntry Entry, string? Path)> _shown = [];
 
     /// <summary>Removes a peer. Returns false if it was never printed.</summary>
-    public bool Forget(PeerId id) => _shown.Remove(id);
+    public bool Remove(PeerId id) => _shown.Remove(id);
 
     /// <summary>Returns the peers that have changed, and records them as printed.</summary>
     /// <param name="peers">The current peers.</param>
-    /// <param name="wayTo">Describes the current path to a peer. Null means unknown, which is not a change.</param>
-    public IEnumerable<(PeerInfo Peer, bool IsNew, bool HasEntryChanged, string? NewPath)> Of(IEnumerable<PeerInfo> peers, Func<PeerId, string?> wayTo)
+    /// <param name="describePath">Describes the current path to a peer. Null means unknown, which is not a change.</param>
+    public IEnumerable<(PeerInfo Peer, bool IsNew, bool HasEntryChanged, string? NewPath)> Update(IEnumerable<PeerInfo> peers, Func<PeerId, string?> describePath)
     {
         foreach (var peer in peers)
         {
             var isKnown = _shown.TryGetValue(peer.Id, out var before);
-            var way = wayTo(peer.Id) ?? before.Path;
-            var hasOtherEntry = !isKnown || !before.Entry.ContentEquals(peer.Entry) || before.Entry.StartedAt != peer.StartedAt;
-            if (!hasOtherEntry && way == before.Path)
+            var path = describePath(peer.Id) ?? before.Path;
+            var hasEntryChanged = !isKnown || !before.Entry.ContentEquals(peer.Entry) || before.Entry.StartedAt != peer.StartedAt;
+            if (!hasEntryChanged && path == before.Path)
                 continue;
-            _shown[peer.Id] = (peer.Entry, way);
-            yield return (peer, !isKnown, hasOtherEntry, way == before.Path ? null : way);
+            _shown[peer.Id] = (peer.Entry, path);
+            yield return (peer, !isKnown, hasEntryChanged, path == before.Path ? null : path);
         }
     }
 }

@@ -9,7 +9,7 @@ internal static class PeerText
     /// <summary>Includes only one IP address, preferably IPv4 because it needs no brackets.</summary>
     public static string Of(EndpointAddress address)
     {
-        string[] ways = [.. address.EndPoints.OrderBy(e => e.AddressFamily).Take(1).Select(static e => e.ToString()), .. address.Relays];
-        return ways.Length == 0 ? address.Id.ToString() : ForeignText.LineOf($"{address.Id}@{string.Join(',', ways)}");
+        string[] addresses = [.. address.EndPoints.OrderBy(e => e.AddressFamily).Take(1).Select(static e => e.ToString()), .. address.Relays];
+        return addresses.Length == 0 ? address.Id.ToString() : ForeignText.LineOf($"{address.Id}@{string.Join(',', addresses)}");
     }
 }

@@ -15,7 +15,7 @@ namespace Mosaik.Cli;
 internal static class Program
 {
     // Response files are disabled, because a name, secret or element may start with @.
-    private static readonly ParserConfiguration Words = new() { ResponseFileTokenReplacer = null };
+    private static readonly ParserConfiguration ParserSettings = new() { ResponseFileTokenReplacer = null };
 
     // These request help, unless the command accepts them as an argument, such as a path in a set.
     private static readonly string[] HelpWithSlash = ["/?", "/h"];
@@ -31,14 +31,14 @@ internal static class Program
     public static async Task<int> RunAsync(
         string[] args, IReadOnlyDictionary<string, string> variables, TextWriter output, TextWriter errors, CancellationToken stop)
     {
-        var parsed = Root.Parse(args, Words);
+        var parsed = Root.Parse(args, ParserSettings);
         if (parsed.UnmatchedTokens.Intersect(HelpWithSlash, StringComparer.Ordinal).Any())
-            parsed = Root.Parse(args = [.. args.Select(static word => HelpWithSlash.Contains(word) ? "--help" : word)], Words);
+            parsed = Root.Parse(args = [.. args.Select(static argument => HelpWithSlash.Contains(argument) ? "--help" : argument)], ParserSettings);
         string[] path = [.. PathOf(parsed.CommandResult.Command)];
         try
         {
             if (parsed.Action is not HelpAction)
-                parsed = OptionVariables.Apply(parsed, path, args, variables, more => Root.Parse(more, Words));
+                parsed = OptionVariables.Apply(parsed, path, args, variables, extended => Root.Parse(extended, ParserSettings));
             if (parsed.Errors.Count > 0)
                 throw new UsageException(UsageException.ProblemOf(parsed));
             return await parsed.InvokeAsync(
@@ -64,24 +64,24 @@ internal static class Program
 
     private static async Task<int> Main(string[] args)
     {
-        SystemConsole.Own.Prepare();
+        SystemConsole.Current.Prepare();
         StandardOutput.Install();
         StandardError.Install();
-        if (Inheritance.FirstDamaged(args) is { } word)
+        if (StartupEnvironment.FirstInvalidArgument(args) is { } argument)
         {
             await Console.Error.WriteLineAsync(
-                $"mosaik: argument {word + 1} is not UTF-8; set the terminal to UTF-8, "
+                $"mosaik: argument {argument + 1} is not UTF-8; set the terminal to UTF-8, "
                 + "or convert the argument with iconv");
             return ExitCode.Usage;
         }
 
         try
         {
-            return await RunAsync(args, Inheritance.Variables(), Console.Out, Console.Error, StopSignals.Listen());
+            return await RunAsync(args, StartupEnvironment.Variables(), Console.Out, Console.Error, StopSignals.Listen());
         }
         finally
         {
-            SystemConsole.Own.Restore();
+            SystemConsole.Current.Restore();
         }
     }
 

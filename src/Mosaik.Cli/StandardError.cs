@@ -5,7 +5,7 @@ namespace Mosaik.Cli;
 /// <summary>Wraps stderr and ignores write errors, so that a closed terminal or a full disk does not change how the program exits.</summary>
 internal sealed class StandardError(Stream stream) : Stream
 {
-    private const int DescriptorOfErrors = 2;
+    private const int StderrDescriptor = 2;
 
     public override bool CanRead => false;
 
@@ -26,9 +26,9 @@ internal sealed class StandardError(Stream stream) : Stream
     {
         try
         {
-            Console.SetError(Inheritance.IsClosed(DescriptorOfErrors)
+            Console.SetError(StartupEnvironment.IsClosed(StderrDescriptor)
                 ? TextWriter.Null
-                : new StreamWriter(new StandardError(Console.OpenStandardError()), SystemConsole.Own.ErrorEncoding) { AutoFlush = true });
+                : new StreamWriter(new StandardError(Console.OpenStandardError()), SystemConsole.Current.ErrorEncoding) { AutoFlush = true });
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {

@@ -9,7 +9,7 @@ namespace Mosaik.Cli;
 /// </summary>
 internal static class StandardOutput
 {
-    private const int DescriptorOfOutput = 1;
+    private const int StdoutDescriptor = 1;
 
     /// <summary>Opens stdout without a buffer.</summary>
     /// <remarks>A closed stdout fails only on a write, because some commands have no output.</remarks>
@@ -17,7 +17,7 @@ internal static class StandardOutput
     {
         try
         {
-            return Inheritance.IsClosed(DescriptorOfOutput) ? new Closed() : OpenPipe() ?? SystemConsole.Own.OpenOutput();
+            return StartupEnvironment.IsClosed(StdoutDescriptor) ? new Closed() : OpenPipe() ?? SystemConsole.Current.OpenOutput();
         }
         catch (Exception error) when (error is UnauthorizedAccessException or IOException)
         {
@@ -36,7 +36,7 @@ internal static class StandardOutput
     }
 
     /// <summary>Whether a write failed because the pipe or terminal was closed.</summary>
-    public static bool HasNoReader(Exception error) => error is IOException failure && SystemConsole.Own.HasNoReader(failure);
+    public static bool HasNoReader(Exception error) => error is IOException failure && SystemConsole.Current.HasNoReader(failure);
 
     /// <summary>
     /// Returns null unless stdout is a pipe. A file may be shared with other programs, and a <see cref="FileStream"/> would overwrite what
@@ -44,7 +44,7 @@ internal static class StandardOutput
     /// </summary>
     private static FileStream? OpenPipe()
     {
-        if (!Console.IsOutputRedirected || SystemConsole.Own.OutputHandle() is not { IsInvalid: false } handle)
+        if (!Console.IsOutputRedirected || SystemConsole.Current.OutputHandle() is not { IsInvalid: false } handle)
             return null;
         var stream = new FileStream(handle, FileAccess.Write, bufferSize: 0);
         return stream.CanSeek ? null : stream;

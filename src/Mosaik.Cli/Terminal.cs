@@ -7,5 +7,5 @@ internal static class Terminal
 {
     /// <summary>Whether stdout is a terminal with cursor control. A dumb terminal, as in an editor, is treated like a file.</summary>
     public static bool CanDraw =>
-        !Console.IsOutputRedirected && Environment.GetEnvironmentVariable("TERM") != "dumb" && SystemConsole.Own.TryUseEscapes();
+        !Console.IsOutputRedirected && Environment.GetEnvironmentVariable("TERM") != "dumb" && SystemConsole.Current.TryUseEscapes();
 }

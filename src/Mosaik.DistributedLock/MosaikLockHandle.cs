@@ -65,7 +65,7 @@ public sealed class MosaikLockHandle : IDistributedSynchronizationHandle
         _driver.Close(_claim);
         try
         {
-            await _caller.Gone.WaitAsync().AsTask().WaitAsync(_driver.Group.IsOnline ? _driver.Lease / 2 : TimeSpan.Zero, _driver.Time).ConfigureAwait(false);
+            await _caller.Removed.WaitAsync().AsTask().WaitAsync(_driver.Group.IsOnline ? _driver.Lease / 2 : TimeSpan.Zero, _driver.Time).ConfigureAwait(false);
         }
         catch (TimeoutException)
         {

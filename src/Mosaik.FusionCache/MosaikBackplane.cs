@@ -12,11 +12,11 @@ namespace Mosaik.FusionCache;
 /// <summary>The backplane of one FusionCache. It broadcasts messages in FusionCache's own format.</summary>
 internal sealed partial class MosaikBackplane(Network network, TimeProvider time, ILogger logger) : IFusionCacheBackplane, IAsyncDisposable, IDisposable
 {
-    private static readonly TimeSpan ForgetWithin = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan InvalidationSpread = TimeSpan.FromSeconds(5);
 
     private readonly Lock _lock = new();
     private Subscription? _subscription;
-    private Task _ended = Task.CompletedTask;
+    private Task _completion = Task.CompletedTask;
 
     /// <summary>The cache, or null while it is being built and has no entries to expire.</summary>
     public IFusionCache? Cache { get; set; }
@@ -29,8 +29,8 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
             Unsubscribe();
             var subscription = new Subscription(
                 network.Streams.Broadcast<byte[]>($"fusion-cache/1/{options.ChannelName}", new BroadcastOptions { Format = DatumFormat.Postcard }), options);
-            _ended = Task.WhenAll(
-                _ended, TaskScheduler.Default.StartForApplication(() => ListenAsync(subscription)), TaskScheduler.Default.StartForApplication(() => ForgetAsync(subscription)));
+            _completion = Task.WhenAll(
+                _completion, TaskScheduler.Default.StartForApplication(() => ListenAsync(subscription)), TaskScheduler.Default.StartForApplication(() => ExpireAfterGapsAsync(subscription)));
             _subscription = subscription;
         }
 
@@ -51,8 +51,8 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
             if (_subscription is not { } subscription)
                 return;
             _subscription = null;
-            subscription.End.Cancel();
-            _ended = Task.WhenAll(_ended, subscription.Others.DisposeAsync().AsTask());
+            subscription.Stopping.Cancel();
+            _completion = Task.WhenAll(_completion, subscription.Channel.DisposeAsync().AsTask());
         }
     }
 
@@ -61,13 +61,13 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
         lock (_lock)
         {
             Unsubscribe();
-            return new ValueTask(_ended);
+            return new ValueTask(_completion);
         }
     }
 
     public ValueTask PublishAsync(BackplaneMessage message, FusionCacheEntryOptions options, CancellationToken token = default) =>
         (Volatile.Read(ref _subscription) ?? throw new InvalidOperationException("The cache is not subscribed to its backplane."))
-        .Others.SendAsync(BackplaneMessage.ToByteArray(message), token);
+        .Channel.SendAsync(BackplaneMessage.ToByteArray(message), token);
 
     [SuppressMessage("Usage", "VSTHRD002", Justification = "the interface has it, and the node needs no synchronization context")]
     public void Publish(BackplaneMessage message, FusionCacheEntryOptions options, CancellationToken token = default) =>
@@ -82,7 +82,7 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
         var handlers = new MessageHandlers(time);
         try
         {
-            await foreach (var message in subscription.Others.WithCancellation(CancellationToken.None).ConfigureAwait(false))
+            await foreach (var message in subscription.Channel.WithCancellation(CancellationToken.None).ConfigureAwait(false))
             {
                 if (message.IsGap || Parse(subscription, message.Datum) is not { } parsed
                     || !await handlers.TryStartAsync(parsed.CacheKey ?? "", () => HandleAsync(subscription, message.From, parsed)).ConfigureAwait(false))
@@ -118,7 +118,7 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
         }
         catch (Exception e)
         {
-            if (!subscription.End.IsCancellationRequested)
+            if (!subscription.Stopping.IsCancellationRequested)
                 Unhandled(logger, e, subscription.Options.CacheName);
             subscription.OnMissed(from);
         }
@@ -128,34 +128,34 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
     /// Expires all entries after missed messages. FusionCache cannot do that gradually, so each server waits for a delay that is derived
     /// from its id.
     /// </summary>
-    private async Task ForgetAsync(Subscription subscription)
+    private async Task ExpireAfterGapsAsync(Subscription subscription)
     {
-        var (delay, pause, end) = (ForgetWithin * (network.Local.Id.AsSpan()[0] / 256.0), new Signal(timeProvider: time), subscription.End.Token);
-        var hereOnly = new FusionCacheEntryOptions(TimeSpan.FromDays(10)) { SkipBackplaneNotifications = true, SkipDistributedCacheWrite = true };
-        while (!end.IsCancellationRequested)
+        var (delay, pause, stopping) = (InvalidationSpread * (network.Local.Id.AsSpan()[0] / 256.0), new Signal(timeProvider: time), subscription.Stopping.Token);
+        var localOnly = new FusionCacheEntryOptions(TimeSpan.FromDays(10)) { SkipBackplaneNotifications = true, SkipDistributedCacheWrite = true };
+        while (!stopping.IsCancellationRequested)
         {
             try
             {
-                await subscription.Gap.WaitAsync(end).ConfigureAwait(false);
-                Forgets(logger, subscription.Options.CacheName, subscription.MissedOf, delay);
-                await pause.WaitAsync(delay, end).ConfigureAwait(false);
-                await subscription.Gap.WaitAsync(TimeSpan.Zero, end).ConfigureAwait(false); // this pass also covers gaps during the delay
+                await subscription.Gap.WaitAsync(stopping).ConfigureAwait(false);
+                MissedMessages(logger, subscription.Options.CacheName, subscription.MissedFrom, delay);
+                await pause.WaitAsync(delay, stopping).ConfigureAwait(false);
+                await subscription.Gap.WaitAsync(TimeSpan.Zero, stopping).ConfigureAwait(false); // this pass also covers gaps during the delay
                 subscription.Options.ConnectHandler?.Invoke(new BackplaneConnectionInfo(isReconnection: true));
                 if (Cache is { } cache)
-                    await cache.ClearAsync(allowFailSafe: true, hereOnly, end).ConfigureAwait(false);
+                    await cache.ClearAsync(allowFailSafe: true, localOnly, stopping).ConfigureAwait(false);
             }
             catch (Exception e)
             {
-                if (!end.IsCancellationRequested)
-                    CannotForget(logger, e, subscription.Options.CacheName);
+                if (!stopping.IsCancellationRequested)
+                    ExpireFailed(logger, e, subscription.Options.CacheName);
             }
         }
     }
 
     [LoggerMessage(7221, LogLevel.Warning,
         "FusionCache {Cache} may have missed messages from peer {Peer:N}. To avoid stale values, it expires all its "
-        + "entries in {Delay}.")]
-    private static partial void Forgets(ILogger logger, string cache, PeerId peer, TimeSpan delay);
+        + "entries in {Delay}.", EventName = "Forgets")]
+    private static partial void MissedMessages(ILogger logger, string cache, PeerId peer, TimeSpan delay);
 
     [LoggerMessage(7222, LogLevel.Warning,
         "FusionCache {Cache} could not process a message from another server and treats the message as missed.")]
@@ -163,20 +163,20 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
 
     [LoggerMessage(7223, LogLevel.Error,
         "FusionCache {Cache} failed to expire its entries, so they may be stale until their TTL elapses. "
-        + "Check that DisableTagging is not set.")]
-    private static partial void CannotForget(ILogger logger, Exception error, string cache);
+        + "Check that DisableTagging is not set.", EventName = "CannotForget")]
+    private static partial void ExpireFailed(ILogger logger, Exception error, string cache);
 
-    private sealed record Subscription(Broadcast<byte[]> Others, BackplaneSubscriptionOptions Options)
+    private sealed record Subscription(Broadcast<byte[]> Channel, BackplaneSubscriptionOptions Options)
     {
-        public CancellationTokenSource End { get; } = new();
+        public CancellationTokenSource Stopping { get; } = new();
 
         public Signal Gap { get; } = new();
 
-        public PeerId MissedOf { get; private set; }
+        public PeerId MissedFrom { get; private set; }
 
         public void OnMissed(PeerId from)
         {
-            MissedOf = from;
+            MissedFrom = from;
             Gap.Set();
         }
     }

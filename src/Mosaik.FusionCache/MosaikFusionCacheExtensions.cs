@@ -40,12 +40,12 @@ public static class MosaikFusionCacheExtensions
             provider.GetService<TimeProvider>() ?? TimeProvider.System,
             provider.GetService<ILoggerFactory>()?.CreateLogger("Mosaik.FusionCache") ?? NullLogger.Instance));
 
-        cache.Services.AddSingleton<IHostedService>(provider => new CacheOpening(provider.GetRequiredService<IFusionCacheProvider>(), cache.CacheName));
+        cache.Services.AddSingleton<IHostedService>(provider => new CacheActivator(provider.GetRequiredService<IFusionCacheProvider>(), cache.CacheName));
 
         // Subscribing does not block. With a background subscription, the cache could have entries before it receives invalidations.
         return cache
             .WithOptions(static options => options.WaitForInitialBackplaneSubscribe = true)
             .WithBackplane(provider => provider.GetRequiredKeyedService<MosaikBackplane>(key))
-            .WithPostSetup((provider, made) => provider.GetRequiredKeyedService<MosaikBackplane>(key).Cache = made);
+            .WithPostSetup((provider, built) => provider.GetRequiredKeyedService<MosaikBackplane>(key).Cache = built);
     }
 }

@@ -89,7 +89,7 @@ public sealed partial class MosaikBuilder
     internal static CollectionOptions OptionsOf(NodeStarter starter, string name, Func<CollectionOptions, CollectionOptions>? configure)
     {
         var section = starter.Section.Section("Collections").Section(name);
-        section.Expect(
+        section.RejectUnknownKeys(
             "Secret", "Safety", "Stored", "AllowBootstrap", "AllowEmptyStart", "AffectsReadiness", "Format", "IgnoreLateWrites", "MayFound");
         var options = new CollectionOptions();
         options = options with
@@ -106,7 +106,7 @@ public sealed partial class MosaikBuilder
         options = configure?.Invoke(options) ?? options;
         if (options.Migration?.Source.Name is not { } source)
             return options;
-        starter.AddSource(source);
+        starter.AddMigrationSource(source);
         return options with { SourceSettings = OptionsOf(starter, source, static (CollectionOptions own) => own) };
     }
 }

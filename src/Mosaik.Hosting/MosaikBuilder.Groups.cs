@@ -38,7 +38,7 @@ public sealed partial class MosaikBuilder
             "group",
             name,
             starter => starter.Network.Groups.Join(KeyOf(starter, name, key), () => machine(starter.Services), OptionsOf(starter, name, configure)),
-            Describe);
+            WithLeadership);
 
     /// <summary>
     /// Joins a Raft group whose state machine returns a reply for each command, and registers it as
@@ -57,7 +57,7 @@ public sealed partial class MosaikBuilder
             "group",
             name,
             starter => starter.Network.Groups.Join(KeyOf(starter, name, key), () => machine(starter.Services), OptionsOf(starter, name, configure)),
-            Describe);
+            WithLeadership);
 
     /// <summary>
     /// Joins a group that has no state and is used only for leader election, for example with
@@ -71,13 +71,13 @@ public sealed partial class MosaikBuilder
     /// </param>
     /// <returns>This builder.</returns>
     public MosaikBuilder AddGroup(string name, Func<GroupOptions, GroupOptions>? configure = null, GroupKey? key = null) =>
-        Add("group", name, starter => starter.Network.Groups.Join(KeyOf(starter, name, key), OptionsOf(starter, name, configure)), Describe);
+        Add("group", name, starter => starter.Network.Groups.Join(KeyOf(starter, name, key), OptionsOf(starter, name, configure)), WithLeadership);
 
     /// <summary>Adds access to the group's leadership, for state machines with or without replies.</summary>
-    private static NodePart Describe<TCommand, TQuery, TResult>(
-        NodePart part, Func<IServiceProvider, Group<TCommand, TQuery, TResult>> find) => part with
+    private static NodeComponent WithLeadership<TCommand, TQuery, TResult>(
+        NodeComponent component, Func<IServiceProvider, Group<TCommand, TQuery, TResult>> find) => component with
         {
-            Lead = provider => new GroupLead(find(provider).When, find(provider).StepDownAsync),
+            Leadership = provider => new GroupLeadership(find(provider).When, find(provider).StepDownAsync),
         };
 
     /// <summary>
@@ -87,7 +87,7 @@ public sealed partial class MosaikBuilder
     private static GroupKey KeyOf(NodeStarter starter, string name, GroupKey? key) =>
         SectionOf(starter, name).Value("Key", GroupKey.FromSecret, null) ?? key
         ?? (starter.Options?.Key is null ? null : GroupKey.FromName(UniqueId.Hash("mosaik.net/hosting/group/1"u8).Derive(name)))
-        ?? throw SectionOf(starter, name).Wrong(
+        ?? throw SectionOf(starter, name).Invalid(
             "Key", "is missing. Set the same group key on all members (GroupKey.Generate().ToSecretText() creates one), "
             + $"or set {RootSection}:Key for the whole network");
 
@@ -118,7 +118,7 @@ public sealed partial class MosaikBuilder
         var current = section.Value("AllowBootstrap", static text => (bool?)SwitchText.Parse(text), null);
         var former = section.Value("MayFound", static text => (bool?)SwitchText.Parse(text), null);
         return current is not null && former is not null && current != former
-            ? throw section.Wrong("AllowBootstrap", "contradicts MayFound, which is its former name; remove one of them")
+            ? throw section.Invalid("AllowBootstrap", "contradicts MayFound, which is its former name; remove one of them")
             : current ?? former ?? true;
     }
 
@@ -126,14 +126,14 @@ public sealed partial class MosaikBuilder
     {
         var isStored = section.Value("Stored", static text => (bool?)SwitchText.Parse(text), null);
         return isStored == true && starter.Options is { DataDirectory: null }
-            ? throw section.Wrong("Stored", $"is true, so {RootSection}:DataDirectory must be set")
+            ? throw section.Invalid("Stored", $"is true, so {RootSection}:DataDirectory must be set")
             : isStored;
     }
 
     private static SettingsSection SectionOf(NodeStarter starter, string name)
     {
         var section = starter.Section.Section("Groups").Section(name);
-        section.Expect(
+        section.RejectUnknownKeys(
             "Key", "Safety", "Stored", "AllowBootstrap", "AllowEmptyStart", "AffectsReadiness", "Format", "MayFound");
         return section;
     }

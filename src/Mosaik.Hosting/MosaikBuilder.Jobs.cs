@@ -16,7 +16,7 @@ public sealed partial class MosaikBuilder
     /// <returns>A builder that adds workers and recurring jobs to the queue.</returns>
     public WorkQueueBuilder<T> AddWorkQueue<T>(string name, Func<WorkQueueOptions, WorkQueueOptions>? configure = null)
     {
-        var plan = new WorkQueuePlan<T>();
+        var registration = new WorkQueueRegistration<T>();
         Add("work queue", name, starter =>
         {
             var settings = OptionsOf(starter, name, static (CollectionOptions own) => own);
@@ -34,11 +34,11 @@ public sealed partial class MosaikBuilder
             options.Validate();
 
             // This process's consumer groups must also receive jobs that it enqueues before their workers have started.
-            var groups = options.ConsumerGroups.Union(plan.Workers.Select(static worker => worker.Options.ConsumerGroup), StringComparer.Ordinal);
+            var groups = options.ConsumerGroups.Union(registration.Workers.Select(static worker => worker.Options.ConsumerGroup), StringComparer.Ordinal);
             return starter.Network.Jobs.WorkQueue<T>(name, options with { ConsumerGroups = [.. groups] });
         });
-        var part = _plan.Parts[^1];
-        Services.AddSingleton<IHostedService>(provider => new WorkQueueService<T>(provider, part, plan));
-        return new WorkQueueBuilder<T>(Services, plan);
+        var component = _registration.Components[^1];
+        Services.AddSingleton<IHostedService>(provider => new WorkQueueService<T>(provider, component, registration));
+        return new WorkQueueBuilder<T>(Services, registration);
     }
 }

@@ -19,9 +19,9 @@ public sealed partial class MosaikBuilder
 {
     internal const string RootSection = "Mosaik";
 
-    private readonly NodePlan _plan;
+    private readonly NodeRegistration _registration;
 
-    internal MosaikBuilder(IServiceCollection services, NodePlan plan) => (Services, _plan) = (services, plan);
+    internal MosaikBuilder(IServiceCollection services, NodeRegistration registration) => (Services, _registration) = (services, registration);
 
     /// <summary>The application's service collection.</summary>
     public IServiceCollection Services { get; }
@@ -38,7 +38,7 @@ public sealed partial class MosaikBuilder
     public MosaikBuilder UseFormat(DatumFormat format)
     {
         ArgumentNullException.ThrowIfNull(format);
-        _plan.Format = format;
+        _registration.Format = format;
         return this;
     }
 
@@ -63,12 +63,12 @@ public sealed partial class MosaikBuilder
     public MosaikBuilder AddLeaderOnly<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TService>(string group)
         where TService : class, IHostedService
     {
-        var part = _plan.Parts.FirstOrDefault(p => p.Lead is not null && p.Name == group)
+        var component = _registration.Components.FirstOrDefault(p => p.Leadership is not null && p.Name == group)
             ?? throw new ArgumentException(
                 $"No group named \"{group}\" is registered. Call AddGroup first.", nameof(group));
-        Services.TryAddKeyedSingleton(part, (provider, _) => new LeaderDuty(provider, part));
+        Services.TryAddKeyedSingleton(component, (provider, _) => new LeaderJobSupervisor(provider, component));
         Services.AddSingleton<IHostedService>(provider => new LeaderOnlyService(
-            provider, part, typeof(TService).Name, static scope => ActivatorUtilities.CreateInstance<TService>(scope)));
+            provider, component, typeof(TService).Name, static scope => ActivatorUtilities.CreateInstance<TService>(scope)));
         return this;
     }
 
@@ -86,7 +86,7 @@ public sealed partial class MosaikBuilder
     public MosaikBuilder AddNetworkHealthCheck()
     {
         Services.AddHealthChecks().Add(
-            new HealthCheckRegistration(_plan.HealthName + "-network", provider => new NetworkHealth(provider, _plan), null, ["network"]));
+            new HealthCheckRegistration(_registration.HealthName + "-network", provider => new NetworkHealth(provider, _registration), null, ["network"]));
         return this;
     }
 
@@ -94,26 +94,26 @@ public sealed partial class MosaikBuilder
     /// Registers a component as a service keyed by its name. It also resolves without a key if no other component has its type.
     /// </summary>
     private MosaikBuilder Add<T>(
-        string kind, string name, Func<NodeStarter, T> open, Func<NodePart, Func<IServiceProvider, T>, NodePart>? describe = null)
+        string kind, string name, Func<NodeStarter, T> open, Func<NodeComponent, Func<IServiceProvider, T>, NodeComponent>? describe = null)
         where T : class, IAsyncDisposable, IDisposable
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
-        var known = Services.Where(static s => s.IsKeyedService && s.ServiceType == typeof(T)).Select(static s => s.ServiceKey).ToArray();
-        if (_plan.Parts.Any(p => p.Name == name && p.Type == typeof(T)))
+        var existingKeys = Services.Where(static s => s.IsKeyedService && s.ServiceType == typeof(T)).Select(static s => s.ServiceKey).ToArray();
+        if (_registration.Components.Any(p => p.Name == name && p.Type == typeof(T)))
             throw new InvalidOperationException($"The {kind} \"{name}\" was added twice.");
-        var (starter, key) = (_plan.ServiceKey, _plan.Key is null ? name : $"{_plan.Key}:{name}");
+        var (starter, key) = (_registration.ServiceKey, _registration.Key is null ? name : $"{_registration.Key}:{name}");
         Services.AddKeyedSingleton(key, (provider, _) =>
         {
             // Services are disposed in reverse order of creation, so resolving the node first makes it outlive its components.
-            _ = _plan.FindNode(provider);
+            _ = _registration.ResolveNetwork(provider);
             return open(provider.GetRequiredKeyedService<NodeStarter>(starter));
         });
-        if (_plan.Key is not null)
+        if (_registration.Key is not null)
             Services.TryAddKeyedSingleton(name, (provider, _) => Find(provider));
-        Services.AddSingleton(provider => known.Length == 0 ? Find(provider) : throw new InvalidOperationException(
+        Services.AddSingleton(provider => existingKeys.Length == 0 ? Find(provider) : throw new InvalidOperationException(
             $"More than one {typeof(T).Name} is registered. Select one with [FromKeyedServices(\"its name\")]."));
-        var part = new NodePart(kind, name, typeof(T), Find);
-        _plan.Add(describe?.Invoke(part, Find) ?? part);
+        var component = new NodeComponent(kind, name, typeof(T), Find);
+        _registration.Add(describe?.Invoke(component, Find) ?? component);
         return this;
 
         T Find(IServiceProvider provider) => provider.GetRequiredKeyedService<T>(key);

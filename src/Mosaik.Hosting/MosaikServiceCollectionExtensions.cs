@@ -40,7 +40,7 @@ public static class MosaikServiceCollectionExtensions
     /// <returns>A builder for adding groups, collections and streams.</returns>
     public static MosaikBuilder AddMosaik(
         this IServiceCollection services, string? network = null, Func<NetworkOptions, NetworkOptions>? configure = null) =>
-        Add(services, new NodePlan(key: null, MosaikBuilder.RootSection, network, configure));
+        Add(services, new NodeRegistration(key: null, MosaikBuilder.RootSection, network, configure));
 
     /// <summary>
     /// Registers one of several Mosaik nodes in a process. The node is injected with <c>[FromKeyedServices("key")]</c>,
@@ -60,34 +60,34 @@ public static class MosaikServiceCollectionExtensions
         Func<NetworkOptions, NetworkOptions>? configure = null)
     {
         ArgumentException.ThrowIfNullOrEmpty(key);
-        return Add(services, new NodePlan(key, $"{MosaikBuilder.RootSection}:Networks:{key}", network, configure));
+        return Add(services, new NodeRegistration(key, $"{MosaikBuilder.RootSection}:Networks:{key}", network, configure));
     }
 
-    private static MosaikBuilder Add(IServiceCollection services, NodePlan plan)
+    private static MosaikBuilder Add(IServiceCollection services, NodeRegistration registration)
     {
         ArgumentNullException.ThrowIfNull(services);
-        if (services.Any(s => s.IsKeyedService && s.ServiceType == typeof(NodePlan) && Equals(s.ServiceKey, plan.ServiceKey)))
+        if (services.Any(s => s.IsKeyedService && s.ServiceType == typeof(NodeRegistration) && Equals(s.ServiceKey, registration.ServiceKey)))
         {
-            throw new InvalidOperationException(plan.Key is null
+            throw new InvalidOperationException(registration.Key is null
                 ? "AddMosaik was called twice. Use AddKeyedMosaik to add more nodes to the same process."
-                : $"AddKeyedMosaik was called twice with the key \"{plan.Key}\".");
+                : $"AddKeyedMosaik was called twice with the key \"{registration.Key}\".");
         }
 
-        var first = services.FirstOrDefault(static s => s.IsKeyedService && s.ServiceType == typeof(NodePlan))?.KeyedImplementationInstance;
-        ((NodePlan?)first ?? plan).Nodes.Add(plan);
-        services.AddKeyedSingleton(plan.ServiceKey, plan);
-        services.AddKeyedSingleton(plan.ServiceKey, static (provider, key) => new NodeStarter(provider, provider.GetRequiredKeyedService<NodePlan>(key)));
-        if (plan.Key is null)
-            services.AddSingleton(provider => provider.GetRequiredKeyedService<NodeStarter>(plan.ServiceKey).Network);
+        var first = services.FirstOrDefault(static s => s.IsKeyedService && s.ServiceType == typeof(NodeRegistration))?.KeyedImplementationInstance;
+        ((NodeRegistration?)first ?? registration).Nodes.Add(registration);
+        services.AddKeyedSingleton(registration.ServiceKey, registration);
+        services.AddKeyedSingleton(registration.ServiceKey, static (provider, key) => new NodeStarter(provider, provider.GetRequiredKeyedService<NodeRegistration>(key)));
+        if (registration.Key is null)
+            services.AddSingleton(provider => provider.GetRequiredKeyedService<NodeStarter>(registration.ServiceKey).Network);
         else
-            services.AddKeyedSingleton(plan.Key, (provider, _) => provider.GetRequiredKeyedService<NodeStarter>(plan.ServiceKey).Network);
+            services.AddKeyedSingleton(registration.Key, (provider, _) => provider.GetRequiredKeyedService<NodeStarter>(registration.ServiceKey).Network);
 
-        services.AddSingleton<IHostedService>(provider => new NodeService(provider, plan));
-        if (plan.Key is null)
+        services.AddSingleton<IHostedService>(provider => new NodeService(provider, registration));
+        if (registration.Key is null)
             services.AddHostedService<LiveSettingsService>();
         services.Insert(0, ServiceDescriptor.Singleton<IHostedService>(
-            provider => new NodeDeparture(provider, provider.GetRequiredKeyedService<NodeStarter>(plan.ServiceKey))));
-        services.AddHealthChecks().Add(NodeHealth.Liveness(plan)).Add(NodeHealth.Readiness(plan));
-        return new MosaikBuilder(services, plan);
+            provider => new NodeDeparture(provider, provider.GetRequiredKeyedService<NodeStarter>(registration.ServiceKey))));
+        services.AddHealthChecks().Add(NodeHealth.Liveness(registration)).Add(NodeHealth.Readiness(registration));
+        return new MosaikBuilder(services, registration);
     }
 }

@@ -13,9 +13,9 @@ namespace Mosaik.Hosting;
 public sealed class WorkQueueBuilder<T>
 {
     private readonly IServiceCollection _services;
-    private readonly WorkQueuePlan<T> _plan;
+    private readonly WorkQueueRegistration<T> _registration;
 
-    internal WorkQueueBuilder(IServiceCollection services, WorkQueuePlan<T> plan) => (_services, _plan) = (services, plan);
+    internal WorkQueueBuilder(IServiceCollection services, WorkQueueRegistration<T> registration) => (_services, _registration) = (services, registration);
 
     /// <summary>Runs a worker in every replica while the host runs. Each attempt has its own dependency injection scope.</summary>
     /// <typeparam name="TWorker">The handler. It is registered as a scoped service, unless it is already registered.</typeparam>
@@ -31,12 +31,12 @@ public sealed class WorkQueueBuilder<T>
         var options = new WorkerOptions { Concurrency = concurrency, ConsumerGroup = consumerGroup };
         options = configure?.Invoke(options) ?? options;
         options.Validate();
-        if (_plan.Workers.Exists(other => other.Options.ConsumerGroup == options.ConsumerGroup))
+        if (_registration.Workers.Exists(other => other.Options.ConsumerGroup == options.ConsumerGroup))
             throw new InvalidOperationException(
                 $"The consumer group \"{options.ConsumerGroup}\" already has a worker, so {typeof(TWorker).Name} would receive only some of the jobs. "
                 + "Give each worker its own consumerGroup.");
         _services.TryAddScoped<TWorker>();
-        _plan.Workers.Add((options, static scope => scope.GetRequiredService<TWorker>()));
+        _registration.Workers.Add((options, static scope => scope.GetRequiredService<TWorker>()));
         return this;
     }
 
@@ -57,9 +57,9 @@ public sealed class WorkQueueBuilder<T>
         var (expression, zone) = (Parse(cron), timeZone ?? TimeZoneInfo.Utc);
         if (expression.GetNextOccurrence(DateTimeOffset.UnixEpoch, zone) is null)
             throw new ArgumentException($"The cron expression \"{cron}\" never occurs. Check its day and month.", nameof(cron));
-        if (_plan.Schedules.Exists(other => other.Name == name))
+        if (_registration.Schedules.Exists(other => other.Name == name))
             throw new ArgumentException($"The recurring job \"{name}\" was added twice.", nameof(name));
-        _plan.Schedules.Add((name, (queue, stop) => queue.RecurAsync(name, $"{zone.Id} {cron}", after => expression.GetNextOccurrence(after, zone), createValue, stop)));
+        _registration.Schedules.Add((name, (queue, stop) => queue.RecurAsync(name, $"{zone.Id} {cron}", after => expression.GetNextOccurrence(after, zone), createValue, stop)));
         return this;
     }
 

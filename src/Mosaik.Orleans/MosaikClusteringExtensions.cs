@@ -48,7 +48,7 @@ public static class MosaikClusteringExtensions
     {
         if (configure is not null)
             services.Configure(configure);
-        services.TryAddSingleton(provider => TableGroup.Of(provider, role));
+        services.TryAddSingleton(provider => MembershipGroup.Create(provider, role));
         return services;
     }
 }

@@ -13,7 +13,7 @@ internal sealed class DataEndpoint(string[] names, string? key)
 {
     private const int MaxSearchLength = 256;
 
-    public Task AnswerAsync(HttpContext context)
+    public Task HandleAsync(HttpContext context)
     {
         var response = context.Response;
         (response.Headers.CacheControl, response.Headers.XContentTypeOptions) = ("no-store", "nosniff");
@@ -41,12 +41,12 @@ internal sealed class DataEndpoint(string[] names, string? key)
         try
         {
             return context.RequestServices.GetRequiredKeyedService<Network>(key).Collections.Browse(StoreId.From(name)) is var (table, state)
-                ? (StatusCodes.Status200OK, Html, page.Of(table, state, start))
-                : (StatusCodes.Status404NotFound, Html, page.Of("This replica has no open collection with this name. Check the name that is passed to MapMosaikData."));
+                ? (StatusCodes.Status200OK, Html, page.Render(table, state, start))
+                : (StatusCodes.Status404NotFound, Html, page.Render("This replica has no open collection with this name. Check the name that is passed to MapMosaikData."));
         }
         catch (MosaikException error)
         {
-            return (StatusCodes.Status503ServiceUnavailable, Html, page.Of(error.Message));
+            return (StatusCodes.Status503ServiceUnavailable, Html, page.Render(error.Message));
         }
     }
 }

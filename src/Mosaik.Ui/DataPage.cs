@@ -24,13 +24,13 @@ internal sealed class DataPage(IReadOnlyList<string> names, string name, string 
     public static readonly HtmlEncoder Html = HtmlEncoder.Create(UnicodeRanges.All);
 
     /// <summary>The content security policy, which allows nothing but the page's own style and form.</summary>
-    public static string Policy { get; } = Page.PolicyOf(Style, "form-action 'self'");
+    public static string Policy { get; } = DashboardPage.PolicyOf(Style, "form-action 'self'");
 
     /// <summary>Renders the page with a message instead of rows.</summary>
-    public string Of(string message) => Frame($"<p>{Html.Encode(message)}</p>");
+    public string Render(string message) => Frame($"<p>{Html.Encode(message)}</p>");
 
     /// <summary>Renders the page with the rows that begin at <paramref name="start"/>.</summary>
-    public string Of(ItemTable table, CollectionState state, int start)
+    public string Render(ItemTable table, CollectionState state, int start)
     {
         var (rows, next) = table.Read(state, start, search);
         var html = new StringBuilder();

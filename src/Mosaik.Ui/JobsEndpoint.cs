@@ -11,7 +11,7 @@ namespace Mosaik.Ui;
 /// <param name="key">The service key of the node.</param>
 internal sealed class JobsEndpoint(string? key)
 {
-    public async Task AnswerAsync(HttpContext context)
+    public async Task HandleAsync(HttpContext context)
     {
         var (request, response) = (context.Request, context.Response);
         (response.Headers.CacheControl, response.Headers.XContentTypeOptions) = ("no-store", "nosniff");

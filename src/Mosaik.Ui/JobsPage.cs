@@ -1,7 +1,7 @@
 using System.Globalization;
 using Mosaik.Jobs.Driver;
 using Mosaik.Jobs.Protocol;
-using Mosaik.Monitoring.Protocol.Showing;
+using Mosaik.Monitoring.Protocol.Presentation;
 
 namespace Mosaik.Ui;
 

@@ -31,10 +31,10 @@ public static class MosaikUiExtensions
         this IEndpointRouteBuilder endpoints, [StringSyntax("Route")] string pattern = "/mosaik", string? key = null)
     {
         RequireNode(endpoints, pattern, key, nameof(MapMosaikUi));
-        var (group, page) = (endpoints.MapGroup(pattern), new PageEndpoints(key));
-        group.MapGet("/", page.Guarded(page.ShowAsync));
-        group.MapGet("/events", page.Guarded(page.FollowAsync));
-        group.MapGet("/state.json", page.Guarded(PageEndpoints.TellStateAsync));
+        var (group, page) = (endpoints.MapGroup(pattern), new DashboardEndpoints(key));
+        group.MapGet("/", page.Guarded(page.WritePageAsync));
+        group.MapGet("/events", page.Guarded(page.StreamEventsAsync));
+        group.MapGet("/state.json", page.Guarded(DashboardEndpoints.WriteStateAsync));
         return group;
     }
 
@@ -60,7 +60,7 @@ public static class MosaikUiExtensions
         ArgumentNullException.ThrowIfNull(collections);
         string[] names = [.. collections];
         return names.Length > 0 && !Array.Exists(names, string.IsNullOrEmpty)
-            ? endpoints.MapGet(pattern, new DataEndpoint(names, key).AnswerAsync)
+            ? endpoints.MapGet(pattern, new DataEndpoint(names, key).HandleAsync)
             : throw new ArgumentException("Name at least one collection, and use no empty name.", nameof(collections));
     }
 
@@ -78,7 +78,7 @@ public static class MosaikUiExtensions
         this IEndpointRouteBuilder endpoints, [StringSyntax("Route")] string pattern = "/mosaik/jobs", string? key = null)
     {
         RequireNode(endpoints, pattern, key, nameof(MapMosaikJobs));
-        return endpoints.MapMethods(pattern, ["GET", "POST"], new JobsEndpoint(key).AnswerAsync);
+        return endpoints.MapMethods(pattern, ["GET", "POST"], new JobsEndpoint(key).HandleAsync);
     }
 
     private static void RequireNode(IEndpointRouteBuilder endpoints, string pattern, string? key, string method)

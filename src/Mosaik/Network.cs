@@ -40,11 +40,11 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     private readonly Completion _completion;
     private readonly TaskSet _tasks;
     private readonly List<ISubsystem> _subsystems = [];
-    private readonly List<string> _ending = []; // the shutdown steps that are running
+    private readonly List<string> _runningSteps = []; // the shutdown steps that are running
     private readonly ITransport _transport;
     private readonly DataFolder? _data;
     private readonly long _boundAt;
-    private readonly MetricsEndpoint.Share? _metricsEndpoint;
+    private readonly MetricsEndpoint.Registration? _metricsEndpoint;
     private NetworkDiscovery? _discovery;
     private NetworkStreams? _streams;
     private NetworkProtocols? _protocols;
@@ -54,7 +54,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     private NetworkMonitor? _monitor;
     private Task? _stop;
 
-    private Network(NetworkId networkId, NetworkOptions options, MetricsEndpoint.Share? metricsEndpoint, DataFolder? data)
+    private Network(NetworkId networkId, NetworkOptions options, MetricsEndpoint.Registration? metricsEndpoint, DataFolder? data)
     {
         (_options, _data) = (options, data);
         _metricsEndpoint = metricsEndpoint;
@@ -97,7 +97,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     /// <summary>
     /// The address and port at which this node serves Prometheus metrics, or null if the endpoint is disabled.
     /// </summary>
-    public IPEndPoint? PrometheusEndpoint => _metricsEndpoint?.At;
+    public IPEndPoint? PrometheusEndpoint => _metricsEndpoint?.LocalEndPoint;
 
     /// <summary>Provides typed publish/subscribe streams and broadcasts.</summary>
     public NetworkStreams Streams =>
@@ -273,7 +273,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
         }
 
         if (_metricsEndpoint is { IsListening: false })
-            NetworkLog.MetricsPortTaken(_logger, _metricsEndpoint.At);
+            NetworkLog.MetricsPortTaken(_logger, _metricsEndpoint.LocalEndPoint);
         NetworkLog.Started(_logger, NetworkId, Local.Id, string.Join(", ", Local.Address.Addresses));
         if (_options.Scheduler == TaskScheduler.Default)
             ReportStarvation(_logger, _termination.Token);

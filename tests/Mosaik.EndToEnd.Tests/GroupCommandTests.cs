@@ -8,7 +8,7 @@ using Mosaik.Cli.Folders;
 using Mosaik.Cli.Watching;
 using Mosaik.Collections;
 using Mosaik.Groups;
-using Mosaik.Monitoring.Protocol.Showing;
+using Mosaik.Monitoring.Protocol.Presentation;
 using Mosaik.Primitives;
 
 namespace Mosaik.EndToEnd.Tests;
@@ -112,8 +112,8 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
         Assert.Contains($"cannot accept writes: {why}", stuck.Output, StringComparison.Ordinal);
         await using (var live = _running[1].Monitor.Watch(new() { Interval = TimeSpan.FromMilliseconds(100) }))
         {
-            await BusyMachine.UntilAsync(() => Screen.Lines(live.Picture, 80, 24).Any(static line => line.Contains("2 of 3 voters have restarted", StringComparison.Ordinal))
-                && PictureJson.Of(live.Picture).Contains($"\"cannotWrite\":\"{why}", StringComparison.Ordinal));
+            await BusyMachine.UntilAsync(() => Screen.Lines(live.Overview, 80, 24).Any(static line => line.Contains("2 of 3 voters have restarted", StringComparison.Ordinal))
+                && OverviewJson.Of(live.Overview).Contains($"\"cannotWrite\":\"{why}", StringComparison.Ordinal));
         }
 
         await FailAsync("in use by a running node", "group", "recover", Name, "--data", data, "--yes");
@@ -191,7 +191,7 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
         var whole = await File.ReadAllBytesAsync(segment);
         var torn = Flipped(whole, (2 * Block) + 20);
         using var overtaken = new Filling(torn, whole);
-        Assert.Equal([.. whole[..(2 * Block)], .. new byte[whole.Length - (2 * Block)]], FrozenFolder.Settle(new FrozenFile(overtaken.Bytes)).ReadAll());
+        Assert.Equal([.. whole[..(2 * Block)], .. new byte[whole.Length - (2 * Block)]], FrozenFolder.CopyActiveSegment(new FrozenFile(overtaken.Bytes)).ReadAll());
         await File.WriteAllBytesAsync(segment, torn);
         Assert.Contains("corrupted: batch 2", await SucceedAsync("group", "list", "--data", data), StringComparison.Ordinal);
         Assert.Contains("\"condition\":\"damaged: batch 2", await SucceedAsync("group", "list", "--data", data, "--json"), StringComparison.Ordinal);

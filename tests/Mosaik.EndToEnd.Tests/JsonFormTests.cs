@@ -109,7 +109,7 @@ public sealed class JsonFormTests
         {
             var bytes = original.ToArray();
             bytes[i / 8] ^= (byte)(1 << (i % 8));
-            var part = type.Show("value", new RawBytes(bytes));
+            var part = type.ToField("value", new RawBytes(bytes));
             fields.Add(part.Name);
             Assert.DoesNotContain(part.Json, char.IsControl);
             Assert.True(type.Read(JsonElement.Parse($"{{\"{part.Name}\":{part.Json}}}"), "value").Bytes.Span.StartsWith(bytes), part.Json);

@@ -1,6 +1,6 @@
 using Mosaik.Cli.Watching;
+using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Details;
-using Mosaik.Monitoring.Protocol.Judging;
 using Mosaik.Monitoring.Protocol.Watching;
 using Mosaik.Primitives;
 
@@ -15,11 +15,11 @@ public sealed class ScreenTests
     [
         .. Enumerable.Range(0, 40).Select(static i => new NodeView(SecretKey.FromText($"{i}").PeerId, i == 30 ? "倉庫🍎" : $"web-{i}", NodeState.Up)
         {
-            Address = $"192.168.100.{i}:50000", Rtt = TimeSpan.FromMilliseconds(i), Uptime = TimeSpan.FromHours(i), Processor = i == 20 ? 99 : 1, Tags = [("a", "a")],
-        }).Select(static node => node.Name == "web-7" ? new NodeView(node.Id, node.Name, NodeState.Silent) { Silence = (Now, Silence.PortClosed) } : node),
+            Address = $"192.168.100.{i}:50000", Rtt = TimeSpan.FromMilliseconds(i), Uptime = TimeSpan.FromHours(i), CpuPercent = i == 20 ? 99 : 1, Tags = [("a", "a")],
+        }).Select(static node => node.Name == "web-7" ? new NodeView(node.Id, node.Name, NodeState.Unresponsive) { Outage = (Now, OutageReason.PortClosed) } : node),
     ];
 
-    private static readonly Picture Unjudged = new("n", Now)
+    private static readonly NetworkOverview Unjudged = new("n", Now)
     {
         Nodes = Nodes,
         NameOf = static id => Nodes.Single(node => node.Id == id).Name,
@@ -33,7 +33,7 @@ public sealed class ScreenTests
         ],
     };
 
-    private static readonly Picture Example = Unjudged with { Verdict = Judge.Of(Unjudged) };
+    private static readonly NetworkOverview Example = Unjudged with { Health = HealthAnalyzer.Analyze(Unjudged) };
 
     [Fact]
     public void It_fits_into_every_terminal()
@@ -48,7 +48,7 @@ public sealed class ScreenTests
             }
         }
 
-        Assert.Equal((6, "倉"), (TextWidth.Of("倉庫🍎"), TextWidth.Cut("倉庫🍎", 3)));
+        Assert.Equal((6, "倉"), (TextWidth.Of("倉庫🍎"), TextWidth.Truncate("倉庫🍎", 3)));
     }
 
     [Fact]
@@ -74,7 +74,7 @@ public sealed class ScreenTests
     [InlineData("/web-3\r\e", "! web-7 ", "web-0 ")]
     public void Keys_sort_and_search(string keys, string first, string second)
     {
-        var rows = Screen.Lines(Example, view: After(keys)).SkipWhile(static line => line != "NODES").Skip(2).ToList();
+        var rows = Screen.Lines(Example, screen: After(keys)).SkipWhile(static line => line != "NODES").Skip(2).ToList();
         Assert.StartsWith(first, rows[0], StringComparison.Ordinal);
         Assert.StartsWith(second, rows[1], StringComparison.Ordinal);
     }
@@ -82,10 +82,10 @@ public sealed class ScreenTests
     [Fact]
     public void Keys_show_events_and_end_it()
     {
-        Assert.Contains("EVENTS", Screen.Lines(Example, view: After("e")));
+        Assert.Contains("EVENTS", Screen.Lines(Example, screen: After("e")));
         Assert.Equal((null, null), (After("q"), After("\e")));
     }
 
-    private static ScreenView? After(string keys) => keys.Aggregate<char, ScreenView?>(new ScreenView(), static (view, key) => view?.After(new ConsoleKeyInfo(
+    private static ScreenState? After(string keys) => keys.Aggregate<char, ScreenState?>(new ScreenState(), static (view, key) => view?.HandleKey(new ConsoleKeyInfo(
         key, key switch { '\r' => ConsoleKey.Enter, '\b' => ConsoleKey.Backspace, '\e' => ConsoleKey.Escape, _ => ConsoleKey.None }, false, false, false)));
 }

@@ -30,7 +30,7 @@ public sealed class ScriptTests
     [Fact]
     public void An_event_has_the_current_and_the_released_json_fields()
     {
-        var json = EventsCommand.JsonOf(new EventView(1, DateTimeOffset.UnixEpoch, new Happening(HappeningKind.TakenBack), []));
+        var json = EventsCommand.JsonOf(new EventView(1, DateTimeOffset.UnixEpoch, new NodeEvent(NodeEventKind.TakenBack), []));
         Assert.Contains("\"kind\":\"takenBack\",\"level\":\"well\"", json, StringComparison.Ordinal);
         Assert.Contains("\"type\":\"rolledBack\",\"health\":\"healthy\"", json, StringComparison.Ordinal);
     }
@@ -109,10 +109,10 @@ public sealed class ScriptTests
         await using var other = await Network.StartAsync("e2e-paths", new NetworkOptions { BindAddresses = [new(System.Net.IPAddress.Loopback, 0)] });
         await node.SyncWithAsync(other.Local.Address);
         var (changes, peers) = (new Cli.PeerChanges(), node.Discovery.Catalog.Peers);
-        Assert.True(Assert.Single(changes.Of(peers, static _ => "relayed")).IsNew);
-        Assert.Empty(changes.Of(peers, static _ => "relayed"));
-        Assert.Empty(changes.Of(peers, static _ => null));
-        var (_, isNew, hasOtherEntry, way) = Assert.Single(changes.Of(peers, static _ => "direct"));
+        Assert.True(Assert.Single(changes.Update(peers, static _ => "relayed")).IsNew);
+        Assert.Empty(changes.Update(peers, static _ => "relayed"));
+        Assert.Empty(changes.Update(peers, static _ => null));
+        var (_, isNew, hasOtherEntry, way) = Assert.Single(changes.Update(peers, static _ => "direct"));
         Assert.Equal((false, false, "direct"), (isNew, hasOtherEntry, way));
     }
 }

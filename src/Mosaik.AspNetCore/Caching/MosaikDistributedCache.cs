@@ -52,9 +52,9 @@ internal sealed class MosaikDistributedCache(NetworkCollections collections, str
         ArgumentNullException.ThrowIfNull(options);
         if (token.IsCancellationRequested)
             return Task.FromCanceled(token);
-        var (lifetime, untilEnd) = (options.AbsoluteExpirationRelativeToNow, options.AbsoluteExpiration - time.GetUtcNow());
-        if (lifetime is null || untilEnd < lifetime)
-            lifetime = untilEnd;
+        var (lifetime, untilExpiration) = (options.AbsoluteExpirationRelativeToNow, options.AbsoluteExpiration - time.GetUtcNow());
+        if (lifetime is null || untilExpiration < lifetime)
+            lifetime = untilExpiration;
 
         // A value that has already expired must still replace the previous value.
         return lifetime <= TimeSpan.Zero ? RemoveAsync(key, token) : WriteAsync(KeyOf(key), (cache, k) => cache.SetAsync(k, value, lifetime, options.SlidingExpiration, token));

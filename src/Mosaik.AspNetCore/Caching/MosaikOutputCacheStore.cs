@@ -14,19 +14,19 @@ internal sealed class MosaikOutputCacheStore : IOutputCacheStore, IStartupFilter
     /// <summary>Longer tags are replaced by their digests.</summary>
     private const int MaxTagBytes = 16 * 1024;
 
-    private readonly AsyncLocal<long?> _requestBegan = new();
+    private readonly AsyncLocal<long?> _requestStartVersion = new();
     private readonly IOutputCacheStore _inner;
-    private readonly Removals _removals;
+    private readonly EvictionBroadcaster _evictions;
 
-    public MosaikOutputCacheStore(IOutputCacheStore inner, Removals removals)
+    public MosaikOutputCacheStore(IOutputCacheStore inner, EvictionBroadcaster evictions)
     {
-        (_inner, _removals) = (inner, removals);
-        removals.Start(tag => inner.EvictByTagAsync(tag, CancellationToken.None));
+        (_inner, _evictions) = (inner, evictions);
+        evictions.Start(tag => inner.EvictByTagAsync(tag, CancellationToken.None));
     }
 
     public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) => app => next(app.Use(rest => async context =>
     {
-        _requestBegan.Value = _removals.Book.Now;
+        _requestStartVersion.Value = _evictions.Tracker.Version;
         await rest(context).ConfigureAwait(false);
     }));
 
@@ -34,25 +34,25 @@ internal sealed class MosaikOutputCacheStore : IOutputCacheStore, IStartupFilter
 
     public async ValueTask SetAsync(string key, byte[] value, string[]? tags, TimeSpan validFor, CancellationToken cancellationToken)
     {
-        var (since, all) = (_requestBegan.Value ?? _removals.Book.Now, Removals.WithPart(key, tags?.Select(static tag => CacheText.Bounded(tag, MaxTagBytes))));
-        if (_removals.Book.IsRemovedSince(since, all))
+        var (since, allTags) = (_requestStartVersion.Value ?? _evictions.Tracker.Version, EvictionBroadcaster.WithShardTag(key, tags?.Select(static tag => CacheText.Bounded(tag, MaxTagBytes))));
+        if (_evictions.Tracker.IsEvictedSince(since, allTags))
             return;
-        await _inner.SetAsync(key, value, all, validFor, cancellationToken).ConfigureAwait(false);
+        await _inner.SetAsync(key, value, allTags, validFor, cancellationToken).ConfigureAwait(false);
 
         // An eviction between the check and the write missed the entry. A store removes only by tag, so evict the last tag, which is the
         // entry's shard.
-        if (_removals.Book.IsRemovedSince(since, all))
-            await _inner.EvictByTagAsync(all[^1], CancellationToken.None).ConfigureAwait(false);
+        if (_evictions.Tracker.IsEvictedSince(since, allTags))
+            await _inner.EvictByTagAsync(allTags[^1], CancellationToken.None).ConfigureAwait(false);
     }
 
     public ValueTask EvictByTagAsync(string tag, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(tag);
         var bounded = CacheText.Bounded(tag, MaxTagBytes);
-        return _removals.MakeAsync(bounded, () => _inner.EvictByTagAsync(bounded, cancellationToken));
+        return _evictions.EvictAsync(bounded, () => _inner.EvictByTagAsync(bounded, cancellationToken));
     }
 
     public void Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
 
-    public ValueTask DisposeAsync() => _removals.DisposeAsync();
+    public ValueTask DisposeAsync() => _evictions.DisposeAsync();
 }

@@ -26,16 +26,16 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
 {
     private const string First = "first";
 
-    private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
     private readonly Lock _lock = new();
     private readonly ILogger _logger = provider.Logger;
     private volatile Map<string, string>? _map;
     private volatile MapSnapshot<string, string>? _lastEntries;
     private CancellationTokenSource _changed = new();
-    private Task _following = Task.CompletedTask;
+    private Task _watching = Task.CompletedTask;
     private Task _importing = Task.CompletedTask;
-    private TimeSpan _patience;
+    private TimeSpan _timeout;
     private volatile bool _wasEmpty;
     private bool _hasAdopted;
 
@@ -122,7 +122,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     {
         try
         {
-            if (!await FindsKeysAsync().ConfigureAwait(false))
+            if (!await TryWaitForKeysAsync().ConfigureAwait(false))
                 NothingToImport(_logger, Describe(previous), name);
         }
         catch (Exception error) when (error is MosaikException or ObjectDisposedException)
@@ -132,7 +132,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     });
 
     /// <summary>Cancels <see cref="Changed"/>. The old token source is not disposed: key rings hold its token, and it has no timer.</summary>
-    public void TellChange() => Interlocked.Exchange(ref _changed, new CancellationTokenSource()).Cancel();
+    public void NotifyChanged() => Interlocked.Exchange(ref _changed, new CancellationTokenSource()).Cancel();
 
     public void StoreElement(XElement element, string friendlyName)
     {
@@ -140,7 +140,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         var isFirst = _wasEmpty && element.Name == "key" && Management.AutoGenerateKeys;
         NodeWork.Block(() => StoreAsync(element.ToString(SaveOptions.DisableFormatting), isFirst));
         _wasEmpty = false;
-        TellChange();
+        NotifyChanged();
     }
 
     public bool DeleteElements(Action<IReadOnlyCollection<IDeletableElement>> chooseElements)
@@ -153,7 +153,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         // One atomic removal satisfies any requested deletion order.
         var chosen = elements.Where(static e => e.DeletionOrder is not null).Select(static e => e.Text).ToHashSet(StringComparer.Ordinal);
         NodeWork.Block(() => Map.RemoveManyAsync(entries.Where(e => chosen.Contains(e.Value)).Select(static e => e.Key)).AsTask());
-        TellChange();
+        NotifyChanged();
         return true;
     }
 
@@ -185,7 +185,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         if (_map is not null)
             await _map.DisposeAsync().ConfigureAwait(false);
         await _importing.ConfigureAwait(false);
-        await _following.ConfigureAwait(false);
+        await _watching.ConfigureAwait(false);
     }
 
     private Map<string, string> Open()
@@ -195,19 +195,19 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         var options = MosaikBuilder.OptionsOf(starter, name, configure);
         if (starter.Options?.DataDirectory is null && options.IsStored != false)
         {
-            throw starter.Section.Wrong("DataDirectory", "is missing. Data Protection keys must be persisted, or a restart of all servers signs out "
+            throw starter.Section.Invalid("DataDirectory", "is missing. Data Protection keys must be persisted, or a restart of all servers signs out "
                 + $"all users. Set a data directory or, if that is acceptable, set Mosaik:Collections:{name}:Stored to false");
         }
 
         if (starter.Options?.Key is null && options is { Secret: null, Tickets.Count: 0 } && Management.XmlEncryptor is null)
         {
-            throw starter.Section.Wrong("Key", "is missing. Anyone who knows the network name could read the Data Protection keys and forge "
+            throw starter.Section.Invalid("Key", "is missing. Anyone who knows the network name could read the Data Protection keys and forge "
                 + $"cookies. Set a network key, set Mosaik:Collections:{name}:Secret, or call ProtectKeysWithCertificate");
         }
 
         var map = network.Collections.Map<string, string>(name, options with { Format = options.Format ?? DatumFormat.Postcard });
-        _patience = options.WriteTimeout;
-        _following = TaskScheduler.Default.StartForApplication(() => FollowAsync(map));
+        _timeout = options.WriteTimeout;
+        _watching = TaskScheduler.Default.StartForApplication(() => WatchAsync(map));
         return map;
     }
 
@@ -244,9 +244,9 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
             // During a roll-out, waiting would block the host's startup, and later a thread for every request.
             if (NodeHealth.IsAwaitingReplicas(map))
                 throw new KeysUnavailableException($"The map \"{name}\" has no Data Protection keys, because too few replicas have opened it: {map.MissingVoters}.");
-            if (TimeProvider.System.GetElapsedTime(start) >= _patience)
-                throw new TimeoutException($"The map \"{name}\" contains no Data Protection keys and has had no leader for {_patience}. {map.MissingVoters}".TrimEnd());
-            using var pause = new CancellationTokenSource(LookInterval, TimeProvider.System);
+            if (TimeProvider.System.GetElapsedTime(start) >= _timeout)
+                throw new TimeoutException($"The map \"{name}\" contains no Data Protection keys and has had no leader for {_timeout}. {map.MissingVoters}".TrimEnd());
+            using var pause = new CancellationTokenSource(PollInterval, TimeProvider.System);
             try
             {
                 await map.When.Online().WaitAsync(pause.Token).ConfigureAwait(false);
@@ -259,7 +259,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     }
 
     /// <summary>Does not wait for a roll-out to reach a quorum, because users are signed out in the meantime.</summary>
-    private async Task<bool> FindsKeysAsync()
+    private async Task<bool> TryWaitForKeysAsync()
     {
         try
         {
@@ -302,14 +302,14 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
             }
             catch (XmlException e)
             {
-                NoXml(_logger, name, key, e.LinePosition); // the exception's message may quote a secret
+                InvalidXml(_logger, name, key, e.LinePosition); // the exception's message may quote a secret
             }
         }
 
         return elements;
     }
 
-    private async Task FollowAsync(Map<string, string> map)
+    private async Task WatchAsync(Map<string, string> map)
     {
         try
         {
@@ -317,7 +317,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
             {
                 _lastEntries = update.Snapshot;
                 if (update.Changes.Any())
-                    TellChange();
+                    NotifyChanged();
             }
         }
         catch (NetworkClosedException)
@@ -394,8 +394,8 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
 
     [LoggerMessage(7203, LogLevel.Warning,
         "Entry {Key} of the map \"{Map}\" is not valid XML (error at position {Position}). "
-        + "It is excluded from the Data Protection key ring.")]
-    private static partial void NoXml(ILogger logger, string map, string key, int position);
+        + "It is excluded from the Data Protection key ring.", EventName = "NoXml")]
+    private static partial void InvalidXml(ILogger logger, string map, string key, int position);
 
     private sealed class Entry(string text, XElement element) : IDeletableElement
     {

@@ -36,7 +36,7 @@ internal sealed partial class MigratingKeyRepository(IXmlRepository previous, Ke
     {
         previous.StoreElement(element, friendlyName);
         keys.Import([element], areNew: true);
-        keys.TellChange();
+        keys.NotifyChanged();
     }
 
     /// <summary>Data Protection rejects a ring that has the same key id twice.</summary>

@@ -12,17 +12,17 @@ namespace Mosaik.AspNetCore.RateLimits;
 /// One batch is in flight at a time, and requests that arrive meanwhile form the next. A message costs as much as a hundred requests in it.
 /// </remarks>
 internal sealed partial class PermitBatcher(
-    Group<Take, Unit, int, Decision> group, TimeSpan answerTimeout, TimeProvider time, TaskScheduler scheduler, ILogger logger)
+    Group<Take, Unit, int, Decision> group, TimeSpan responseTimeout, TimeProvider time, TaskScheduler scheduler, ILogger logger)
 {
     private const int MaxBatch = 65_536;
 
-    private static readonly TimeSpan TellingInterval = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan WarningInterval = TimeSpan.FromMinutes(1);
 
     private readonly Lock _lock = new();
-    private readonly CallOptions _options = new() { Timeout = answerTimeout };
+    private readonly CallOptions _options = new() { Timeout = responseTimeout };
     private Batch? _next;
     private bool _isBusy;
-    private volatile bool _hasWaitedInVain;
+    private volatile bool _lastBatchFailed;
     private long _quietUntil = long.MinValue;
 
     public TimeProvider Time => time;
@@ -35,35 +35,35 @@ internal sealed partial class PermitBatcher(
     /// few requests.
     /// </remarks>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    public async ValueTask<Decision?> TryDecideAsync(Take take, CancellationToken cancellationToken)
+    public async ValueTask<Decision?> TryDecideAsync(Take request, CancellationToken cancellationToken)
     {
-        if ((group.IsOnline || !_hasWaitedInVain) && TryAdd(take) is var (batch, index))
+        if ((group.IsOnline || !_lastBatchFailed) && TryAdd(request) is var (batch, index))
             return (await batch.Decisions.WaitAsync(cancellationToken).ConfigureAwait(false))?[index].Reply;
-        TellAlone(group.IsOnline ? "too many requests are waiting for the leader" : "there is no leader");
+        WarnLocalFallback(group.IsOnline ? "too many requests are waiting for the leader" : "there is no leader");
         return null;
     }
 
     [LoggerMessage(7551, LogLevel.Warning,
-        "This server is enforcing rate limits locally, so each server may grant the full limit. Reason: {Reason}")]
-    private static partial void DecidesAlone(ILogger logger, string reason);
+        "This server is enforcing rate limits locally, so each server may grant the full limit. Reason: {Reason}", EventName = "DecidesAlone")]
+    private static partial void EnforcingLocally(ILogger logger, string reason);
 
-    private (Batch, int)? TryAdd(Take take)
+    private (Batch, int)? TryAdd(Take request)
     {
-        (Batch, int) place;
+        (Batch, int) slot;
         lock (_lock)
         {
             _next ??= new Batch(time.GetTimestamp(), scheduler);
-            if (_next.Takes.Count == MaxBatch)
+            if (_next.Requests.Count == MaxBatch)
                 return null;
-            place = (_next, _next.Takes.Count);
-            _next.Takes.Add(take);
+            slot = (_next, _next.Requests.Count);
+            _next.Requests.Add(request);
             if (_isBusy)
-                return place;
+                return slot;
             _isBusy = true;
         }
 
         Schedule();
-        return place;
+        return slot;
     }
 
     /// <summary>
@@ -73,10 +73,10 @@ internal sealed partial class PermitBatcher(
     private void Schedule()
     {
         using (ExecutionContext.SuppressFlow())
-            _ = Task.Factory.StartNew(AskAsync, CancellationToken.None, TaskCreationOptions.PreferFairness | TaskCreationOptions.HideScheduler, scheduler);
+            _ = Task.Factory.StartNew(SendBatchAsync, CancellationToken.None, TaskCreationOptions.PreferFairness | TaskCreationOptions.HideScheduler, scheduler);
     }
 
-    private async Task AskAsync()
+    private async Task SendBatchAsync()
     {
         Batch? batch;
         lock (_lock)
@@ -86,34 +86,34 @@ internal sealed partial class PermitBatcher(
         IReadOnlyList<ReplyAt<Decision>>? decisions = null;
         try
         {
-            var left = answerTimeout - time.GetElapsedTime(batch.BegunAt);
-            using var patience = new CancellationTokenSource(left > TimeSpan.Zero ? left : TimeSpan.Zero, time);
-            decisions = await group.ExecuteManyAsync(batch.Takes, _options, patience.Token).ConfigureAwait(false);
+            var left = responseTimeout - time.GetElapsedTime(batch.StartedAt);
+            using var timeout = new CancellationTokenSource(left > TimeSpan.Zero ? left : TimeSpan.Zero, time);
+            decisions = await group.ExecuteManyAsync(batch.Requests, _options, timeout.Token).ConfigureAwait(false);
         }
         catch (Exception error) when (error is OperationCanceledException or MosaikException or ObjectDisposedException)
         {
-            TellAlone(error is OperationCanceledException ? "no leader responded in time" : error.Message);
+            WarnLocalFallback(error is OperationCanceledException ? "no leader responded in time" : error.Message);
         }
         finally
         {
-            _hasWaitedInVain = decisions is null;
+            _lastBatchFailed = decisions is null;
             batch.Decisions.TrySetResult(decisions);
             Schedule();
         }
     }
 
-    private void TellAlone(string reason)
+    private void WarnLocalFallback(string reason)
     {
         var (now, quietUntil) = (time.GetUtcNow().UtcTicks, Volatile.Read(ref _quietUntil));
-        if (now >= quietUntil && Interlocked.CompareExchange(ref _quietUntil, now + TellingInterval.Ticks, quietUntil) == quietUntil)
-            DecidesAlone(logger, reason);
+        if (now >= quietUntil && Interlocked.CompareExchange(ref _quietUntil, now + WarningInterval.Ticks, quietUntil) == quietUntil)
+            EnforcingLocally(logger, reason);
     }
 
-    private sealed class Batch(long begunAt, TaskScheduler scheduler)
+    private sealed class Batch(long startedAt, TaskScheduler scheduler)
     {
-        public long BegunAt => begunAt;
+        public long StartedAt => startedAt;
 
-        public List<Take> Takes { get; } = [];
+        public List<Take> Requests { get; } = [];
 
         public Completion<IReadOnlyList<ReplyAt<Decision>>?> Decisions { get; } = new(scheduler);
     }

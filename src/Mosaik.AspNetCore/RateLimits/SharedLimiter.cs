@@ -14,26 +14,26 @@ namespace Mosaik.AspNetCore.RateLimits;
 internal sealed class SharedLimiter : RateLimiter
 {
     private readonly Lock _lock = new();
-    private readonly PermitBatcher _arbiter;
+    private readonly PermitBatcher _batcher;
     private readonly TimeProvider _time;
     private readonly BucketKey _key;
     private readonly Limit _limit;
     private readonly int _queueLimit;
     private readonly LinkedList<Signal> _queue = [];
-    private Decision _known;
-    private long _knownAt;
+    private Decision _lastDecision;
+    private long _decidedAt;
     private long _usedAt;
-    private bool _isKnownHereOnly;
+    private bool _isLocalDecision;
     private int _running;
     private long _queuedPermits;
     private (long Granted, long Refused) _leases;
     private volatile bool _isDisposed;
 
-    public SharedLimiter(PermitBatcher arbiter, BucketKey key, Limit limit, int queueLimit)
+    public SharedLimiter(PermitBatcher batcher, BucketKey key, Limit limit, int queueLimit)
     {
-        (_arbiter, _time, _key, _limit, _queueLimit) = (arbiter, arbiter.Time, key, limit, queueLimit);
-        _known = new Decision(default, _time.GetUtcNow().UtcTicks, 0);
-        _usedAt = _knownAt = _time.GetTimestamp();
+        (_batcher, _time, _key, _limit, _queueLimit) = (batcher, batcher.Time, key, limit, queueLimit);
+        _lastDecision = new Decision(default, _time.GetUtcNow().UtcTicks, 0);
+        _usedAt = _decidedAt = _time.GetTimestamp();
     }
 
     /// <summary>An idle limiter gets disposed, so this limiter is not idle while it tracks permits that it granted without the group.</summary>
@@ -42,12 +42,12 @@ internal sealed class SharedLimiter : RateLimiter
         get
         {
             lock (_lock)
-                return _running > 0 || (_isKnownHereOnly && _known.Bucket.End > Now) ? null : _time.GetElapsedTime(_usedAt);
+                return _running > 0 || (_isLocalDecision && _lastDecision.Bucket.End > Now) ? null : _time.GetElapsedTime(_usedAt);
         }
     }
 
     /// <summary>A lower bound of the group's agreed time. The caller must hold the lock.</summary>
-    private long Now => _known.Time + _time.GetElapsedTime(_knownAt).Ticks;
+    private long Now => _lastDecision.Time + _time.GetElapsedTime(_decidedAt).Ticks;
 
     public override RateLimiterStatistics GetStatistics()
     {
@@ -55,7 +55,7 @@ internal sealed class SharedLimiter : RateLimiter
         {
             return new RateLimiterStatistics
             {
-                CurrentAvailablePermits = _limit.Available(_known.Bucket, Now),
+                CurrentAvailablePermits = _limit.AvailablePermits(_lastDecision.Bucket, Now),
                 CurrentQueuedCount = _queuedPermits,
                 TotalSuccessfulLeases = _leases.Granted,
                 TotalFailedLeases = _leases.Refused,
@@ -106,9 +106,9 @@ internal sealed class SharedLimiter : RateLimiter
         {
             if (!mustQueue)
                 wait = await TakeAsync(permits, cancellationToken).ConfigureAwait(false);
-            if (wait != 0 && TryEnqueue(permits) is { } place)
-                wait = await TakeInTurnAsync(place, permits, cancellationToken).ConfigureAwait(false);
-            return wait == 0 ? SharedLease.Acquired : new SharedLease(isAcquired: false, TimeSpan.FromTicks(wait ?? WaitBehindQueue(permits)));
+            if (wait != 0 && TryEnqueue(permits) is { } waiter)
+                wait = await TakeQueuedAsync(waiter, permits, cancellationToken).ConfigureAwait(false);
+            return wait == 0 ? SharedLease.Acquired : new SharedLease(isAcquired: false, TimeSpan.FromTicks(wait ?? EstimateRetryDelay(permits)));
         }
         finally
         {
@@ -126,16 +126,16 @@ internal sealed class SharedLimiter : RateLimiter
     {
         lock (_lock)
         {
-            if (_limit.Take(_known.Bucket, permits, Now).Wait is > 0 and var wait)
+            if (_limit.Take(_lastDecision.Bucket, permits, Now).Wait is > 0 and var wait)
                 return wait;
         }
 
-        var agreed = await _arbiter.TryDecideAsync(new Take(_key, _limit, permits), cancellationToken).ConfigureAwait(false);
+        var agreed = await _batcher.TryDecideAsync(new Take(_key, _limit, permits), cancellationToken).ConfigureAwait(false);
         lock (_lock)
         {
-            _known = agreed ?? _limit.Take(_known.Bucket, permits, Now);
-            (_knownAt, _isKnownHereOnly) = (_time.GetTimestamp(), agreed is null);
-            return _known.Wait;
+            _lastDecision = agreed ?? _limit.Take(_lastDecision.Bucket, permits, Now);
+            (_decidedAt, _isLocalDecision) = (_time.GetTimestamp(), agreed is null);
+            return _lastDecision.Wait;
         }
     }
 
@@ -146,25 +146,25 @@ internal sealed class SharedLimiter : RateLimiter
             if (_queuedPermits + Math.Max(permits, 1) > _queueLimit)
                 return null;
             _queuedPermits += Math.Max(permits, 1);
-            var place = _queue.AddLast(new Signal(timeProvider: _time));
+            var waiter = _queue.AddLast(new Signal(timeProvider: _time));
             if (_queue.Count == 1)
-                place.Value.Set();
-            return place;
+                waiter.Value.Set();
+            return waiter;
         }
     }
 
     /// <summary>Waits in the queue for the permits. Returns 0, or null if the limiter was disposed first.</summary>
-    private async Task<long?> TakeInTurnAsync(LinkedListNode<Signal> place, int permits, CancellationToken cancellationToken)
+    private async Task<long?> TakeQueuedAsync(LinkedListNode<Signal> waiter, int permits, CancellationToken cancellationToken)
     {
         try
         {
-            await place.Value.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await waiter.Value.WaitAsync(cancellationToken).ConfigureAwait(false);
             while (!_isDisposed)
             {
                 var wait = await TakeAsync(permits, cancellationToken).ConfigureAwait(false);
                 if (wait == 0)
                     return 0;
-                await place.Value.WaitAsync(TimeSpan.FromTicks(wait), cancellationToken).ConfigureAwait(false);
+                await waiter.Value.WaitAsync(TimeSpan.FromTicks(wait), cancellationToken).ConfigureAwait(false);
             }
 
             return null;
@@ -173,8 +173,8 @@ internal sealed class SharedLimiter : RateLimiter
         {
             lock (_lock)
             {
-                var wasFirst = _queue.First == place;
-                _queue.Remove(place);
+                var wasFirst = _queue.First == waiter;
+                _queue.Remove(waiter);
                 _queuedPermits -= Math.Max(permits, 1);
                 if (wasFirst)
                     _queue.First?.Value.Set();
@@ -183,9 +183,9 @@ internal sealed class SharedLimiter : RateLimiter
     }
 
     /// <summary>Estimates the retry delay when the queue is full: no slot is free before the first queued request is served.</summary>
-    private long WaitBehindQueue(int permits)
+    private long EstimateRetryDelay(int permits)
     {
         lock (_lock)
-            return Math.Max(_limit.Take(_known.Bucket, permits, Now).Wait, TimeSpan.TicksPerMillisecond);
+            return Math.Max(_limit.Take(_lastDecision.Bucket, permits, Now).Wait, TimeSpan.TicksPerMillisecond);
     }
 }

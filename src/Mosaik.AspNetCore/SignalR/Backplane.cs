@@ -16,7 +16,7 @@ internal sealed partial class Backplane : IAsyncDisposable
     /// <summary>Closing the broadcast waits 2 s for peers before it drains. An outer limit lets the process exit even if the node cannot run.</summary>
     private static readonly TimeSpan ExitMargin = TimeSpan.FromSeconds(3);
 
-    private readonly Broadcast<HubDatum> _talk;
+    private readonly Broadcast<HubDatum> _broadcast;
     private readonly PeerId _self;
     private readonly FailureDetector _detector;
     private readonly LogLimiter _logLimiter = new(TimeProvider.System, TimeSpan.FromMinutes(1));
@@ -25,36 +25,36 @@ internal sealed partial class Backplane : IAsyncDisposable
     private readonly TimeSpan _responseTimeout, _maxExitDelay;
     private readonly SignalRMetrics _metrics;
     private readonly Signal _awaitsResult = new();
-    private readonly Task _hearing, _watching;
+    private readonly Task _receiving, _watching;
 
     public Backplane(Network network, string hub, Invocations invocations, MosaikSignalROptions options, ILogger logger)
     {
         (_self, _detector, _invocations, _logger, _responseTimeout) =
             (network.Local.Id, network.Streams.FailureDetector, invocations, logger, options.ResponseTimeout);
-        Questions = new Questions((ulong)TimeProvider.System.GetUtcNow().UtcTicks);
-        _talk = network.Streams.Broadcast<HubDatum>(
+        Requests = new RemoteRequests((ulong)TimeProvider.System.GetUtcNow().UtcTicks);
+        _broadcast = network.Streams.Broadcast<HubDatum>(
             $"signalr/1/{options.Prefix}{hub}",
             new BroadcastOptions { AffectsReadiness = options.AffectsReadiness, Format = DatumFormat.Postcard, HasTopics = true });
-        Clients = new HubClients(_talk);
+        Clients = new HubClients(_broadcast);
         _metrics = new SignalRMetrics(network.Groups.Context.Meter, network.NetworkId, SettingText.Visible(options.Prefix + hub));
-        _hearing = TaskScheduler.Default.StartForApplication(HearAsync);
+        _receiving = TaskScheduler.Default.StartForApplication(ReceiveAsync);
         _watching = TaskScheduler.Default.StartForApplication(WatchOwnersAsync);
         _maxExitDelay = network.Streams.Options.DrainTimeout + ExitMargin;
         AppDomain.CurrentDomain.ProcessExit += OnProcessExit;
     }
 
-    public Questions Questions { get; }
+    public RemoteRequests Requests { get; }
 
     public HubClients Clients { get; }
 
     /// <summary>Waits until <paramref name="count"/> servers receive this server's messages.</summary>
-    public ValueTask WaitForServersAsync(int count) => _talk.WaitForListenersAsync(count);
+    public ValueTask WaitForServersAsync(int count) => _broadcast.WaitForListenersAsync(count);
 
     /// <summary>Returns an invocation id that is unique across all servers.</summary>
     public string InvocationIdOf(ulong call) => FormattableString.Invariant($"m{Convert.ToHexStringLower(_self.AsSpan()[..8])}.{call:x}");
 
     /// <summary>Sends a client message to the servers that may have one of its recipients.</summary>
-    public Task TellAsync(HubDatum datum, CancellationToken cancellationToken) => SendAsync(servers: null, datum, cancellationToken);
+    public Task PublishAsync(HubDatum datum, CancellationToken cancellationToken) => SendAsync(servers: null, datum, cancellationToken);
 
     /// <summary>Sends to the given servers without waiting.</summary>
     public void Post(IReadOnlyList<PeerId> servers, HubDatum datum) => _ = PostAsync(servers, datum);
@@ -63,8 +63,8 @@ internal sealed partial class Backplane : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         AppDomain.CurrentDomain.ProcessExit -= OnProcessExit;
-        await _talk.DisposeAsync().ConfigureAwait(false);
-        await Task.WhenAll(_hearing, _watching).ConfigureAwait(false);
+        await _broadcast.DisposeAsync().ConfigureAwait(false);
+        await Task.WhenAll(_receiving, _watching).ConfigureAwait(false);
     }
 
     /// <summary>Delivers the queued messages of a process that exits without disposing its host, as a short job may.</summary>
@@ -72,11 +72,11 @@ internal sealed partial class Backplane : IAsyncDisposable
     {
         try
         {
-            NodeWork.Block(() => _talk.DisposeAsync().AsTask().WaitAsync(_maxExitDelay, TimeProvider.System));
+            NodeWork.Block(() => _broadcast.DisposeAsync().AsTask().WaitAsync(_maxExitDelay, TimeProvider.System));
         }
         catch (TimeoutException)
         {
-            SignalRLog.ExitedBeforeDelivery(_logger, _talk.Name, _maxExitDelay);
+            SignalRLog.ExitedBeforeDelivery(_logger, _broadcast.Name, _maxExitDelay);
         }
     }
 
@@ -88,7 +88,7 @@ internal sealed partial class Backplane : IAsyncDisposable
         }
         catch (DatumTooLargeException error) when (datum.Payloads.Length > 0)
         {
-            SignalRLog.NotHandled(_logger, error, _talk.Name, _self);
+            SignalRLog.NotHandled(_logger, error, _broadcast.Name, _self);
             Post(servers, datum with { Payloads = [] }); // send an empty result, so that the requester stops waiting
         }
     }
@@ -97,55 +97,55 @@ internal sealed partial class Backplane : IAsyncDisposable
     {
         try
         {
-            await (servers is not null ? _talk.SendToAsync(servers, datum, cancellationToken)
-                : datum.Kind == HubDatumKind.All ? _talk.SendAsync(datum, cancellationToken)
-                : _talk.PublishAsync([.. datum.Targets.Select(name => HubNames.TopicOf(datum.Kind, name))], datum, cancellationToken)).ConfigureAwait(false);
+            await (servers is not null ? _broadcast.SendToAsync(servers, datum, cancellationToken)
+                : datum.Kind == HubDatumKind.All ? _broadcast.SendAsync(datum, cancellationToken)
+                : _broadcast.PublishAsync([.. datum.Targets.Select(name => HubNames.TopicOf(datum.Kind, name))], datum, cancellationToken)).ConfigureAwait(false);
         }
         catch (ChannelClosedException)
         {
-            SignalRLog.NodeHasLeft(_logger, _talk.Name); // local clients are still served
+            SignalRLog.NodeHasLeft(_logger, _broadcast.Name); // local clients are still served
         }
     }
 
-    private async Task HearAsync()
+    private async Task ReceiveAsync()
     {
         try
         {
-            await foreach (var message in _talk.WithCancellation(CancellationToken.None).ConfigureAwait(false))
-                Hear(message);
+            await foreach (var message in _broadcast.WithCancellation(CancellationToken.None).ConfigureAwait(false))
+                Handle(message);
         }
         catch (ChannelClosedException)
         {
-            SignalRLog.NodeHasLeft(_logger, _talk.Name); // the node has failed, which stops the host
+            SignalRLog.NodeHasLeft(_logger, _broadcast.Name); // the node has failed, which stops the host
         }
         finally
         {
-            Questions.Close();
+            Requests.Close();
             _awaitsResult.Set();
         }
     }
 
-    private void Hear(BroadcastMessage<HubDatum> message)
+    private void Handle(BroadcastMessage<HubDatum> message)
     {
         try
         {
             if (!message.IsGap)
             {
-                Hear(message.From, message.Datum);
+                Handle(message.From, message.Datum);
                 return;
             }
 
-            SignalRLog.Gap(_logger, _talk.Name, message.From);
-            Questions.OnGap(message.From);
-            _invocations.EndThoseOf(message.From);
+            SignalRLog.Gap(_logger, _broadcast.Name, message.From);
+            Requests.OnGap(message.From);
+            _invocations.AbortAllFrom(message.From);
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            SignalRLog.NotHandled(_logger, error, _talk.Name, message.From);
+            SignalRLog.NotHandled(_logger, error, _broadcast.Name, message.From);
         }
     }
 
-    private void Hear(PeerId from, HubDatum datum)
+    private void Handle(PeerId from, HubDatum datum)
     {
         switch (datum)
         {
@@ -153,18 +153,18 @@ internal sealed partial class Backplane : IAsyncDisposable
                 Clients.Deliver(datum);
                 break;
             case { Kind: HubDatumKind.Join or HubDatumKind.Leave, Targets: [var connection, var group] }:
-                var isHere = Clients.TrySetMember(connection, HubNames.Canonical(group), datum.Kind == HubDatumKind.Join, out var routed);
-                _ = AnswerAsync(from, datum.Call, isHere ? HubDatumKind.Taken : HubDatumKind.Unknown, routed);
+                var isLocal = Clients.TrySetMember(connection, HubNames.Canonical(group), datum.Kind == HubDatumKind.Join, out var routed);
+                _ = RespondAsync(from, datum.Call, isLocal ? HubDatumKind.Taken : HubDatumKind.Unknown, routed);
                 break;
             case { Kind: HubDatumKind.Invoke, Targets: [var connection, var id] }:
                 Invoke(from, datum, Clients.Find(connection), id);
                 break;
             case { Kind: HubDatumKind.Withdraw, Targets: [var id] }:
-                _invocations.Take(id);
+                _invocations.Remove(id);
                 break;
             case { Kind: HubDatumKind.Taken or HubDatumKind.Unknown or HubDatumKind.Result }:
                 if (datum.To == _self)
-                    Questions.OnAnswer(from, datum);
+                    Requests.OnResponse(from, datum);
                 break;
             default:
                 throw new InvalidDataException(
@@ -172,27 +172,27 @@ internal sealed partial class Backplane : IAsyncDisposable
         }
     }
 
-    private void Invoke(PeerId asker, HubDatum datum, HubClient? client, string id)
+    private void Invoke(PeerId requester, HubDatum datum, HubClient? client, string id)
     {
         var call = datum.Call;
-        Answer(asker, call, client is null ? HubDatumKind.Unknown : HubDatumKind.Taken);
+        Respond(requester, call, client is null ? HubDatumKind.Unknown : HubDatumKind.Taken);
         if (client is null)
             return;
         var protocol = client.Connection.Protocol;
-        var invocation = new Invocation(client, typeof(RawResult), asker, result =>
-            Answer(asker, call, HubDatumKind.Result, result is null ? [] : [new(protocol.Name, protocol.GetMessageBytes(result))]));
+        var invocation = new Invocation(client, typeof(RawResult), requester, result =>
+            Respond(requester, call, HubDatumKind.Result, result is null ? [] : [new(protocol.Name, protocol.GetMessageBytes(result))]));
         if (!_invocations.TryAdd(id, invocation))
-            invocation.End(CompletionMessage.WithError(id, $"The connection's server has reached its limit of {Invocations.Capacity} pending client results."));
-        else if (!client.Post(HubClients.MessageOf(datum.Payloads), datum.Payloads))
-            _invocations.Take(id)?.End(null);
+            invocation.Complete(CompletionMessage.WithError(id, $"The connection's server has reached its limit of {Invocations.Capacity} pending client results."));
+        else if (!client.Post(HubClients.ToHubMessage(datum.Payloads), datum.Payloads))
+            _invocations.Remove(id)?.Complete(null);
     }
 
-    private async Task AnswerAsync(PeerId asker, ulong call, HubDatumKind kind, Task routed)
+    private async Task RespondAsync(PeerId requester, ulong call, HubDatumKind kind, Task routed)
     {
         await routed.ConfigureAwait(false);
-        Answer(asker, call, kind);
+        Respond(requester, call, kind);
     }
 
-    private void Answer(PeerId asker, ulong call, HubDatumKind kind, params HubPayload[] payloads) =>
-        Post([asker], new HubDatum(kind, [], [], payloads, call, asker));
+    private void Respond(PeerId requester, ulong call, HubDatumKind kind, params HubPayload[] payloads) =>
+        Post([requester], new HubDatum(kind, [], [], payloads, call, requester));
 }

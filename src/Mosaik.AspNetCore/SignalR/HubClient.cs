@@ -9,9 +9,9 @@ internal sealed class HubClient(HubConnectionContext connection, long maxBytes, 
     /// <summary>The bytes that a pending write uses in addition to its message.</summary>
     private const int Overhead = 256;
 
-    private long _waitingBytes;
+    private long _pendingBytes;
     private int _isDropped;
-    private bool _hasToldOfProtocol;
+    private bool _hasLoggedMissingProtocol;
 
     public HubConnectionContext Connection => connection;
 
@@ -29,7 +29,7 @@ internal sealed class HubClient(HubConnectionContext connection, long maxBytes, 
     {
         if (Volatile.Read(ref _isDropped) != 0 || SizeOf(payloads) is not { } size)
             return false;
-        if (Volatile.Read(ref _waitingBytes) > maxBytes)
+        if (Volatile.Read(ref _pendingBytes) > maxBytes)
         {
             Drop();
             return false;
@@ -37,7 +37,7 @@ internal sealed class HubClient(HubConnectionContext connection, long maxBytes, 
 
         var write = connection.WriteAsync(message, CancellationToken.None);
         if (!write.IsCompletedSuccessfully)
-            _ = CountAsync(write, size + Overhead);
+            _ = TrackWriteAsync(write, size + Overhead);
         return true;
     }
 
@@ -52,15 +52,15 @@ internal sealed class HubClient(HubConnectionContext connection, long maxBytes, 
                 return payload.Bytes.Length;
         }
 
-        if (!_hasToldOfProtocol)
+        if (!_hasLoggedMissingProtocol)
             SignalRLog.ProtocolMissing(logger, Id, protocol.Name);
-        _hasToldOfProtocol = true;
+        _hasLoggedMissingProtocol = true;
         return null;
     }
 
-    private async Task CountAsync(ValueTask write, long bytes)
+    private async Task TrackWriteAsync(ValueTask write, long bytes)
     {
-        Interlocked.Add(ref _waitingBytes, bytes);
+        Interlocked.Add(ref _pendingBytes, bytes);
         try
         {
             await write.ConfigureAwait(false);
@@ -71,7 +71,7 @@ internal sealed class HubClient(HubConnectionContext connection, long maxBytes, 
         }
         finally
         {
-            Interlocked.Add(ref _waitingBytes, -bytes);
+            Interlocked.Add(ref _pendingBytes, -bytes);
         }
     }
 

@@ -29,7 +29,7 @@ internal sealed class HubClients(Broadcast<HubDatum> channel)
             var routed = SubscribeAsync(HubDatumKind.Connections, client.Id);
             if (client.User is not { Length: > 0 } user)
                 return routed;
-            Enter(_users, user, client);
+            AddToIndex(_users, user, client);
             return Task.WhenAll(routed, SubscribeAsync(HubDatumKind.Users, user));
         }
     }
@@ -43,13 +43,13 @@ internal sealed class HubClients(Broadcast<HubDatum> channel)
             Unsubscribe(HubDatumKind.Connections, id);
             if (client.User is { Length: > 0 } user)
             {
-                Exit(_users, user, client);
+                RemoveFromIndex(_users, user, client);
                 Unsubscribe(HubDatumKind.Users, user);
             }
 
             foreach (var group in client.Groups)
             {
-                Exit(_groups, group, client);
+                RemoveFromIndex(_groups, group, client);
                 Unsubscribe(HubDatumKind.Groups, group);
             }
         }
@@ -73,9 +73,9 @@ internal sealed class HubClients(Broadcast<HubDatum> channel)
             if (client.Groups.Contains(group))
                 Unsubscribe(HubDatumKind.Groups, group);
             if (isMember && client.Groups.Add(group))
-                Enter(_groups, group, client);
+                AddToIndex(_groups, group, client);
             else if (!isMember && client.Groups.Remove(group))
-                Exit(_groups, group, client);
+                RemoveFromIndex(_groups, group, client);
             return true;
         }
     }
@@ -100,13 +100,13 @@ internal sealed class HubClients(Broadcast<HubDatum> channel)
         }
     }
 
-    public static SerializedHubMessage MessageOf(HubPayload[] payloads) =>
+    public static SerializedHubMessage ToHubMessage(HubPayload[] payloads) =>
         new(Array.ConvertAll(payloads, static payload => new SerializedMessage(payload.Protocol, payload.Bytes)));
 
-    private static void Enter(ConcurrentDictionary<string, Clients> index, string key, HubClient client) =>
+    private static void AddToIndex(ConcurrentDictionary<string, Clients> index, string key, HubClient client) =>
         index.GetOrAdd(key, static _ => new Clients(concurrencyLevel: 1, capacity: 1, StringComparer.Ordinal))[client.Id] = client;
 
-    private static void Exit(ConcurrentDictionary<string, Clients> index, string key, HubClient client)
+    private static void RemoveFromIndex(ConcurrentDictionary<string, Clients> index, string key, HubClient client)
     {
         if (index.TryGetValue(key, out var clients) && clients.TryRemove(client.Id, out _) && clients.IsEmpty)
             index.TryRemove(key, out _);
@@ -131,7 +131,7 @@ internal sealed class HubClients(Broadcast<HubDatum> channel)
         public void To(HubClient client)
         {
             if (datum.Excluded.Count == 0 || !(_excluded ??= new(datum.Excluded, StringComparer.Ordinal)).Contains(client.Id))
-                client.Post(_message ??= MessageOf(datum.Payloads), datum.Payloads);
+                client.Post(_message ??= ToHubMessage(datum.Payloads), datum.Payloads);
         }
     }
 }

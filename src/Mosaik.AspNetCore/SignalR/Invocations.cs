@@ -9,7 +9,7 @@ internal sealed class Invocations
     public const int Capacity = 100_000;
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<string, (Invocation Invocation, CancellationTokenRegistration Watch)> _open = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, (Invocation Invocation, CancellationTokenRegistration Watch)> _pending = new(StringComparer.Ordinal);
 
     /// <summary>
     /// Adds an invocation, which completes without a result if its connection closes. Returns false at capacity or if the id is in use.
@@ -18,16 +18,16 @@ internal sealed class Invocations
     {
         lock (_lock)
         {
-            if (_open.Count == Capacity || !_open.TryAdd(id, (invocation, default)))
+            if (_pending.Count == Capacity || !_pending.TryAdd(id, (invocation, default)))
                 return false;
         }
 
         // Register outside the lock, because the callback runs synchronously if the connection is already closed.
-        var watch = invocation.Client.Connection.ConnectionAborted.UnsafeRegister(_ => Take(id)?.End(null), null);
+        var watch = invocation.Client.Connection.ConnectionAborted.UnsafeRegister(_ => Remove(id)?.Complete(null), null);
         lock (_lock)
         {
-            if (_open.ContainsKey(id))
-                _open[id] = (invocation, watch);
+            if (_pending.ContainsKey(id))
+                _pending[id] = (invocation, watch);
             else
                 watch.Unregister();
         }
@@ -38,15 +38,15 @@ internal sealed class Invocations
     public Invocation? Find(string id)
     {
         lock (_lock)
-            return _open.GetValueOrDefault(id).Invocation;
+            return _pending.GetValueOrDefault(id).Invocation;
     }
 
     /// <summary>Removes and returns an invocation. Returns null if it was already removed.</summary>
-    public Invocation? Take(string id)
+    public Invocation? Remove(string id)
     {
         lock (_lock)
         {
-            if (!_open.Remove(id, out var open))
+            if (!_pending.Remove(id, out var open))
                 return null;
             open.Watch.Unregister();
             return open.Invocation;
@@ -54,19 +54,19 @@ internal sealed class Invocations
     }
 
     /// <summary>Completes all invocations of the given server without a result.</summary>
-    public void EndThoseOf(PeerId asker)
+    public void AbortAllFrom(PeerId requester)
     {
         string[] ids;
         lock (_lock)
-            ids = [.. _open.Where(open => open.Value.Invocation.Asker == asker).Select(static open => open.Key)];
+            ids = [.. _pending.Where(open => open.Value.Invocation.Requester == requester).Select(static open => open.Key)];
         foreach (var id in ids)
-            Take(id)?.End(null);
+            Remove(id)?.Complete(null);
     }
 }
 
 /// <summary>An invocation that is waiting for a client's result.</summary>
 /// <param name="Client">The invoked client.</param>
 /// <param name="Type">The result type. A result for another server stays raw, because only that server knows the type.</param>
-/// <param name="Asker">The invoking server, or null for this server.</param>
-/// <param name="End">Receives the result, or null if there will be none. Called once, by the caller that removed the invocation.</param>
-internal sealed record Invocation(HubClient Client, Type Type, PeerId? Asker, Action<CompletionMessage?> End);
+/// <param name="Requester">The invoking server, or null for this server.</param>
+/// <param name="Complete">Receives the result, or null if there will be none. Called once, by the caller that removed the invocation.</param>
+internal sealed record Invocation(HubClient Client, Type Type, PeerId? Requester, Action<CompletionMessage?> Complete);

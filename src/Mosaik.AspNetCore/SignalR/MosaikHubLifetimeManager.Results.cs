@@ -17,8 +17,8 @@ internal sealed partial class MosaikHubLifetimeManager<THub>
         try
         {
             answer = await (Clients.Find(connectionId) is { } client
-                ? InvokeHereAsync(client, typeof(T), methodName, args, cancellationToken)
-                : InvokeElsewhereAsync(HubNames.Canonical(connectionId), typeof(T), methodName, args, cancellationToken)).ConfigureAwait(false);
+                ? InvokeLocalAsync(client, typeof(T), methodName, args, cancellationToken)
+                : InvokeRemoteAsync(HubNames.Canonical(connectionId), typeof(T), methodName, args, cancellationToken)).ConfigureAwait(false);
         }
         catch (OperationCanceledException error) when (cancellationToken.IsCancellationRequested)
         {
@@ -42,15 +42,15 @@ internal sealed partial class MosaikHubLifetimeManager<THub>
         if (invocation.Client.Id != connectionId)
             throw new InvalidOperationException(
                 $"Connection '{connectionId}' sent a result for invocation '{id}', which belongs to another connection.");
-        _invocations.Take(id)?.End(result);
+        _invocations.Remove(id)?.Complete(result);
         return Task.CompletedTask;
     }
 
-    private async Task<CompletionMessage?> InvokeHereAsync(
+    private async Task<CompletionMessage?> InvokeLocalAsync(
         HubClient client, Type type, string method, object?[] args, CancellationToken cancellationToken)
     {
-        var (id, answer) = (Backplane.InvocationIdOf(Backplane.Questions.NextCall()), new Completion<CompletionMessage?>());
-        if (!_invocations.TryAdd(id, new Invocation(client, type, Asker: null, result => answer.TrySetResult(result))))
+        var (id, answer) = (Backplane.InvocationIdOf(Backplane.Requests.NextId()), new Completion<CompletionMessage?>());
+        if (!_invocations.TryAdd(id, new Invocation(client, type, Requester: null, result => answer.TrySetResult(result))))
             throw new InvalidOperationException(
                 $"This server has reached its limit of {Invocations.Capacity} pending client results. "
                 + "Cancel invocations that take too long.");
@@ -61,30 +61,30 @@ internal sealed partial class MosaikHubLifetimeManager<THub>
         }
         finally
         {
-            _invocations.Take(id);
+            _invocations.Remove(id);
         }
     }
 
-    private async Task<CompletionMessage?> InvokeElsewhereAsync(
+    private async Task<CompletionMessage?> InvokeRemoteAsync(
         string connectionId, Type type, string method, object?[] args, CancellationToken cancellationToken)
     {
         if (CheckSize(args) is { } tooLarge)
             throw tooLarge;
-        var question = await Backplane.OpenQuestionAsync(connectionId, cancellationToken).ConfigureAwait(false);
-        var id = Backplane.InvocationIdOf(question.Call);
+        var request = await Backplane.CreateRequestAsync(connectionId, cancellationToken).ConfigureAwait(false);
+        var id = Backplane.InvocationIdOf(request.Id);
         try
         {
             var datum = new HubDatum(HubDatumKind.Invoke, [connectionId, id], [], PayloadsOf(new InvocationMessage(id, method, args)));
-            if (!await Backplane.AskAsync(question, datum, cancellationToken).ConfigureAwait(false))
+            if (!await Backplane.SendRequestAsync(request, datum, cancellationToken).ConfigureAwait(false))
                 throw new IOException($"Connection '{SettingText.Visible(connectionId)}' does not exist.");
-            var result = await Backplane.WaitForResultAsync(question, connectionId, cancellationToken).ConfigureAwait(false);
+            var result = await Backplane.WaitForResultAsync(request, connectionId, cancellationToken).ConfigureAwait(false);
             return result is { } payload ? Parse(payload, type) : null;
         }
         finally
         {
-            Backplane.Questions.Remove(question);
-            if ((!question.Result.IsCompleted || question.IsOwnerLost) && question.Asked.Count > 0)
-                Backplane.Post(question.Asked, new HubDatum(HubDatumKind.Withdraw, [id], [], []));
+            Backplane.Requests.Remove(request);
+            if ((!request.Result.IsCompleted || request.IsOwnerLost) && request.Recipients.Count > 0)
+                Backplane.Post(request.Recipients, new HubDatum(HubDatumKind.Withdraw, [id], [], []));
         }
     }
 

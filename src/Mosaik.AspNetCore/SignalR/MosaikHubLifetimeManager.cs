@@ -119,11 +119,11 @@ internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManage
     /// </summary>
     private DatumTooLargeException? CheckSize(object?[] args)
     {
-        var least = 0L;
+        var minBytes = 0L;
         foreach (var argument in args.AsSpan())
-            least += argument switch { string text => text.Length, byte[] bytes => bytes.Length, _ => 0 };
-        return least > _maxDatumBytes && Array.Exists(_protocols, static protocol => protocol.Name is "json" or "messagepack")
-            ? DatumTooLargeException.AtLeast(least, _maxDatumBytes)
+            minBytes += argument switch { string text => text.Length, byte[] bytes => bytes.Length, _ => 0 };
+        return minBytes > _maxDatumBytes && Array.Exists(_protocols, static protocol => protocol.Name is "json" or "messagepack")
+            ? DatumTooLargeException.AtLeast(minBytes, _maxDatumBytes)
             : null;
     }
 
@@ -143,10 +143,10 @@ internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManage
         if (CheckSize(args) is { } tooLarge)
             return Task.FromException(tooLarge);
         var datum = new HubDatum(kind, targets, excluded, PayloadsOf(new InvocationMessage(method, args)));
-        var telling = Backplane.TellAsync(datum, cancellationToken);
-        if (!telling.IsFaulted)
+        var publishing = Backplane.PublishAsync(datum, cancellationToken);
+        if (!publishing.IsFaulted)
             Clients.Deliver(datum); // a message that is too large for the backplane is not delivered locally either
-        return telling;
+        return publishing;
     }
 
     /// <summary>As without a backplane, an unknown connection is not an error, because it may have just closed.</summary>
@@ -161,15 +161,15 @@ internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManage
             return;
         }
 
-        var question = await Backplane.OpenQuestionAsync(connectionId, cancellationToken).ConfigureAwait(false);
+        var request = await Backplane.CreateRequestAsync(connectionId, cancellationToken).ConfigureAwait(false);
         try
         {
             var datum = new HubDatum(isMember ? HubDatumKind.Join : HubDatumKind.Leave, [connectionId, groupName], [], []);
-            await Backplane.AskAsync(question, datum, cancellationToken).ConfigureAwait(false);
+            await Backplane.SendRequestAsync(request, datum, cancellationToken).ConfigureAwait(false);
         }
         finally
         {
-            Backplane.Questions.Remove(question);
+            Backplane.Requests.Remove(request);
         }
     }
 }

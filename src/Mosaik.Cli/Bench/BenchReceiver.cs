@@ -20,18 +20,18 @@ internal sealed class BenchReceiver(Consumer<byte[]> consumer)
         long next = -1;
         while (await consumer.WaitToReadAsync(cancellation).ConfigureAwait(false))
         {
-            while (consumer.TryRead(out var datum))
+            while (consumer.TryRead(out var message))
             {
-                if (!BenchDatum.TryRead(datum, out var number, out var timestamp, out var phase))
+                if (!BenchMessage.TryRead(message, out var number, out var timestamp, out var phase))
                     throw new ToolException(
-                        $"received a {datum.Length}-byte message that is not part of the benchmark");
+                        $"received a {message.Length}-byte message that is not part of the benchmark");
                 if (next >= 0 && number != next)
                     throw new ToolException($"received message {number} out of order; expected message {next}");
                 next = number + 1;
-                if (phase == BenchDatum.End)
+                if (phase == BenchMessage.End)
                     return Result();
-                if (phase == BenchDatum.Measured)
-                    Count(datum.Length, timestamp);
+                if (phase == BenchMessage.Measured)
+                    Count(message.Length, timestamp);
             }
         }
 
@@ -58,9 +58,9 @@ internal sealed class BenchReceiver(Consumer<byte[]> consumer)
         var cpu = (Environment.CpuUsage.TotalTime - _cpu).TotalMicroseconds / _count;
         _latencies.Sort();
         return new BenchResult(
-            _count, seconds, (_count - 1) / seconds, _bytes / seconds / 1e6, cpu, Micro(0.5), Micro(0.99), Micro(1));
+            _count, seconds, (_count - 1) / seconds, _bytes / seconds / 1e6, cpu, LatencyMicroseconds(0.5), LatencyMicroseconds(0.99), LatencyMicroseconds(1));
     }
 
-    private double Micro(double share) =>
-        Stopwatch.GetElapsedTime(0, _latencies[(int)(share * (_latencies.Count - 1))]).TotalMicroseconds;
+    private double LatencyMicroseconds(double quantile) =>
+        Stopwatch.GetElapsedTime(0, _latencies[(int)(quantile * (_latencies.Count - 1))]).TotalMicroseconds;
 }

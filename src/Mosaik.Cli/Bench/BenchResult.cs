@@ -4,7 +4,7 @@ using System.Text.Json;
 namespace Mosaik.Cli.Bench;
 
 /// <summary>The receiver's measurements of one run.</summary>
-/// <param name="Datums">The number of messages.</param>
+/// <param name="Messages">The number of messages.</param>
 /// <param name="Seconds">The time from the first message to the last.</param>
 /// <param name="Rate">The messages per second.</param>
 /// <param name="MegabytesPerSecond">The payload throughput.</param>
@@ -13,7 +13,7 @@ namespace Mosaik.Cli.Bench;
 /// <param name="P99Us">The 99th percentile latency.</param>
 /// <param name="MaxUs">The maximum latency.</param>
 internal sealed record BenchResult(
-    long Datums, double Seconds, double Rate, double MegabytesPerSecond, double ReceiverCpuUs, double P50Us, double P99Us, double MaxUs)
+    long Messages, double Seconds, double Rate, double MegabytesPerSecond, double ReceiverCpuUs, double P50Us, double P99Us, double MaxUs)
 {
     /// <summary>Parses the output of <see cref="ToJson"/>.</summary>
     public static BenchResult Parse(string line)
@@ -28,10 +28,10 @@ internal sealed record BenchResult(
     }
 
     /// <summary>Formats the result as a JSON object. Latencies are included only if the sender and receiver share a clock.</summary>
-    public string ToJson(double? senderCpuUs, bool isOneMachine) => JsonLine.Of(
-        ("datums", Datums), ("seconds", Seconds), ("rate", Rate), ("megabytesPerSecond", MegabytesPerSecond),
+    public string ToJson(double? senderCpuUs, bool isSameHost) => JsonLine.Of(
+        ("datums", Messages), ("seconds", Seconds), ("rate", Rate), ("megabytesPerSecond", MegabytesPerSecond),
         ("senderCpuUs", senderCpuUs), ("receiverCpuUs", ReceiverCpuUs),
-        ("p50Us", isOneMachine ? P50Us : null), ("p99Us", isOneMachine ? P99Us : null), ("maxUs", isOneMachine ? MaxUs : null));
+        ("p50Us", isSameHost ? P50Us : null), ("p99Us", isSameHost ? P99Us : null), ("maxUs", isSameHost ? MaxUs : null));
 
     public string ToText(double? senderCpuUs, bool showsLatency)
     {
@@ -41,7 +41,7 @@ internal sealed record BenchResult(
             : "";
         return string.Create(
             CultureInfo.InvariantCulture,
-            $"{Datums} messages in {Seconds:0.0} s: {Rate:0} per second, {MegabytesPerSecond:0.0} MB/s, encrypted, in order, none lost\n"
+            $"{Messages} messages in {Seconds:0.0} s: {Rate:0} per second, {MegabytesPerSecond:0.0} MB/s, encrypted, in order, none lost\n"
             + $"CPU time per message: {sender}receiver {ReceiverCpuUs:0.00} us{latency}");
     }
 }

@@ -11,7 +11,7 @@ internal sealed class BenchSender(Producer<byte[]> producer, int size, int rate)
     private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(1);
 
-    private readonly byte[] _datum = new byte[size];
+    private readonly byte[] _message = new byte[size];
     private long _number;
 
     /// <summary>Runs the benchmark, and waits until all messages have arrived.</summary>
@@ -21,11 +21,11 @@ internal sealed class BenchSender(Producer<byte[]> producer, int size, int rate)
         await SendAsync(WarmUp, 0, cancellation).ConfigureAwait(false);
         var cpu = Environment.CpuUsage.TotalTime;
         var before = _number;
-        await SendAsync(duration, BenchDatum.Measured, cancellation).ConfigureAwait(false);
+        await SendAsync(duration, BenchMessage.Measured, cancellation).ConfigureAwait(false);
         var used = Environment.CpuUsage.TotalTime - cpu;
         var sent = _number - before;
-        BenchDatum.Write(_datum, _number++, Stopwatch.GetTimestamp(), BenchDatum.End);
-        await producer.WriteAsync(_datum, cancellation).ConfigureAwait(false);
+        BenchMessage.Write(_message, _number++, Stopwatch.GetTimestamp(), BenchMessage.End);
+        await producer.WriteAsync(_message, cancellation).ConfigureAwait(false);
         await producer.FlushAsync(cancellation).ConfigureAwait(false);
         return used.TotalMicroseconds / Math.Max(1, sent);
     }
@@ -33,17 +33,17 @@ internal sealed class BenchSender(Producer<byte[]> producer, int size, int rate)
     private async Task SendAsync(TimeSpan duration, byte phase, CancellationToken cancellation)
     {
         var start = Stopwatch.GetTimestamp();
-        var ticksPerDatum = rate > 0 ? (double)Stopwatch.Frequency / rate : 0;
+        var ticksPerMessage = rate > 0 ? (double)Stopwatch.Frequency / rate : 0;
         for (long i = 0; Stopwatch.GetElapsedTime(start) < duration; i++)
         {
             var now = Stopwatch.GetTimestamp();
-            if (rate > 0 && start + (long)(i * ticksPerDatum) > now)
+            if (rate > 0 && start + (long)(i * ticksPerMessage) > now)
             {
                 // Messages that become due during the delay are stamped with its end, so that the delay is not measured as latency. Waiting
                 // behind a slow send is.
                 await Task.Delay(Tick, cancellation).ConfigureAwait(false);
                 var end = Stopwatch.GetTimestamp();
-                while (start + (long)(i * ticksPerDatum) <= end && Stopwatch.GetElapsedTime(start) < duration)
+                while (start + (long)(i * ticksPerMessage) <= end && Stopwatch.GetElapsedTime(start) < duration)
                 {
                     await WriteAsync(end, phase, cancellation).ConfigureAwait(false);
                     i++;
@@ -53,13 +53,13 @@ internal sealed class BenchSender(Producer<byte[]> producer, int size, int rate)
                 continue;
             }
 
-            await WriteAsync(rate > 0 ? start + (long)(i * ticksPerDatum) : now, phase, cancellation).ConfigureAwait(false);
+            await WriteAsync(rate > 0 ? start + (long)(i * ticksPerMessage) : now, phase, cancellation).ConfigureAwait(false);
         }
     }
 
     private ValueTask WriteAsync(long due, byte phase, CancellationToken cancellation)
     {
-        BenchDatum.Write(_datum, _number++, due, phase);
-        return producer.WriteAsync(_datum, cancellation); // the buffer is reusable: with one subscriber, it is encoded before this returns
+        BenchMessage.Write(_message, _number++, due, phase);
+        return producer.WriteAsync(_message, cancellation); // the buffer is reusable: with one subscriber, it is encoded before this returns
     }
 }

@@ -37,9 +37,9 @@ internal static class ClusterCommands
         var command = new Command(name, description) { Group, NodeOptions.Network, Yes, Wait };
         CollectionCommands.Secret.AddTo(command);
         Key.AddTo(command);
-        NodeOptions.AddTo(command, keepsData: false);
+        NodeOptions.AddTo(command, hasDataOption: false);
         command.SetAction((parsed, cancellation) => Node.RunAsync(
-            parsed, NodeSettings.OfObserver(parsed) with { ShowsAddress = false, Goal = "the command was complete; run it again to see what is left" }, RunAsync, cancellation));
+            parsed, NodeSettings.ForObserver(parsed) with { ShowsAddress = false, Goal = "the command was complete; run it again to see what is left" }, RunAsync, cancellation));
         return command;
 
         async Task<int> RunAsync(Node node, CancellationToken cancellation)

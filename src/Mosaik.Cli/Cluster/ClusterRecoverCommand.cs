@@ -1,5 +1,5 @@
 using System.CommandLine;
-using Mosaik.Monitoring.Protocol.Judging;
+using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Operations;
 using Mosaik.Primitives;
 
@@ -16,7 +16,7 @@ internal static class ClusterRecoverCommand
         var node = session.Node;
         var steps = await PlanAsync(session, cancellation);
         ClusterCommands.Print(node, ["group", "id", "survivor", "disk", "last", "committed", "action"], steps.ConvertAll(step => RowOf(session, step)));
-        var (chosen, lost) = (steps.FindAll(static step => step.Obstacle is null), steps.Count(static step => step.Plan.Verdict != RecoveryVerdict.HasQuorum));
+        var (chosen, lost) = (steps.FindAll(static step => step.Blocker is null), steps.Count(static step => step.Plan.Verdict != RecoveryVerdict.HasQuorum));
         if (chosen.Count == 0)
             throw new ToolException($"{(lost == 0 ? "every group has a reachable quorum" : "no group can be recovered")}, so nothing was changed");
         await ClusterCommands.ConfirmAsync(node.Parsed, RisksOf(session, chosen), cancellation);
@@ -25,17 +25,17 @@ internal static class ClusterRecoverCommand
         var (current, recovered) = (await PlanAsync(session, cancellation), new List<GroupId>());
         foreach (var survivor in chosen.Select(static step => step.Member))
         {
-            var isUnchanged = current.Exists(step => step is { Obstacle: null, Member: var now } && (now.Group, now.Node, now.Log) == (survivor.Group, survivor.Node, survivor.Log));
+            var isUnchanged = current.Exists(step => step is { Blocker: null, Member: var now } && (now.Group, now.Node, now.Log) == (survivor.Group, survivor.Node, survivor.Log));
             if (await ClusterCommands.TryAsync(node, survivor, async () => isUnchanged ? await session.Client.RecoverAsync(survivor, cancellation) : "its members have changed in the meantime"))
                 recovered.Add(survivor.Group);
         }
 
-        if (!await session.UntilAsync(recovered, static members => MemberReport.Holders(members).Exists(static member => member.Has(MemberFacts.HasLeader)), cancellation))
+        if (!await session.WaitUntilAsync(recovered, static members => MemberReport.WithData(members).Exists(static member => member.Has(MemberReportFlags.HasLeader)), cancellation))
             throw new ToolException("the recovery has started, but not every group has a leader yet; run 'mosaik status'");
         if (recovered.Count < lost)
             throw new ToolException($"{recovered.Count} of the {lost} groups without a quorum were recovered");
         await node.Parsed.InvocationConfiguration.Error.WriteLineAsync(
-            $"recovered {Words.Count(lost, "group")}; start the missing replicas, which copy the data and become voters");
+            $"recovered {Phrases.Count(lost, "group")}; start the missing replicas, which copy the data and become voters");
         return ExitCode.Success;
     }
 
@@ -50,7 +50,7 @@ internal static class ClusterRecoverCommand
                RecoveryVerdict.VoterIsIdle => "a missing voter is running without reporting its data, so correct the cause that 'mosaik status' shows, or stop it",
                RecoveryVerdict.Conflict => "it has several histories, so connect its members and run 'mosaik cluster resolve'",
                RecoveryVerdict.NoSurvivor => "no running voter has a usable copy, so start one that has, or restore a backup",
-               _ => session.ObstacleOf(members[0]),
+               _ => session.BlockerOf(members[0]),
            }),
     ];
 
@@ -58,15 +58,15 @@ internal static class ClusterRecoverCommand
     [
         step.Member.Title, $"{step.Member.Group:S}",
         .. step.Plan.Survivor is { } survivor
-            ? [session.NameOf(survivor.Node), survivor.Has(MemberFacts.IsStored) ? "yes" : "no", $"{survivor.Log.Index}", $"{survivor.Committed}"]
+            ? [session.NameOf(survivor.Node), survivor.Has(MemberReportFlags.IsStored) ? "yes" : "no", $"{survivor.Log.Index}", $"{survivor.Committed}"]
             : (string[])["-", "-", "-", "-"],
-        step.Obstacle is { } obstacle ? $"none: {obstacle}" : "recover",
+        step.Blocker is { } blocker ? $"none: {blocker}" : "recover",
     ];
 
     private static IEnumerable<string> RisksOf(ClusterSession session, List<Step> steps)
     {
         var missing = steps.SelectMany(static step => step.Member.Unreached).Select(voter => session.NameOf(voter.PeerId)).ToList();
-        yield return $"Acknowledged writes that reached only the missing voters{(missing.Count > 0 ? $" ({Words.List(missing)})" : "")} will be lost. "
+        yield return $"Acknowledged writes that reached only the missing voters{(missing.Count > 0 ? $" ({Phrases.List(missing)})" : "")} will be lost. "
             + "Their revisions and fencing tokens may be issued again, and their jobs may run again.";
         yield return "If the missing voters are still running behind a network partition, stop them first: their writes are discarded when it heals.";
         if (steps.Exists(static step => step.Member.Committed < step.Member.Log.Index))
@@ -80,5 +80,5 @@ internal static class ClusterRecoverCommand
     }
 
     /// <summary>The plan for one group. Member is the survivor, or any member if there is none. A group that has a Blocker is skipped.</summary>
-    private sealed record Step(MemberReport Member, RecoveryPlan Plan, string? Obstacle);
+    private sealed record Step(MemberReport Member, RecoveryPlan Plan, string? Blocker);
 }

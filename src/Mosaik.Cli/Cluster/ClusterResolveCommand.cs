@@ -1,6 +1,6 @@
 using System.CommandLine;
 using System.Globalization;
-using Mosaik.Monitoring.Protocol.Judging;
+using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Operations;
 using Mosaik.Primitives;
 
@@ -42,14 +42,14 @@ internal static class ClusterResolveCommand
         {
             await errors.WriteLineAsync(
                 "Save the collections and tables that you need with 'export --from NODE'. Then run this command with --keep older or --keep younger.");
-            return ExitCode.Broken;
+            return ExitCode.Unhealthy;
         }
 
         // Groups often depend on each other, so the operator decides whether some of them are resolved without the rest.
         foreach (var conflict in conflicts)
         {
-            if ((conflict.Kept is { Members.Count: > 0 } ? session.ObstacleOf(conflict.Any) : $"no running member matches --keep {choice}") is { } obstacle)
-                throw new ToolException($"nothing was changed, because {conflict.Any.Title} cannot be resolved: {obstacle}. Name a group to resolve only that one");
+            if ((conflict.Kept is { Members.Count: > 0 } ? session.BlockerOf(conflict.AnyMember) : $"no running member matches --keep {choice}") is { } blocker)
+                throw new ToolException($"nothing was changed, because {conflict.AnyMember.Title} cannot be resolved: {blocker}. Name a group to resolve only that one");
         }
 
         await ClusterCommands.ConfirmAsync(
@@ -60,20 +60,20 @@ internal static class ClusterResolveCommand
             ],
             cancellation);
         var (current, resolved) = (await FindAsync(session, cancellation), new List<GroupId>());
-        foreach (var (any, plan, kept) in conflicts)
+        foreach (var (anyMember, plan, kept) in conflicts)
         {
             // Another operator may have chosen the other side while this one was reading.
-            var isUnchanged = current.Exists(now => now.Any.Group == any.Group && now.Kept?.Id == kept?.Id);
+            var isUnchanged = current.Exists(now => now.AnyMember.Group == anyMember.Group && now.Kept?.Id == kept?.Id);
             if (await ClusterCommands.TryAsync(
-                node, any, async () => isUnchanged && kept is not null ? await session.Client.KeepAsync(plan, kept, cancellation) : "its histories have changed in the meantime"))
-                resolved.Add(any.Group);
+                node, anyMember, async () => isUnchanged && kept is not null ? await session.Client.KeepAsync(plan, kept, cancellation) : "its histories have changed in the meantime"))
+                resolved.Add(anyMember.Group);
         }
 
-        if (!await session.UntilAsync(resolved, static members => members.All(static member => member.Rival is null), cancellation))
+        if (!await session.WaitUntilAsync(resolved, static members => members.All(static member => member.Rival is null), cancellation))
             throw new ToolException("the decision has been made, but has not reached all members yet; run 'mosaik status'");
         if (resolved.Count < conflicts.Count)
             throw new ToolException($"{resolved.Count} of {conflicts.Count} conflicts were resolved");
-        await errors.WriteLineAsync($"resolved {Words.Count(resolved.Count, "conflict")}");
+        await errors.WriteLineAsync($"resolved {Phrases.Count(resolved.Count, "conflict")}");
         return ExitCode.Success;
     }
 
@@ -96,14 +96,14 @@ internal static class ClusterResolveCommand
         var best = side.Members is [var first, ..] ? first : null;
         return
         [
-            conflict.Any.Title, $"{conflict.Any.Group:S}", side == conflict.Plan.Sides[0] ? Older : side == conflict.Plan.Sides[^1] ? Younger : "between", $"{side.Id:S}",
+            conflict.AnyMember.Title, $"{conflict.AnyMember.Group:S}", side == conflict.Plan.Sides[0] ? Older : side == conflict.Plan.Sides[^1] ? Younger : "between", $"{side.Id:S}",
             best?.History is { CreatedAt: > 0 } history ? DateTimeOffset.FromUnixTimeMilliseconds(history.CreatedAt).ToString("u", CultureInfo.InvariantCulture) : "-",
             best is null ? "-" : $"{best.Log.Index}",
-            best is null ? "unreachable" : best.Has(MemberFacts.IsFenced) ? "fenced" : best.Has(MemberFacts.HasLeader) ? "serving" : "no leader",
-            string.Join(',', side.Members.Select(member => session.NameOf(member.Node)).Order(Words.Order).DefaultIfEmpty("-")),
+            best is null ? "unreachable" : best.Has(MemberReportFlags.IsFenced) ? "fenced" : best.Has(MemberReportFlags.HasLeader) ? "serving" : "no leader",
+            string.Join(',', side.Members.Select(member => session.NameOf(member.Node)).Order(Phrases.NaturalOrder).DefaultIfEmpty("-")),
             conflict.Kept is null ? "-" : side == conflict.Kept ? "keep" : "discard",
         ];
     }
 
-    private sealed record Conflict(MemberReport Any, ConflictPlan Plan, ConflictSide? Kept);
+    private sealed record Conflict(MemberReport AnyMember, ConflictPlan Plan, ConflictSide? Kept);
 }

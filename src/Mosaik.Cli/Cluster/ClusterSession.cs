@@ -15,7 +15,7 @@ namespace Mosaik.Cli.Cluster;
 internal sealed class ClusterSession(Node node, TimeSpan wait, UniqueId? secret, GroupKey? groupKey) : IAsyncDisposable
 {
     private readonly Watcher _watcher = node.Network.Monitor.Watch(new WatchSettings { Interval = TimeSpan.FromMilliseconds(200) });
-    private PeerId[] _mute = [];
+    private PeerId[] _unresponsive = [];
 
     public Node Node => node;
 
@@ -24,22 +24,22 @@ internal sealed class ClusterSession(Node node, TimeSpan wait, UniqueId? secret,
 
     public ClusterClient Client => field ??= new ClusterClient(node.Network.Local, KeyOf);
 
-    public string NameOf(PeerId peer) => _watcher.Picture.NameOf(peer);
+    public string NameOf(PeerId peer) => _watcher.Overview.NameOf(peer);
 
     /// <summary>Whether the text is the name of a node, or at least six digits of its id.</summary>
-    public bool IsNamed(PeerId peer, string word) => NameOf(peer) == word || (word.Length >= 6 && $"{peer}".StartsWith(word, StringComparison.OrdinalIgnoreCase));
+    public bool IsNamed(PeerId peer, string text) => NameOf(peer) == text || (text.Length >= 6 && $"{peer}".StartsWith(text, StringComparison.OrdinalIgnoreCase));
 
     /// <summary>Returns the reports of each group that has this name or id, or of all groups.</summary>
     public async Task<List<MemberReport[]>> SurveyAsync(string? group, CancellationToken cancellation)
     {
-        var picture = await WatchOptions.SettleAsync(node, _watcher, wait, cancellation);
-        Running = [.. picture.Nodes.Where(peer => peer.State != NodeState.Silent && peer.Id != node.Network.Local.Id).Select(static peer => peer.Id)];
+        var overview = await WatchOptions.SettleAsync(node, _watcher, wait, cancellation);
+        Running = [.. overview.Nodes.Where(peer => peer.State != NodeState.Unresponsive && peer.Id != node.Network.Local.Id).Select(static peer => peer.Id)];
         var answers = await Task.WhenAll(Running.Select(TrySurveyAsync));
-        _mute = [.. Running.Where((_, i) => answers[i] is null)];
-        if (_mute.Length == Running.Length)
+        _unresponsive = [.. Running.Where((_, i) => answers[i] is null)];
+        if (_unresponsive.Length == Running.Length)
             throw new ToolException("no node has answered; the nodes must be reachable, run a version with 'mosaik cluster', and have SharesStatus enabled");
         var groups = answers.SelectMany(static answer => answer ?? []).GroupBy(static member => member.Group)
-            .Where(members => group is null || GroupWord.Begins(members.Key, group) || members.Any(member => member.Name == group || member.Store == StoreId.From(group)))
+            .Where(members => group is null || GroupIdPrefix.Matches(members.Key, group) || members.Any(member => member.Name == group || member.Store == StoreId.From(group)))
             .Select(static members => members.ToArray()).OrderBy(static members => members[0].Title, StringComparer.Ordinal).ToList();
         return groups.Count > 0 || group is null ? groups : throw new ToolException($"no running node has a group '{group}' with the safety mode Majority or Strict");
 
@@ -57,12 +57,12 @@ internal sealed class ClusterSession(Node node, TimeSpan wait, UniqueId? secret,
     }
 
     /// <summary>Waits until the members of some groups report the effect of a request. Returns false if they do not in time.</summary>
-    public async Task<bool> UntilAsync(List<GroupId> groups, Func<MemberReport[], bool> isDone, CancellationToken cancellation)
+    public async Task<bool> WaitUntilAsync(List<GroupId> groups, Func<MemberReport[], bool> isDone, CancellationToken cancellation)
     {
-        var began = TimeProvider.System.GetTimestamp();
+        var startedAt = TimeProvider.System.GetTimestamp();
         while ((await SurveyAsync(null, cancellation)).Count(members => groups.Contains(members[0].Group) && isDone(members)) < groups.Count)
         {
-            if (TimeProvider.System.GetElapsedTime(began) > wait)
+            if (TimeProvider.System.GetElapsedTime(startedAt) > wait)
                 return false;
             await _watcher.NextAsync(cancellation);
         }
@@ -71,16 +71,16 @@ internal sealed class ClusterSession(Node node, TimeSpan wait, UniqueId? secret,
     }
 
     /// <summary>Returns the reason why this command must not change a group, or null if it may.</summary>
-    public string? ObstacleOf(MemberReport member)
+    public string? BlockerOf(MemberReport member)
     {
-        if (member.Has(MemberFacts.NeedsTicket))
+        if (member.Has(MemberReportFlags.NeedsTicket))
             return "it admits only nodes with a ticket, so stop its members and use 'mosaik group recover'";
         if (member.KeyCheck is not null && KeyOf(member) is null)
             return "its secret is missing or wrong; pass --collection-secret-file or --group-key-file";
 
         // An unresponsive member may have a quorum or later writes, and an earlier version would not adopt the new history.
-        return node.Network.Discovery.Catalog.PeersOf(member.Group).FirstOrDefault(peer => _mute.Contains(peer.Id)) is { } mute
-            ? $"its member {NameOf(mute.Id)} is running, but is unreachable, has an earlier version or has SharesStatus disabled; correct that, or stop it"
+        return node.Network.Discovery.Catalog.PeersOf(member.Group).FirstOrDefault(peer => _unresponsive.Contains(peer.Id)) is { } unresponsive
+            ? $"its member {NameOf(unresponsive.Id)} is running, but is unreachable, has an earlier version or has SharesStatus disabled; correct that, or stop it"
             : null;
     }
 

@@ -22,9 +22,9 @@ internal static class StaleExport
         var (parsed, from) = (session.Node.Parsed, session.Node.Parsed.GetValue(From));
         var members = (await session.SurveyAsync(name, cancellation)).SelectMany(static group => group)
             .Where(member => from is null || session.IsNamed(member.Node, from)).ToList();
-        if (from is null && members.Exists(static member => member.Has(MemberFacts.HasLeader)))
+        if (from is null && members.Exists(static member => member.Has(MemberReportFlags.HasLeader)))
             return false;
-        var holders = MemberReport.Holders(members);
+        var holders = MemberReport.WithData(members);
         if (holders.MaxBy(static member => member.Committed) is not { } source)
             throw new ToolException($"no running node{(from is null ? "" : $" named '{from}'")} has a copy of '{name}'");
         if (holders.Exists(member => member.Group != source.Group))
@@ -38,7 +38,7 @@ internal static class StaleExport
         if (CollectionShape.Parse(content.Description, static type => new RawType(type)) is not { } shape || shape.Kind != kind
             || items.Exists(item => item.Parts.Length != shape.Types.Length))
             throw new ToolException($"'{name}' is a {content.Description}, which this command cannot export");
-        shape.Describe(LayoutRecord.Parse(content.Layout));
+        shape.ApplyLayout(LayoutRecord.Parse(content.Layout));
         await parsed.InvocationConfiguration.Error.WriteLineAsync(
             $"warning: the data may be stale. It is the copy on {session.NameOf(source.Node)}, which has applied {source.Committed} of its {source.Log.Index} log entries, "
             + "and no leader has confirmed it");

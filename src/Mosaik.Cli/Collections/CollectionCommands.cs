@@ -24,18 +24,18 @@ internal static class CollectionCommands
         "The collection secret, if the members use one (CollectionOptions.Secret). Default: none.");
 
     // Floats cannot be keys: equal numbers have several encodings, NaN equals nothing, and their order differs between implementations.
-    private const string NoKey = "f64";
+    private const string FloatType = "f64";
 
     private static readonly Option<string> Key = TypeOption(
-        "--key", "-k", "The type of the collection's keys. Default: the members' type, or string if they do not announce it.", "string", NoKey);
+        "--key", "-k", "The type of the collection's keys. Default: the members' type, or string if they do not announce it.", "string", FloatType);
 
     private static readonly Option<string> Value = TypeOption(
         "--value", "-V", "The type of the collection's values or elements. Default: the members' type, or string if they do not announce it.", "string");
 
     private static readonly Option<string> Priority = TypeOption(
-        "--priority", "-P", "The type of the queue's priorities. Default: the members' type, or u64 if they do not announce it.", "u64", NoKey);
+        "--priority", "-P", "The type of the queue's priorities. Default: the members' type, or u64 if they do not announce it.", "u64", FloatType);
 
-    private static readonly Option<Safety?> HowSafe = new("--safety")
+    private static readonly Option<Safety?> SafetyOption = new("--safety")
     {
         HelpName = "available|majority:N[:MEMBERS]|strict:ID,ID",
         Description = "The safety mode of the collection, which must match that of its members. "
@@ -72,7 +72,7 @@ internal static class CollectionCommands
     private static readonly Verb Import = new("import", "Adds the items of a JSON Lines file, after checking all of its lines.", [])
     {
         Writes = true,
-        File = GroupCommands.Word("FILE", "A file with one JSON object per line, as 'export' writes it, or - for stdin."),
+        File = GroupCommands.NonEmptyArgument("FILE", "A file with one JSON object per line, as 'export' writes it, or - for stdin."),
     };
 
     /// <summary>Creates one command per kind of collection.</summary>
@@ -106,15 +106,15 @@ internal static class CollectionCommands
             new("remove", "Removes a key.", ["KEY"]) { Writes = true }, Dump, Watch);
     }
 
-    private static Command Create(string kind, string description, Option[] own, params Verb[] verbs)
+    private static Command Create(string kind, string description, Option[] kindOptions, params Verb[] verbs)
     {
         var command = new Command(kind, description);
         foreach (var verb in (Verb[])[.. verbs, Export, Import])
-            command.Subcommands.Add(Create(kind, own, verb));
+            command.Subcommands.Add(Create(kind, kindOptions, verb));
         return command;
     }
 
-    private static Command Create(string kind, Option[] own, Verb verb)
+    private static Command Create(string kind, Option[] kindOptions, Verb verb)
     {
         Argument<string>[] arguments = [.. verb.Arguments.Select(static name => new Argument<string>(name))];
         var command = new Command(verb.Name, verb.Description) { Name };
@@ -122,7 +122,7 @@ internal static class CollectionCommands
             command.Arguments.Add(argument);
         if (verb.File is { } file)
             command.Arguments.Add(file);
-        foreach (var option in (Option[])[NodeOptions.Network, .. own, HowSafe, Wait, Member])
+        foreach (var option in (Option[])[NodeOptions.Network, .. kindOptions, SafetyOption, Wait, Member])
             command.Options.Add(option);
         if (kind == "table" && verb.Name is "set" or "dump" or "export")
             command.Options.Add(verb.Writes ? Ttl : Prefix);
@@ -134,18 +134,18 @@ internal static class CollectionCommands
         {
             if (result.GetResult(StaleExport.From) is not null && (result.GetResult(Prefix) is not null || result.GetResult(Member) is { Implicit: false }))
                 result.AddError("--from cannot be used with --prefix or --member");
-            if (kind == "set" && TypeOf(result, "ELEMENT")?.Name == NoKey)
+            if (kind == "set" && TypeOf(result, "ELEMENT")?.Name == FloatType)
                 result.AddError(
-                    $"--value {NoKey} is not supported for the elements of a set; use an integer type or string");
+                    $"--value {FloatType} is not supported for the elements of a set; use an integer type or string");
             foreach (var argument in arguments)
             {
-                if (result.GetResult(argument)?.Tokens is [var token] && TypeOf(result, argument.Name)?.WhyNot(token.Value) is { } problem)
+                if (result.GetResult(argument)?.Tokens is [var token] && TypeOf(result, argument.Name)?.Validate(token.Value) is { } problem)
                     result.AddError(problem);
             }
         });
         command.SetAction((parsed, cancellation) =>
         {
-            var settings = (parsed.GetValue(StaleExport.From) is null ? NodeSettings.Of(parsed) : NodeSettings.OfObserver(parsed)) with
+            var settings = (parsed.GetValue(StaleExport.From) is null ? NodeSettings.Of(parsed) : NodeSettings.ForObserver(parsed)) with
             {
                 ShowsAddress = parsed.GetValue(Member) || verb == Watch,
                 Goal = verb == Watch ? null
@@ -167,14 +167,14 @@ internal static class CollectionCommands
         var secret = SecretOf(parsed);
         if (parsed.GetValue(StaleExport.From) is not null && await TryExportCopyAsync(node, kind, secret, wait, cancellation).ConfigureAwait(false))
             return ExitCode.Success;
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        limit.CancelAfter(wait);
-        var (shape, safety) = await FindAsync(node, kind, title, secret, wait, limit.Token, cancellation).ConfigureAwait(false);
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        timeout.CancelAfter(wait);
+        var (shape, safety) = await FindAsync(node, kind, title, secret, wait, timeout.Token, cancellation).ConfigureAwait(false);
         var collection = Open(node, shape, safety, secret, verb);
         await using var open = collection.Reader.ConfigureAwait(false);
         try
         {
-            await collection.Reader.When.Online().WaitAsync(limit.Token).ConfigureAwait(false);
+            await collection.Reader.When.Online().WaitAsync(timeout.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
@@ -182,13 +182,13 @@ internal static class CollectionCommands
                 && await TryExportCopyAsync(node, kind, secret, wait, cancellation).ConfigureAwait(false))
                 return ExitCode.Success;
             throw new ToolException(
-                $"the {title} has no leader, or its data did not arrive within {DurationText.Of(wait)}; run 'mosaik status' to see why, or increase --wait");
+                $"the {title} has no leader, or its data did not arrive within {DurationText.Format(wait)}; run 'mosaik status' to see why, or increase --wait");
         }
 
         var layout = await collection.Reader.GetPeerLayoutAsync().ConfigureAwait(false);
-        shape.Describe(layout);
-        collection.Describe(layout);
-        var (visit, words) = (new CollectionVisit(node, title, collection), Array.ConvertAll(arguments, a => parsed.GetRequiredValue(a)));
+        shape.ApplyLayout(layout);
+        collection.ApplyLayout(layout);
+        var (printer, values) = (new CollectionPrinter(node, title, collection), Array.ConvertAll(arguments, a => parsed.GetRequiredValue(a)));
         if (import is not null)
         {
             await collection.ImportAsync(import, cancellation).ConfigureAwait(false);
@@ -196,15 +196,15 @@ internal static class CollectionCommands
             await errors.WriteLineAsync($"imported {import.Count} {(import.Count == 1 ? "item" : "items")}{skipped}").ConfigureAwait(false);
         }
         else if (verb.Writes)
-            await collection.WriteAsync(verb.Name, words, cancellation).ConfigureAwait(false);
+            await collection.WriteAsync(verb.Name, values, cancellation).ConfigureAwait(false);
         else if (verb == Watch)
-            await visit.WatchAsync(cancellation).ConfigureAwait(false);
+            await printer.WatchAsync(cancellation).ConfigureAwait(false);
         else if (verb == Export)
             ItemExport.Write(parsed, collection.ExportedRows, collection.Reader.State.Items.Count, cancellation);
         else if (verb == Dump)
-            visit.Dump();
+            printer.Dump();
         else
-            return visit.Show(words.FirstOrDefault(""));
+            return printer.Show(values.FirstOrDefault(""));
         return ExitCode.Success;
     }
 
@@ -219,38 +219,38 @@ internal static class CollectionCommands
     /// on exit.
     /// </summary>
     private static async Task<(CollectionShape Shape, Safety Safety)> FindAsync(
-        Node node, string kind, string title, UniqueId? secret, TimeSpan wait, CancellationToken limit, CancellationToken cancellation)
+        Node node, string kind, string title, UniqueId? secret, TimeSpan wait, CancellationToken timeout, CancellationToken cancellation)
     {
         var (parsed, known) = (node.Parsed, CollectionShape.KindOf(kind));
         var arguments = Array.ConvertAll(CollectionShape.RolesOf(known), static role => role.ToUpperInvariant());
         var assumed = new CollectionShape(known, Array.ConvertAll(arguments, a => TypeOf(parsed.CommandResult, a)!)); // a wrong name is a usage error
         if (kind == "table" && parsed.GetResult(Value) is not { Implicit: false })
             assumed.Types[^1] = new RawType(DatumFormat.Json().WireName!); // only postcard has no name
-        if (kind == "table" && parsed.GetValue(Member) && parsed.GetValue(HowSafe)?.Digest is null)
+        if (kind == "table" && parsed.GetValue(Member) && parsed.GetValue(SafetyOption)?.Digest is null)
             throw new UsageException("a table needs a quorum; with --member, pass --safety majority:N, where N is the number of replicas");
         if (parsed.GetValue(Member))
-            return (assumed, parsed.GetValue(HowSafe) ?? Safety.Available);
+            return (assumed, parsed.GetValue(SafetyOption) ?? Safety.Available);
         var isGiven = Array.ConvertAll(arguments, a => parsed.GetResult(OptionOf(a).Option) is { Implicit: false });
         var search = new CollectionSearch(node, parsed.GetRequiredValue(Name), assumed, isGiven)
         {
-            Safety = parsed.GetValue(HowSafe),
+            Safety = parsed.GetValue(SafetyOption),
             Secret = secret,
             Capacity = parsed.GetValue(Capacity) ?? ulong.MaxValue,
         };
         try
         {
-            return await search.FindAsync(limit).ConfigureAwait(false);
+            return await search.FindAsync(timeout).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
             if (node.Settings.BootstrapPeers.Count > 0 && node.Network.Discovery.Catalog.PeersCount == 0)
-                throw await PeerInquiry.NobodyFoundAsync(node, wait, cancellation).ConfigureAwait(false);
+                throw await SeedDiagnostics.NoPeersErrorAsync(node, wait, cancellation).ConfigureAwait(false);
             if (search.Mismatch?.StartsWith("work-queue", StringComparison.Ordinal) == true)
                 throw new ToolException($"the members do not have the {title}, but a work queue of that name; use 'mosaik jobs'");
             throw new ToolException(search.Mismatch is { } other
                 ? $"the members do not have the {title}, but a {other}; check the command and its options (--key, --value, --safety, --capacity). "
                     + "Collections with tickets, custom Sync options or a priority comparer are not supported"
-                : $"no member of the {title} was found within {DurationText.Of(wait)}; check --peer, "
+                : $"no member of the {title} was found within {DurationText.Format(wait)}; check --peer, "
                     + "and that the types and options (--key, --value, --safety, …) match those of the members. "
                     + "To create the collection, run 'watch --member'");
         }
@@ -289,8 +289,8 @@ internal static class CollectionCommands
     /// <summary>Returns the type of an argument, or null for an unknown type name, which the parser reports.</summary>
     private static TextType? TypeOf(CommandResult result, string argument)
     {
-        var (option, otherwise) = OptionOf(argument);
-        return argument == "INDEX" ? TextType.Position : TextType.Find(result.GetResult(option)?.Tokens is [var name] ? name.Value : otherwise);
+        var (option, defaultType) = OptionOf(argument);
+        return argument == "INDEX" ? TextType.Position : TextType.Find(result.GetResult(option)?.Tokens is [var name] ? name.Value : defaultType);
     }
 
     private static Safety? ParseSafety(ArgumentResult result)
@@ -306,9 +306,9 @@ internal static class CollectionCommands
         }
     }
 
-    private static Option<string> TypeOption(string name, string alias, string description, string otherwise, params string[] except)
+    private static Option<string> TypeOption(string name, string alias, string description, string defaultType, params string[] except)
     {
-        var option = new Option<string>(name, alias) { Description = description, DefaultValueFactory = _ => otherwise };
+        var option = new Option<string>(name, alias) { Description = description, DefaultValueFactory = _ => defaultType };
         option.AcceptOnlyFromAmong([.. TextType.Names.Except(except, StringComparer.Ordinal)]);
         return option;
     }

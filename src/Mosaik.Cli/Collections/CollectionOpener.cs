@@ -22,28 +22,28 @@ internal sealed record CollectionOpener(
 
     public TextCollection Open(CollectionShape shape) => shape.Types switch
     {
-        [var key, var value] => key.Then(new MapKey(this, value, shape.Kind == CollectionKind.Table)),
-        [var priority, var key, var value] => priority.Then(new QueuePriority(this, key, value)),
-        var types => types[0].Then(new Element(this, shape.Kind.Name)),
+        [var key, var value] => key.Accept(new MapKey(this, value, shape.Kind == CollectionKind.Table)),
+        [var priority, var key, var value] => priority.Accept(new QueuePriority(this, key, value)),
+        var types => types[0].Accept(new Element(this, shape.Kind.Name)),
     };
 
-    private sealed record MapKey(CollectionOpener Opener, TextType Value, bool IsTable) : ITypeStep
+    private sealed record MapKey(CollectionOpener Opener, TextType Value, bool IsTable) : ITextTypeVisitor
     {
-        public TextCollection Take<T>(TextType<T> type)
-            where T : notnull => Value.Then(IsTable ? new TableValue<T>(Opener, type) : new MapValue<T>(Opener, type));
+        public TextCollection Visit<T>(TextType<T> type)
+            where T : notnull => Value.Accept(IsTable ? new TableValue<T>(Opener, type) : new MapValue<T>(Opener, type));
     }
 
-    private sealed record TableValue<TKey>(CollectionOpener Opener, TextType<TKey> Key) : ITypeStep
+    private sealed record TableValue<TKey>(CollectionOpener Opener, TextType<TKey> Key) : ITextTypeVisitor
         where TKey : notnull
     {
-        public TextCollection Take<T>(TextType<T> type)
+        public TextCollection Visit<T>(TextType<T> type)
             where T : notnull => new TextTableRows<TKey, T>(Opener.Collections.Table<TKey, T>(Opener.Name, Opener.Options), Key, type, Opener);
     }
 
-    private sealed record MapValue<TKey>(CollectionOpener Opener, TextType<TKey> Key) : ITypeStep
+    private sealed record MapValue<TKey>(CollectionOpener Opener, TextType<TKey> Key) : ITextTypeVisitor
         where TKey : notnull
     {
-        public TextCollection Take<T>(TextType<T> type)
+        public TextCollection Visit<T>(TextType<T> type)
             where T : notnull => new TextMap<TKey, T>(
             Opener.IsWriter
                 ? Opener.Collections.Map<TKey, T>(Opener.Name, Opener.Options)
@@ -51,24 +51,24 @@ internal sealed record CollectionOpener(
             Key, type);
     }
 
-    private sealed record QueuePriority(CollectionOpener Opener, TextType Key, TextType Value) : ITypeStep
+    private sealed record QueuePriority(CollectionOpener Opener, TextType Key, TextType Value) : ITextTypeVisitor
     {
-        public TextCollection Take<T>(TextType<T> type)
-            where T : notnull => Key.Then(new QueueKey<T>(Opener, type, Value));
+        public TextCollection Visit<T>(TextType<T> type)
+            where T : notnull => Key.Accept(new QueueKey<T>(Opener, type, Value));
     }
 
-    private sealed record QueueKey<TPriority>(CollectionOpener Opener, TextType<TPriority> Priority, TextType Value) : ITypeStep
+    private sealed record QueueKey<TPriority>(CollectionOpener Opener, TextType<TPriority> Priority, TextType Value) : ITextTypeVisitor
         where TPriority : notnull
     {
-        public TextCollection Take<T>(TextType<T> type)
-            where T : notnull => Value.Then(new QueueValue<TPriority, T>(Opener, Priority, type));
+        public TextCollection Visit<T>(TextType<T> type)
+            where T : notnull => Value.Accept(new QueueValue<TPriority, T>(Opener, Priority, type));
     }
 
-    private sealed record QueueValue<TPriority, TKey>(CollectionOpener Opener, TextType<TPriority> Priority, TextType<TKey> Key) : ITypeStep
+    private sealed record QueueValue<TPriority, TKey>(CollectionOpener Opener, TextType<TPriority> Priority, TextType<TKey> Key) : ITextTypeVisitor
         where TPriority : notnull
         where TKey : notnull
     {
-        public TextCollection Take<T>(TextType<T> type)
+        public TextCollection Visit<T>(TextType<T> type)
             where T : notnull => new TextQueue<TPriority, TKey, T>(
             Opener.IsWriter
                 ? Opener.Collections.PriorityQueue<TPriority, TKey, T>(Opener.Name, Opener.Capacity, Opener.Options)
@@ -76,9 +76,9 @@ internal sealed record CollectionOpener(
             Priority, Key, type);
     }
 
-    private sealed record Element(CollectionOpener Opener, string Kind) : ITypeStep
+    private sealed record Element(CollectionOpener Opener, string Kind) : ITextTypeVisitor
     {
-        public TextCollection Take<T>(TextType<T> type)
+        public TextCollection Visit<T>(TextType<T> type)
             where T : notnull
         {
             var (collections, name, options) = (Opener.Collections, Opener.Name, Opener.Options);

@@ -52,11 +52,11 @@ internal sealed class CollectionSearch(Node node, string name, CollectionShape a
 
         context.Definitions.Peers.Refresh(() => context.Discovery.Driver.State);
         List<(GroupId Id, CollectionShape Shape, Safety Safety)> found = [];
-        foreach (var group in context.Definitions.Peers.Find(definition, infers: true).DistinctBy(static group => (group.Id, group.Facts, group.Description)))
+        foreach (var group in context.Definitions.Peers.Find(definition, includeInferred: true).DistinctBy(static group => (group.Id, group.Facts, group.Description)))
         {
             if (!group.Has(SightingFacts.Bootstrapped) || group.Has(SightingFacts.Suspended))
                 continue;
-            var shape = CollectionShape.Parse(group.Description, TextType.OfWireName) ?? assumed;
+            var shape = CollectionShape.Parse(group.Description, TextType.FromWireName) ?? assumed;
             if ((group.Safety ?? Safety) is { } safety && Accepts(shape, safety) && GroupIdentity.WithSafety(BaseIdOf(shape), safety) == group.Id)
                 found.Add((group.Id, shape, safety));
             else
@@ -66,7 +66,7 @@ internal sealed class CollectionSearch(Node node, string name, CollectionShape a
         return found.DistinctBy(static group => group.Id).ToList() switch
         {
             [] => null,
-            [var (id, shape, safety)] => (Supported(shape, catalog, id), safety),
+            [var (id, shape, safety)] => (EnsureSupported(shape, catalog, id), safety),
             _ => throw new ToolException($"the members have several collections named '{name}'; choose one with --key, --value or --safety"),
         };
     }
@@ -76,12 +76,12 @@ internal sealed class CollectionSearch(Node node, string name, CollectionShape a
         shape.Kind == assumed.Kind && (Safety is null || Safety.GetType() == safety.GetType())
         && Enumerable.Range(0, isGiven.Length).All(i => !isGiven[i] || shape.Types[i] == assumed.Types[i]);
 
-    private CollectionShape Supported(CollectionShape shape, Catalog catalog, GroupId id)
+    private CollectionShape EnsureSupported(CollectionShape shape, Catalog catalog, GroupId id)
     {
         // The command's node is a replica, so it has to order and compare exactly as the members do.
         if (shape.Kind == CollectionKind.PriorityQueue && shape.Types[0] is RawType priority)
             throw new ToolException($"the priorities of the queue '{name}' are of type {priority.Name}; only string, bool and integer priorities are supported");
-        if (!shape.IsPlain && catalog.Peers.Any(peer => peer.Groups.Contains(id) && catalog.GetSigned(peer.Id)?.Entry.IsPlain == true))
+        if (!shape.HasOnlyBuiltInTypes && catalog.Peers.Any(peer => peer.Groups.Contains(id) && catalog.GetSigned(peer.Id)?.Entry.IsPlain == true))
             throw new ToolException($"'{name}' has Rust members, so only the types that --key and --value list are supported");
         return shape;
     }

@@ -22,7 +22,7 @@ internal sealed record CollectionShape(CollectionKind Kind, TextType[] Types)
     public string[] WireNames => Array.ConvertAll(Types, static type => type.WireName);
 
     /// <summary>Whether all types are built into the CLI.</summary>
-    public bool IsPlain => !Array.Exists(Types, static type => type is RawType);
+    public bool HasOnlyBuiltInTypes => !Array.Exists(Types, static type => type is RawType);
 
     /// <summary>The kind that a command works on.</summary>
     public static CollectionKind KindOf(string command) => command == "queue" ? CollectionKind.PriorityQueue : Kinds.First(kind => kind.Name == command);
@@ -45,11 +45,11 @@ internal sealed record CollectionShape(CollectionKind Kind, TextType[] Types)
 
     /// <summary>Converts the encoded parts of an item for an export. All types must be a <see cref="RawType"/>.</summary>
     public TextRow RowOf(Func<int, byte[]> part, long expiresAt) => new(
-        [.. Types.Cast<RawType>().Select((type, i) => type.Show(Kind == CollectionKind.Vec ? "element" : Roles[i], new(part(i)))), .. TextPart.ExpiryOf(expiresAt)]);
+        [.. Types.Cast<RawType>().Select((type, i) => type.ToField(Kind == CollectionKind.Vec ? "element" : Roles[i], new(part(i)))), .. TextField.ExpiryOf(expiresAt)]);
 
     /// <summary>Sets the JSON conversion of each application-defined type.</summary>
     /// <param name="layout">The layout of the collection; null if it has none.</param>
-    public void Describe(Layout? layout)
+    public void ApplyLayout(Layout? layout)
     {
         foreach (var (type, role) in Types.Zip(Roles))
             (type as RawType)?.Form = JsonForm.Of(type.WireName, role, layout);

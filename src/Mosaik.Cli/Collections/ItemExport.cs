@@ -12,7 +12,7 @@ internal static class ItemExport
     private const int BufferBytes = 256 * 1024;
 
     /// <summary>The argument that names the destination.</summary>
-    public static Argument<string> Target { get; } = GroupCommands.Word("FILE", "The file to create, which must not exist, or - for stdout.");
+    public static Argument<string> Target { get; } = GroupCommands.NonEmptyArgument("FILE", "The file to create, which must not exist, or - for stdout.");
 
     /// <summary>Writes the rows to the destination on the command line.</summary>
     /// <param name="parsed">The command line.</param>
@@ -29,7 +29,7 @@ internal static class ItemExport
             {
                 cancellation.ThrowIfCancellationRequested();
                 progress.Show(++count);
-                return $"{{{string.Join(',', row.Parts.Where(static part => part.Name != "index").Select(static part => $"\"{part.Name}\":{part.Json}"))}}}";
+                return $"{{{string.Join(',', row.Fields.Where(static part => part.Name != "index").Select(static part => $"\"{part.Name}\":{part.Json}"))}}}";
             });
             if (path != "-")
             {

@@ -108,7 +108,7 @@ internal sealed class ItemImport(string source, ReadOnlyMemory<byte> content, Te
     private List<(int Line, List<TItem> Items)> Parse<TItem>(string[] fields, Func<JsonElement, TItem> read, CancellationToken cancellation)
     {
         List<(int Line, List<TItem> Items)> batches = [];
-        var (number, room) = (0, 0);
+        var (number, bytesLeft) = (0, 0);
         foreach (var range in content.Span.Split(content.Span.Contains((byte)'\n') ? (byte)'\n' : (byte)'\r'))
         {
             cancellation.ThrowIfCancellationRequested();
@@ -116,10 +116,10 @@ internal sealed class ItemImport(string source, ReadOnlyMemory<byte> content, Te
             number++;
             if (!line.Span.ContainsAnyExcept(" \t\r"u8))
                 continue;
-            if ((room -= line.Length) < 0)
+            if ((bytesLeft -= line.Length) < 0)
             {
                 batches.Add((number, []));
-                room = BatchBytes - line.Length;
+                bytesLeft = BatchBytes - line.Length;
             }
 
             try

@@ -33,16 +33,16 @@ internal sealed class RawType(string wireName) : TextType<RawBytes>(wireName, wi
     }
 
     /// <inheritdoc/>
-    public override TextPart Show(string field, RawBytes value)
+    public override TextField ToField(string field, RawBytes value)
     {
         if (Form.ToJson(value.Bytes) is not { } json)
         {
             var bytes = Convert.ToBase64String(value.Bytes.Span);
-            return new TextPart(field + Base64Suffix, Base64Prefix + bytes, $"\"{bytes}\"") { IsStructured = true };
+            return new TextField(field + Base64Suffix, Base64Prefix + bytes, $"\"{bytes}\"") { IsStructured = true };
         }
 
         using var text = Form.IsText ? JsonText.Parse(json) : null;
-        return new TextPart(field, text is null ? json : JsonText.Unquote(text.RootElement), json) { IsStructured = true };
+        return new TextField(field, text is null ? json : JsonText.Unquote(text.RootElement), json) { IsStructured = true };
     }
 
     /// <inheritdoc/>

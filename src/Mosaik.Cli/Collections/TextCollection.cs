@@ -16,7 +16,7 @@ internal abstract class TextCollection(CollectionReader reader)
     public virtual IEnumerable<TextRow> ExportedRows => Rows;
 
     /// <summary>Receives the layout of the members' types, once the collection is online.</summary>
-    public virtual void Describe(Layout? layout)
+    public virtual void ApplyLayout(Layout? layout)
     {
         // Only a table needs more than the JSON forms of its types.
     }
@@ -35,13 +35,13 @@ internal abstract class TextCollection(CollectionReader reader)
 }
 
 /// <summary>An item of a collection, formatted for output.</summary>
-internal sealed record TextRow(params TextPart[] Parts);
+internal sealed record TextRow(params TextField[] Fields);
 
 /// <summary>One field of an item.</summary>
 /// <param name="Name">The name of the field.</param>
 /// <param name="Text">The human-readable value.</param>
 /// <param name="Json">The value in an export.</param>
-internal sealed record TextPart(string Name, string Text, string Json)
+internal sealed record TextField(string Name, string Text, string Json)
 {
     /// <summary>The name of the field with the expiration time of a row.</summary>
     public const string Expiry = "expiresAt";
@@ -50,10 +50,10 @@ internal sealed record TextPart(string Name, string Text, string Json)
     public bool IsStructured { get; init; }
 
     /// <summary>Returns the expiration field of a table row, or no field if the row never expires.</summary>
-    public static TextPart[] ExpiryOf(TableItem row) => row.Owner != 0 ? [new("ephemeral", "ephemeral", "true") { IsStructured = true }] : ExpiryOf(row.ExpiresAt);
+    public static TextField[] ExpiryOf(TableItem row) => row.Owner != 0 ? [new("ephemeral", "ephemeral", "true") { IsStructured = true }] : ExpiryOf(row.ExpiresAt);
 
     /// <summary>Returns the expiration field for a Unix time in milliseconds, where 0 means never.</summary>
-    public static TextPart[] ExpiryOf(long expiresAt)
+    public static TextField[] ExpiryOf(long expiresAt)
     {
         var time = DateTimeOffset.FromUnixTimeMilliseconds(expiresAt).ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture);
         return expiresAt != 0 ? [new(Expiry, time, $"\"{time}\"")] : [];
@@ -65,5 +65,5 @@ internal sealed record TextPart(string Name, string Text, string Json)
 /// <param name="Row">The new item, or the last value of a removed item.</param>
 internal sealed record TextChange(string Kind, TextRow Row)
 {
-    public static TextChange Of(bool isNew, bool isThere, TextRow row) => new(isNew ? "added" : isThere ? "changed" : "removed", row);
+    public static TextChange Of(bool isNew, bool exists, TextRow row) => new(isNew ? "added" : exists ? "changed" : "removed", row);
 }

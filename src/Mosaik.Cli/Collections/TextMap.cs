@@ -39,5 +39,5 @@ internal sealed class TextMap<TKey, TValue>(MapReader<TKey, TValue> map, TextTyp
         }
     }
 
-    private TextRow Row(TKey key, TValue value) => new(keys.Show("key", key), values.Show("value", value));
+    private TextRow Row(TKey key, TValue value) => new(keys.ToField("key", key), values.ToField("value", value));
 }

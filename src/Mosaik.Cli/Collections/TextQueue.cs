@@ -39,5 +39,5 @@ internal sealed class TextQueue<TPriority, TKey, TValue>(
     }
 
     private TextRow Row(PriorityEntry<TPriority, TKey, TValue> entry) =>
-        new(priorities.Show("priority", entry.Priority), keys.Show("key", entry.Key), values.Show("value", entry.Value));
+        new(priorities.ToField("priority", entry.Priority), keys.ToField("key", entry.Key), values.ToField("value", entry.Value));
 }

@@ -31,5 +31,5 @@ internal sealed class TextSet<T>(SetReader<T> set, TextType<T> elements) : TextC
         }
     }
 
-    private TextRow Row(T element) => new(elements.Show("element", element));
+    private TextRow Row(T element) => new(elements.ToField("element", element));
 }

@@ -17,7 +17,7 @@ internal sealed class TextTableRows<TKey, TValue>(Table<TKey, TValue> table, Tex
     public override IEnumerable<TextRow> Rows => Selected.Select(Row);
 
     public override IEnumerable<TextRow> ExportedRows => Selected.Where(static row => !row.IsEphemeral)
-        .Select(row => new TextRow([keys.Show("key", row.Key), values.Show("value", row.Value), .. TextPart.ExpiryOf(row.Item)]));
+        .Select(row => new TextRow([keys.ToField("key", row.Key), values.ToField("value", row.Value), .. TextField.ExpiryOf(row.Item)]));
 
     private TableSnapshot<TKey, TValue> Selected
     {
@@ -34,7 +34,7 @@ internal sealed class TextTableRows<TKey, TValue>(Table<TKey, TValue> table, Tex
         }
     }
 
-    public override void Describe(Layout? layout)
+    public override void ApplyLayout(Layout? layout)
     {
         if (keys is RawType)
         {
@@ -58,7 +58,7 @@ internal sealed class TextTableRows<TKey, TValue>(Table<TKey, TValue> table, Tex
     }
 
     public override Task ImportAsync(ItemImport import, CancellationToken cancellation) => import.RunAsync(
-        ["key", "value", TextPart.Expiry],
+        ["key", "value", TextField.Expiry],
         Read,
         async writes =>
         {
@@ -77,15 +77,15 @@ internal sealed class TextTableRows<TKey, TValue>(Table<TKey, TValue> table, Tex
         {
             yield return change.Row is { } row ? new TextChange("set", Row(row))
                 : change.Kind == TableChangeKind.Reset ? new TextChange("reset", new TextRow())
-                : new TextChange(change.Kind == TableChangeKind.Expired ? "expired" : "removed", new TextRow(keys.Show("key", change.Key)));
+                : new TextChange(change.Kind == TableChangeKind.Expired ? "expired" : "removed", new TextRow(keys.ToField("key", change.Key)));
         }
     }
 
     private static RowLifetime LifetimeOf(JsonElement item) =>
-        !item.TryGetProperty(TextPart.Expiry, out var json) || json.ValueKind == JsonValueKind.Null ? default
+        !item.TryGetProperty(TextField.Expiry, out var json) || json.ValueKind == JsonValueKind.Null ? default
         : json.ValueKind == JsonValueKind.String && json.TryGetDateTime(out var time) && time.Kind != DateTimeKind.Unspecified
             ? RowLifetime.Until(json.GetDateTimeOffset())
-            : throw new FormatException($"'{TextPart.Expiry}' must be a time with a zone, such as \"2030-01-31T12:00:00Z\"");
+            : throw new FormatException($"'{TextField.Expiry}' must be a time with a zone, such as \"2030-01-31T12:00:00Z\"");
 
     private TKey Parse(string text)
     {
@@ -117,6 +117,6 @@ internal sealed class TextTableRows<TKey, TValue>(Table<TKey, TValue> table, Tex
     private TextRow Row(TableRow<TKey, TValue> row)
     {
         var revision = row.Revision.Value.ToString(CultureInfo.InvariantCulture);
-        return new([keys.Show("key", row.Key), values.Show("value", row.Value), new("revision", revision, revision) { IsStructured = true }, .. TextPart.ExpiryOf(row.Item)]);
+        return new([keys.ToField("key", row.Key), values.ToField("value", row.Value), new("revision", revision, revision) { IsStructured = true }, .. TextField.ExpiryOf(row.Item)]);
     }
 }

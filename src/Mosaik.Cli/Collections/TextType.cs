@@ -9,20 +9,20 @@ internal abstract class TextType(string name, string wireName)
 {
     private static readonly TextType[] All =
     [
-        new PlainType<string>("string", "any text", static text => text, static value => value),
-        Whole<ulong>("u64"),
-        Whole<long>("i64"),
-        Whole<uint>("u32"),
-        Whole<int>("i32"),
-        new PlainType<double>(
+        new BuiltInType<string>("string", "any text", static text => text, static value => value),
+        Integer<ulong>("u64"),
+        Integer<long>("i64"),
+        Integer<uint>("u32"),
+        Integer<int>("i32"),
+        new BuiltInType<double>(
             "f64", "a number such as 3812.5",
             static text => double.TryParse(text, NumberStyles.Float, CultureInfo.InvariantCulture, out var value) ? value : null, Format),
-        new PlainType<bool>(
+        new BuiltInType<bool>(
             "bool", "true or false", static text => bool.TryParse(text, out var value) ? value : null, static value => value ? "true" : "false"),
     ];
 
     /// <summary>The type of a list index.</summary>
-    public static PlainType<long> Position { get; } = new(
+    public static BuiltInType<long> Position { get; } = new(
         "index", "a non-negative integer",
         static text => long.TryParse(text, CultureInfo.InvariantCulture, out var value) && value >= 0 ? value : null, Format);
 
@@ -35,7 +35,7 @@ internal abstract class TextType(string name, string wireName)
     /// <summary>The name in the identity of a collection.</summary>
     public string WireName => wireName;
 
-    public static TextType OfWireName(string wireName) => Array.Find(All, type => type.WireName == wireName) ?? new RawType(wireName);
+    public static TextType FromWireName(string wireName) => Array.Find(All, type => type.WireName == wireName) ?? new RawType(wireName);
 
     /// <summary>Returns the built-in type with this name, or null.</summary>
     public static TextType? Find(string name) => Array.Find(All, type => type.Name == name);
@@ -43,12 +43,12 @@ internal abstract class TextType(string name, string wireName)
     /// <summary>
     /// Returns why the text is not a valid value. Returns null if it is valid, or if checking it requires the open collection.
     /// </summary>
-    public virtual string? WhyNot(string text) => null;
+    public virtual string? Validate(string text) => null;
 
     /// <summary>Calls the visitor with this type as its generic argument.</summary>
-    public abstract TextCollection Then(ITypeStep step);
+    public abstract TextCollection Accept(ITextTypeVisitor visitor);
 
-    private static PlainType<T> Whole<T>(string name)
+    private static BuiltInType<T> Integer<T>(string name)
         where T : struct, IBinaryInteger<T>, IMinMaxValue<T> => new(
         name, string.Create(CultureInfo.InvariantCulture, $"an integer from {T.MinValue} to {T.MaxValue}"),
         static text => T.TryParse(text, CultureInfo.InvariantCulture, out var value) ? value : null, Format);
@@ -68,7 +68,7 @@ internal abstract class TextType<T>(string name, string wireName) : TextType(nam
     public abstract T Parse(string text);
 
     /// <summary>Formats a value as a field of an item.</summary>
-    public abstract TextPart Show(string field, T value);
+    public abstract TextField ToField(string field, T value);
 
     /// <summary>Reads a field of an imported item.</summary>
     /// <exception cref="FormatException">The field is missing, or is not a value of the type.</exception>
@@ -87,7 +87,7 @@ internal abstract class TextType<T>(string name, string wireName) : TextType(nam
     }
 
     /// <inheritdoc/>
-    public override TextCollection Then(ITypeStep step) => step.Take(this);
+    public override TextCollection Accept(ITextTypeVisitor visitor) => visitor.Visit(this);
 
     /// <summary>Converts JSON to a value.</summary>
     /// <exception cref="FormatException">The JSON is not a value of the type.</exception>
@@ -95,8 +95,8 @@ internal abstract class TextType<T>(string name, string wireName) : TextType(nam
 }
 
 /// <summary>Receives the static type of a <see cref="TextType"/>, to open a generic collection without reflection.</summary>
-internal interface ITypeStep
+internal interface ITextTypeVisitor
 {
-    TextCollection Take<T>(TextType<T> type)
+    TextCollection Visit<T>(TextType<T> type)
         where T : notnull;
 }

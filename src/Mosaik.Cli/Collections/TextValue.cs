@@ -49,5 +49,5 @@ internal sealed class TextValue<T>(ValueReader<T> reader, TextType<T> values) : 
         return revision;
     }
 
-    private TextRow Row(T value) => new(values.Show("value", value));
+    private TextRow Row(T value) => new(values.ToField("value", value));
 }

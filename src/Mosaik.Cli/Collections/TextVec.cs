@@ -44,5 +44,5 @@ internal sealed class TextVec<T>(VecReader<T> vec, TextType<T> elements) : TextC
     private static long IndexOf(string text) => TextType.Position.Parse(text);
 
     private TextRow Row(long index, T element) =>
-        new(TextType.Position.Show("index", index), elements.Show("element", element));
+        new(TextType.Position.ToField("index", index), elements.ToField("element", element));
 }

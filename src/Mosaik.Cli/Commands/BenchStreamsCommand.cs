@@ -15,11 +15,11 @@ internal static class BenchStreamsCommand
     private const int DefaultSize = 64;
     private const string DefaultNetwork = "mosaik-bench";
     private static readonly TimeSpan DefaultDuration = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan ResultTimeout = TimeSpan.FromSeconds(20);
     private static readonly StreamId Stream = "mosaik-bench";
 
     private static readonly Option<int?> Size = StreamOptions.Number<int>(
-        "--size", "The size of each message in bytes. Default: 64.", BenchDatum.MinLength, 16 * 1024 * 1024);
+        "--size", "The size of each message in bytes. Default: 64.", BenchMessage.MinLength, 16 * 1024 * 1024);
 
     private static readonly Option<int?> Rate = StreamOptions.Number<int>(
         "--rate", "Sends this many messages per second and measures latency. Default: as fast as the receiver reads.",
@@ -53,8 +53,8 @@ internal static class BenchStreamsCommand
         NodeOptions.RelayToken.AddTo(command);
         command.Validators.Add(static result =>
         {
-            var isAlone = result.GetResult(Receive) is not { Implicit: false } && result.GetResult(NodeOptions.Peers) is not { Tokens.Count: > 0 };
-            if (isAlone && result.GetResult(NodeOptions.Relays) is { Tokens.Count: > 0 })
+            var isLocal = result.GetResult(Receive) is not { Implicit: false } && result.GetResult(NodeOptions.Peers) is not { Tokens.Count: > 0 };
+            if (isLocal && result.GetResult(NodeOptions.Relays) is { Tokens.Count: > 0 })
                 result.AddError(
                     "--relay requires a remote receiver; start one with --receive and pass its address to --peer");
         });
@@ -87,8 +87,8 @@ internal static class BenchStreamsCommand
         var result = await new BenchReceiver(consumer).RunAsync(cancellation).ConfigureAwait(false);
 
         // If the receiver listens on loopback, the sender is on the same host and shares its clock.
-        var isOneMachine = node.Parsed.GetValue(NodeOptions.Listen) is [{ Address: var address }] && IPAddress.IsLoopback(address);
-        Console.WriteLine(node.Json ? result.ToJson(null, isOneMachine) : result.ToText(null, isOneMachine));
+        var isSameHost = node.Parsed.GetValue(NodeOptions.Listen) is [{ Address: var address }] && IPAddress.IsLoopback(address);
+        Console.WriteLine(node.Json ? result.ToJson(null, isSameHost) : result.ToText(null, isSameHost));
         return ExitCode.Success;
     }
 
@@ -117,15 +117,15 @@ internal static class BenchStreamsCommand
                 return ExitCode.Success;
             }
 
-            var answer = await receiver.StandardOutput.ReadLineAsync(cancellation).AsTask().WaitAsync(Patience, cancellation).ConfigureAwait(false)
+            var answer = await receiver.StandardOutput.ReadLineAsync(cancellation).AsTask().WaitAsync(ResultTimeout, cancellation).ConfigureAwait(false)
                 ?? throw new ToolException("the receiver failed: " + await problem.ConfigureAwait(false));
             var result = BenchResult.Parse(answer);
-            Console.WriteLine(node.Json ? result.ToJson(cpu, isOneMachine: true) : result.ToText(cpu, rate > 0));
+            Console.WriteLine(node.Json ? result.ToJson(cpu, isSameHost: true) : result.ToText(cpu, rate > 0));
             return ExitCode.Success;
         }
         catch (TimeoutException)
         {
-            throw new ToolException($"the receiver did not report a result within {DurationText.Of(Patience)}");
+            throw new ToolException($"the receiver did not report a result within {DurationText.Format(ResultTimeout)}");
         }
         finally
         {

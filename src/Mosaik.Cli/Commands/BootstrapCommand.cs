@@ -18,7 +18,7 @@ internal static class BootstrapCommand
 
     public static readonly Option<string[]> Peers = new("--peers", "--peer", "-p")
     {
-        HelpName = NodeOptions.PeerForm,
+        HelpName = NodeOptions.PeerSyntax,
         Description = NodeOptions.PeersHelp,
         CustomParser = NodeOptions.ParsePeers,
         DefaultValueFactory = _ => [],
@@ -60,7 +60,7 @@ internal static class BootstrapCommand
             if (result.GetResult(NodeOptions.Data) is not null && result.GetResult(Network) is null)
                 result.AddError("--data requires --network-id, because a data directory belongs to one network");
         });
-        command.SetAction((parsed, cancellation) => Node.RunAsync(parsed, Settings(parsed), StayAsync, cancellation));
+        command.SetAction((parsed, cancellation) => Node.RunAsync(parsed, Settings(parsed), RunAsync, cancellation));
         return command;
     }
 
@@ -90,14 +90,14 @@ internal static class BootstrapCommand
         },
         LogLevel = Verbosity.LevelOf(parsed),
         // The address must be the first line. These categories would log before it, and the startup messages repeat their information.
-        Quieter = Verbosity.IsVerbose(parsed) ? [] : ["Mosaik.Quic", "Mosaik.Networking"],
+        QuietCategories = Verbosity.IsVerbose(parsed) ? [] : ["Mosaik.Quic", "Mosaik.Networking"],
         ShowsAddress = !Verbosity.IsQuiet(parsed),
     };
 
-    private static async Task<int> StayAsync(Node node, CancellationToken cancellation)
+    private static async Task<int> RunAsync(Node node, CancellationToken cancellation)
     {
         var (network, parsed, logger) = (node.Network, node.Parsed, node.Logging.CreateLogger("Mosaik.Bootstrap"));
-        await node.AddressTold.WaitAsync(cancellation).ConfigureAwait(false);
+        await node.AddressPrinted.WaitAsync(cancellation).ConfigureAwait(false);
         if (node.Settings is { Secret: null, DataDirectory: null })
             BootstrapLog.RandomKey(logger);
         if (parsed.GetValue(Network) is null)

@@ -66,11 +66,11 @@ internal static class DhtCommand
         {
             var network = NetworkId.From(parsed.GetRequiredValue(NodeOptions.Network));
             var isShared = parsed.GetValue(Scheme) != Slots;
-            var places = await ReadAsync(network, isShared, parsed.GetValue(NodeOptions.Dht) ?? [], cancellation);
+            var entries = await ReadAsync(network, isShared, parsed.GetValue(NodeOptions.Dht) ?? [], cancellation);
             var states = parsed.GetValue(NoCheckStatus)
                 ? null
-                : await CheckAsync(network, places, parsed, cancellation);
-            Print(network, isShared, places, states);
+                : await CheckAsync(network, entries, parsed, cancellation);
+            Print(network, isShared, entries, states);
             return ExitCode.Success;
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
@@ -83,7 +83,7 @@ internal static class DhtCommand
         }
     }
 
-    private static async Task<DhtPlace[]> ReadAsync(
+    private static async Task<DhtListingEntry[]> ReadAsync(
         NetworkId network, bool isShared, IReadOnlyList<string> nodes, CancellationToken cancellation)
     {
         await using var dht = new DhtNode(new DhtOptions { BootstrapNodes = nodes });
@@ -91,15 +91,15 @@ internal static class DhtCommand
             throw new ToolException(
                 "no DHT node answers; allow outbound UDP to all ports, or give other nodes with --dht");
         return isShared
-            ? await DhtPlace.ReadSharedAsync(dht, network, cancellation)
-            : await DhtPlace.ReadSlotsAsync(dht, network, cancellation);
+            ? await DhtListingEntry.ReadSharedAsync(dht, network, cancellation)
+            : await DhtListingEntry.ReadSlotsAsync(dht, network, cancellation);
     }
 
     /// <summary>Pings all nodes concurrently from a temporary node that is not announced.</summary>
-    private static async Task<Health[]> CheckAsync(NetworkId id, DhtPlace[] places, ParseResult parsed, CancellationToken cancellation)
+    private static async Task<Health[]> CheckAsync(NetworkId id, DhtListingEntry[] entries, ParseResult parsed, CancellationToken cancellation)
     {
-        if (!Array.Exists(places, static p => p.Node is not null))
-            return new Health[places.Length];
+        if (!Array.Exists(entries, static p => p.Node is not null))
+            return new Health[entries.Length];
         var timeout = parsed.GetValue(Timeout) ?? DefaultTimeout;
         var options = new NetworkOptions
         {
@@ -107,20 +107,20 @@ internal static class DhtCommand
             RelayToken = NodeOptions.RelayTokenOf(parsed),
         };
         await using var network = await Network.StartAsync(id, options, cancellation);
-        return await Task.WhenAll(places.Select(async place =>
+        return await Task.WhenAll(entries.Select(async entry =>
         {
-            if (place.Node is not { } node)
+            if (entry.Node is not { } node)
                 return default;
-            using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-            limit.CancelAfter(timeout);
+            using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+            deadline.CancelAfter(timeout);
             try
             {
-                var answer = await PingAsync(network, node, limit.Token);
+                var answer = await PingAsync(network, node, deadline.Token);
                 return new Health(true, $"healthy (uptime: {Text(answer.Entry.Entry.UptimeAt(DateTimeOffset.UtcNow))})");
             }
             catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
             {
-                return new Health(false, $"unhealthy (no answer within {DurationText.Of(timeout)})");
+                return new Health(false, $"unhealthy (no answer within {DurationText.Format(timeout)})");
             }
             catch (MosaikException error)
             {
@@ -130,47 +130,47 @@ internal static class DhtCommand
     }
 
     /// <summary>Retries until the node responds or the token is cancelled, because a single ping times out after a few seconds.</summary>
-    private static async Task<PingResult> PingAsync(Network network, EndpointAddress node, CancellationToken limit)
+    private static async Task<PingResult> PingAsync(Network network, EndpointAddress node, CancellationToken deadline)
     {
         while (true)
         {
             try
             {
-                return await network.Discovery.PingAsync(node, limit);
+                return await network.Discovery.PingAsync(node, deadline);
             }
             catch (MosaikTimeoutException)
             {
-                limit.ThrowIfCancellationRequested();
+                deadline.ThrowIfCancellationRequested();
             }
         }
     }
 
-    private static void Print(NetworkId network, bool isShared, DhtPlace[] places, Health[]? states)
+    private static void Print(NetworkId network, bool isShared, DhtListingEntry[] entries, Health[]? states)
     {
         Console.WriteLine($"DHT bootstrap {(isShared ? "record" : "chain")} for network {network}:");
         Console.WriteLine();
-        foreach (var (number, place) in places.Index())
+        foreach (var (number, entry) in entries.Index())
         {
-            Console.WriteLine($"{number,2}: {place.Node?.Id.ToString() ?? (place.Problem is { } problem ? $"invalid ({problem})" : "empty")}");
-            if (place.Node is not { } node)
+            Console.WriteLine($"{number,2}: {entry.Node?.Id.ToString() ?? (entry.Problem is { } problem ? $"invalid ({problem})" : "empty")}");
+            if (entry.Node is not { } node)
                 continue;
-            if (place.WrittenAt is { } time)
+            if (entry.WrittenAt is { } time)
                 Console.WriteLine($"      timestamp: {time.ToString("R", CultureInfo.InvariantCulture)}");
             foreach (var address in node.Addresses)
                 Console.WriteLine($"      {(address is TransportAddress.Relay ? "relay    " : "address  ")}: {ForeignText.LineOf($"{address}")}");
-            if (place.Peers is { } peers)
+            if (entry.Peers is { } peers)
                 Console.WriteLine($"      peers    : {peers}");
             if (states is not null)
                 Console.WriteLine($"      status   : {ForeignText.LineOf(states[number].Text ?? "")}");
         }
 
-        var there = places.Count(static p => p.Node is not null);
+        var occupied = entries.Count(static p => p.Node is not null);
         Console.WriteLine();
-        Console.WriteLine(isShared ? $"  summary: {there}/{SharedRecord.MaxEntries} peers" : $"  summary: {there}/{SlotRecord.Count} slots occupied");
-        if (states is not null && there > 0)
+        Console.WriteLine(isShared ? $"  summary: {occupied}/{SharedRecord.MaxEntries} peers" : $"  summary: {occupied}/{SlotRecord.Count} slots occupied");
+        if (states is not null && occupied > 0)
         {
             var healthy = states.Count(static s => s.IsHealthy);
-            Console.WriteLine($"           {healthy} healthy, {there - healthy} unhealthy");
+            Console.WriteLine($"           {healthy} healthy, {occupied - healthy} unhealthy");
         }
     }
 

@@ -2,7 +2,7 @@ using System.CommandLine;
 using System.Text.Json;
 using Mosaik.Cli.Watching;
 using Mosaik.Diagnostics;
-using Mosaik.Monitoring.Protocol.Showing;
+using Mosaik.Monitoring.Protocol.Presentation;
 using Mosaik.Monitoring.Protocol.Watching;
 
 namespace Mosaik.Cli.Commands;
@@ -11,7 +11,7 @@ namespace Mosaik.Cli.Commands;
 internal static class EventsCommand
 {
     /// <summary>The number of view updates by which printing is delayed, because the name of a new node arrives after its join event.</summary>
-    private const int Ripening = 3;
+    private const int DelayUpdates = 3;
 
     private static readonly TimeSpan DefaultWait = TimeSpan.FromSeconds(5);
 
@@ -26,9 +26,9 @@ internal static class EventsCommand
         {
             NodeOptions.Network, Follow, Wait,
         };
-        WatchOptions.AddTo(command, keepsData: false);
+        WatchOptions.AddTo(command, hasDataOption: false);
         command.SetAction(static (parsed, cancellation) => Node.RunAsync(
-            parsed, NodeSettings.OfObserver(parsed) with { ShowsAddress = false, Goal = parsed.GetValue(Follow) ? null : "the events were listed" }, RunAsync, cancellation));
+            parsed, NodeSettings.ForObserver(parsed) with { ShowsAddress = false, Goal = parsed.GetValue(Follow) ? null : "the events were listed" }, RunAsync, cancellation));
         return command;
     }
 
@@ -36,30 +36,30 @@ internal static class EventsCommand
     {
         await using var watcher = WatchOptions.Watch(node);
         var (wait, follows) = (node.Parsed.GetValue(Wait) ?? DefaultWait, node.Parsed.GetValue(Follow));
-        var picture = follows ? await watcher.SettleAsync(wait, cancellation) : await WatchOptions.SettleAsync(node, watcher, wait, cancellation);
-        var printed = LastOf(picture);
-        await PrintAsync(node, picture with { Visits = [] }, 0, printed);
-        var learnt = new Queue<long>();
+        var overview = follows ? await watcher.SettleAsync(wait, cancellation) : await WatchOptions.SettleAsync(node, watcher, wait, cancellation);
+        var printed = LastEventNumber(overview);
+        await PrintAsync(node, overview with { TransientEvents = [] }, 0, printed);
+        var delayed = new Queue<long>();
         while (follows)
         {
-            picture = await watcher.NextAsync(cancellation);
-            learnt.Enqueue(LastOf(picture));
-            if (learnt.Count < Ripening)
+            overview = await watcher.NextAsync(cancellation);
+            delayed.Enqueue(LastEventNumber(overview));
+            if (delayed.Count < DelayUpdates)
                 continue;
-            var ripe = Math.Max(printed, learnt.Dequeue());
-            await PrintAsync(node, picture, printed, ripe);
-            printed = ripe;
+            var printable = Math.Max(printed, delayed.Dequeue());
+            await PrintAsync(node, overview, printed, printable);
+            printed = printable;
         }
 
         return ExitCode.Success;
     }
 
-    private static long LastOf(Picture picture) => picture.Events.Concat(picture.Visits).Select(static item => item.Number).DefaultIfEmpty().Max();
+    private static long LastEventNumber(NetworkOverview overview) => overview.Events.Concat(overview.TransientEvents).Select(static item => item.Number).DefaultIfEmpty().Max();
 
-    private static async Task PrintAsync(Node node, Picture picture, long after, long upTo)
+    private static async Task PrintAsync(Node node, NetworkOverview overview, long after, long upTo)
     {
-        foreach (var item in picture.Events.Concat(picture.Visits).Where(item => item.Number > after && item.Number <= upTo).OrderBy(static item => (item.At, item.Number)))
-            await node.Parsed.InvocationConfiguration.Output.WriteLineAsync(node.Json ? JsonOf(item) : VerdictText.Of(item, picture.At));
+        foreach (var item in overview.Events.Concat(overview.TransientEvents).Where(item => item.Number > after && item.Number <= upTo).OrderBy(static item => (item.At, item.Number)))
+            await node.Parsed.InvocationConfiguration.Output.WriteLineAsync(node.Json ? JsonOf(item) : HealthText.Of(item, overview.At));
     }
 
     /// <summary>
@@ -67,12 +67,12 @@ internal static class EventsCommand
     /// </summary>
     internal static string JsonOf(EventView item)
     {
-        var kind = JsonNamingPolicy.CamelCase.ConvertName(item.What.Kind.ToString());
+        var kind = JsonNamingPolicy.CamelCase.ConvertName(item.Data.Kind.ToString());
         return JsonLine.Of(
-            ("at", PictureJson.TextOf(item.At)), ("kind", kind), ("level", PictureJson.NameOf(item.Level)),
-            ("text", item.Text), ("why", item.Why.Length > 0 ? item.Why : null), ("node", item.What.Peer),
-            ("subject", item.What.Subject), ("toldBy", item.Witnesses.Select(static witness => witness.ToString())),
-            ("type", item.What.Kind == HappeningKind.TakenBack ? "rolledBack" : kind),
-            ("health", PictureJson.HealthOf(item.Level)));
+            ("at", OverviewJson.TextOf(item.At)), ("kind", kind), ("level", OverviewJson.NameOf(item.Level)),
+            ("text", item.Text), ("why", item.Reason.Length > 0 ? item.Reason : null), ("node", item.Data.Peer),
+            ("subject", item.Data.Subject), ("toldBy", item.Reporters.Select(static witness => witness.ToString())),
+            ("type", item.Data.Kind == NodeEventKind.TakenBack ? "rolledBack" : kind),
+            ("health", OverviewJson.HealthOf(item.Level)));
     }
 }

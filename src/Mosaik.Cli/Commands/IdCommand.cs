@@ -23,11 +23,11 @@ internal static class IdCommand
         command.Options.Add(NodeOptions.Json);
         command.SetAction(static parsed =>
         {
-            var (id, fresh) = parsed.GetValue(Name) is { } name ? (UniqueId.From(name).ToString(), null) : IdentityOf(parsed);
+            var (id, newSecret) = parsed.GetValue(Name) is { } name ? (UniqueId.From(name).ToString(), null) : IdentityOf(parsed);
             parsed.InvocationConfiguration.Output.WriteLine(
-                parsed.GetValue(NodeOptions.Json) ? JsonLine.Of(("id", id), ("secret", fresh))
-                : fresh is null ? id
-                : $"id:     {id}\nsecret: {fresh}");
+                parsed.GetValue(NodeOptions.Json) ? JsonLine.Of(("id", id), ("secret", newSecret))
+                : newSecret is null ? id
+                : $"id:     {id}\nsecret: {newSecret}");
             return ExitCode.Success;
         });
         return command;

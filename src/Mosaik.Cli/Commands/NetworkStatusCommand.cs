@@ -1,7 +1,7 @@
 using System.CommandLine;
 using Mosaik.Cli.Watching;
-using Mosaik.Monitoring.Protocol.Judging;
-using Mosaik.Monitoring.Protocol.Showing;
+using Mosaik.Monitoring.Protocol.Analysis;
+using Mosaik.Monitoring.Protocol.Presentation;
 
 namespace Mosaik.Cli.Commands;
 
@@ -19,25 +19,25 @@ internal static class NetworkStatusCommand
         {
             NodeOptions.Network, Wait,
         };
-        WatchOptions.AddTo(command, keepsData: false);
+        WatchOptions.AddTo(command, hasDataOption: false);
         command.SetAction(static (parsed, cancellation) => Node.RunAsync(
-            parsed, NodeSettings.OfObserver(parsed) with { ShowsAddress = false, Goal = "the nodes answered" }, RunAsync, cancellation));
+            parsed, NodeSettings.ForObserver(parsed) with { ShowsAddress = false, Goal = "the nodes answered" }, RunAsync, cancellation));
         return command;
     }
 
     private static async Task<int> RunAsync(Node node, CancellationToken cancellation)
     {
         await using var watcher = WatchOptions.Watch(node);
-        var picture = await WatchOptions.SettleAsync(node, watcher, node.Parsed.GetValue(Wait) ?? DefaultWait, cancellation);
+        var overview = await WatchOptions.SettleAsync(node, watcher, node.Parsed.GetValue(Wait) ?? DefaultWait, cancellation);
 
         // An incomplete view must not be reported as a healthy network.
-        if (picture is { IsSettled: false, Verdict.Level: Level.Well })
+        if (overview is { IsSettled: false, Health.Level: Level.Healthy })
             throw new ToolException("not all nodes have answered yet, so the health of the network is unknown; allow more time with --wait");
         var cluster = node.Network.Groups.Context.Cluster.Id;
-        foreach (var line in node.Json ? [PictureJson.Of(picture, isVerdictOnly: true, cluster)] : VerdictText.Lines(picture, int.MaxValue, isShort: false))
+        foreach (var line in node.Json ? [OverviewJson.Of(overview, isHealthOnly: true, cluster)] : HealthText.Lines(overview, int.MaxValue, isShort: false))
             await node.Parsed.InvocationConfiguration.Output.WriteLineAsync(line);
         if (cluster is not null && !node.Json)
             await node.Parsed.InvocationConfiguration.Output.WriteLineAsync($"The cluster id (Mosaik:ClusterId) is {cluster}");
-        return picture.Verdict.Level switch { Level.Well => ExitCode.Success, Level.Impaired => ExitCode.Impaired, _ => ExitCode.Broken };
+        return overview.Health.Level switch { Level.Healthy => ExitCode.Success, Level.Degraded => ExitCode.Degraded, _ => ExitCode.Unhealthy };
     }
 }

@@ -12,7 +12,7 @@ namespace Mosaik.Cli.Commands;
 /// <summary>The options and value parsers shared by all commands that start a node.</summary>
 internal static class NodeOptions
 {
-    public const string PeerForm = "ID@HOST:PORT";
+    public const string PeerSyntax = "ID@HOST:PORT";
 
     public const string PeersHelp = "A seed node to connect to. Also accepts dns:HOST:PORT for all nodes at a DNS "
         + "name, or only an ID if the address can be discovered. Can be repeated or comma-separated.";
@@ -20,7 +20,7 @@ internal static class NodeOptions
     public const string SchemeHelp = "The format in which the network is published in the DHT: "
         + "'shared' (one record) or 'slots' (16 slots, compatible with Rust nodes). Default: shared.";
 
-    private static readonly TimeSpan LongestTimer = TimeSpan.FromDays(49);
+    private static readonly TimeSpan MaxTimerDuration = TimeSpan.FromDays(49);
 
     public static readonly Option<string> Network = new("--network", "-n")
     {
@@ -38,7 +38,7 @@ internal static class NodeOptions
 
     public static readonly Option<string[]> Peers = new("--peer", "-p")
     {
-        HelpName = PeerForm,
+        HelpName = PeerSyntax,
         Description = PeersHelp,
         CustomParser = ParsePeers,
         DefaultValueFactory = _ => [],
@@ -171,12 +171,12 @@ internal static class NodeOptions
 
     /// <summary>Adds the node options to a command, except for <see cref="Network"/>, which the command lists first.</summary>
     /// <param name="command">The command.</param>
-    /// <param name="keepsData">Whether to add <c>--data</c>. False if users could mistake it for the directory of another node.</param>
-    public static void AddTo(Command command, bool keepsData = true)
+    /// <param name="hasDataOption">Whether to add <c>--data</c>. False if users could mistake it for the directory of another node.</param>
+    public static void AddTo(Command command, bool hasDataOption = true)
     {
         foreach (var option in (Option[])[Peers, Listen, Name, Tags, Json, Verbose])
             command.Options.Add(option);
-        if (keepsData)
+        if (hasDataOption)
             command.Options.Add(Data);
         Secret.AddTo(command);
         AddDiscoveryTo(command);
@@ -209,13 +209,13 @@ internal static class NodeOptions
         command.Validators.Add(static result =>
         {
             var defaults = new DiscoveryOptions();
-            var purge = Given(result, PurgeAfter) ?? defaults.PurgeAfter;
-            var longest = (Given(result, AnnounceInterval) ?? defaults.AnnounceInterval) * (1 + defaults.AnnounceJitter);
+            var purge = TryGetDuration(result, PurgeAfter) ?? defaults.PurgeAfter;
+            var longest = (TryGetDuration(result, AnnounceInterval) ?? defaults.AnnounceInterval) * (1 + defaults.AnnounceJitter);
             if (purge <= longest)
             {
                 result.AddError(
-                    $"--purge-after {DurationText.Of(purge)} is too short: announcements can be up to "
-                    + $"{DurationText.Of(longest)} apart; increase it, or use a shorter --announce-interval "
+                    $"--purge-after {DurationText.Format(purge)} is too short: announcements can be up to "
+                    + $"{DurationText.Format(longest)} apart; increase it, or use a shorter --announce-interval "
                         + "on all nodes");
             }
         });
@@ -248,7 +248,7 @@ internal static class NodeOptions
         option.CustomParser = static result =>
         {
             var given = ParseDuration(result);
-            return given > LongestTimer ? LongestTimer : given;
+            return given > MaxTimerDuration ? MaxTimerDuration : given;
         };
         return option;
     }
@@ -256,7 +256,7 @@ internal static class NodeOptions
     /// <summary>
     /// Returns a duration, or null if it is missing or invalid. Validators need this because GetValue throws for an invalid value.
     /// </summary>
-    public static TimeSpan? Given(CommandResult result, Option<TimeSpan?> option) =>
+    public static TimeSpan? TryGetDuration(CommandResult result, Option<TimeSpan?> option) =>
         result.GetResult(option)?.Tokens is [var token] && DurationText.TryParse(token.Value, out var duration) ? duration : null;
 
     /// <summary>Parses a name that is hashed into an id, where a stray character would produce a different id.</summary>
@@ -295,7 +295,7 @@ internal static class NodeOptions
         foreach (var peer in peers)
         {
             if (PeerSetting.ProblemOf(peer) is { } problem)
-                result.AddError($"{NameOf(result)} must have the form {PeerForm}: {problem}");
+                result.AddError($"{NameOf(result)} must have the form {PeerSyntax}: {problem}");
         }
 
         return peers;

@@ -16,38 +16,38 @@ internal static partial class OptionVariables
 {
     private const string Prefix = "MOSAIK_BOOTSTRAP_";
 
-    private static readonly Variable[] OfBootstrap =
+    private static readonly Variable[] BootstrapVariables =
     [
-        .. OfSecret(Prefix + "SECRET", NodeOptions.Secret),
-        .. OfSecret(Prefix + "KEY", NodeOptions.Key),
-        .. OfSecret(Prefix + "PREVIOUS_KEY", NodeOptions.PreviousKey),
-        OfValue("NETWORK_ID", BootstrapCommand.Network),
-        OfValue("PEERS", BootstrapCommand.Peers),
-        OfValue("TAGS", BootstrapCommand.Tags),
-        OfValue("LISTEN", NodeOptions.Listen),
-        OfValue("NODE_NAME", NodeOptions.Name),
-        OfValue("DATA", NodeOptions.Data),
-        OfValue("PURGE_AFTER", NodeOptions.PurgeAfter),
-        OfValue("ANNOUNCE_INTERVAL", NodeOptions.AnnounceInterval),
-        OfSwitch("MDNS", NodeOptions.Mdns),
-        OfValue("DHT", NodeOptions.Dht),
-        OfValue("DHT_SCHEME", NodeOptions.Scheme),
-        OfValue("RELAY", NodeOptions.Relays),
-        .. OfSecret(Prefix + "RELAY_TOKEN", NodeOptions.RelayToken),
-        OfSwitch("RELAY_ONLY", NodeOptions.RelayOnly),
-        OfSwitch("NO_PORT_MAPPING", NodeOptions.NoPortMapping),
-        OfSwitch("NO_PORT_GUESSING", NodeOptions.NoPortGuessing),
-        OfSwitch("NO_RELAY", BootstrapCommand.NoRelay),
-        OfSwitch("QUIET", Verbosity.Quiet) with { Rival = Verbosity.Verbose },
-        new(Prefix + "LOGGING", Verbosity.Verbose, Level) { Rival = Verbosity.Quiet },
+        .. ForSecret(Prefix + "SECRET", NodeOptions.Secret),
+        .. ForSecret(Prefix + "KEY", NodeOptions.Key),
+        .. ForSecret(Prefix + "PREVIOUS_KEY", NodeOptions.PreviousKey),
+        ForValue("NETWORK_ID", BootstrapCommand.Network),
+        ForValue("PEERS", BootstrapCommand.Peers),
+        ForValue("TAGS", BootstrapCommand.Tags),
+        ForValue("LISTEN", NodeOptions.Listen),
+        ForValue("NODE_NAME", NodeOptions.Name),
+        ForValue("DATA", NodeOptions.Data),
+        ForValue("PURGE_AFTER", NodeOptions.PurgeAfter),
+        ForValue("ANNOUNCE_INTERVAL", NodeOptions.AnnounceInterval),
+        ForSwitch("MDNS", NodeOptions.Mdns),
+        ForValue("DHT", NodeOptions.Dht),
+        ForValue("DHT_SCHEME", NodeOptions.Scheme),
+        ForValue("RELAY", NodeOptions.Relays),
+        .. ForSecret(Prefix + "RELAY_TOKEN", NodeOptions.RelayToken),
+        ForSwitch("RELAY_ONLY", NodeOptions.RelayOnly),
+        ForSwitch("NO_PORT_MAPPING", NodeOptions.NoPortMapping),
+        ForSwitch("NO_PORT_GUESSING", NodeOptions.NoPortGuessing),
+        ForSwitch("NO_RELAY", BootstrapCommand.NoRelay),
+        ForSwitch("QUIET", Verbosity.Quiet) with { OverriddenBy = Verbosity.Verbose },
+        new(Prefix + "LOGGING", Verbosity.Verbose, Level) { OverriddenBy = Verbosity.Quiet },
     ];
 
-    private static readonly Variable[] OfAll =
+    private static readonly Variable[] CommonVariables =
     [
         .. ((SecretOption[])[
             NodeOptions.Secret, NodeOptions.Key, NodeOptions.PreviousKey, NodeOptions.RelayToken, RelayCommand.Token, CollectionCommands.Secret,
             ClusterCommands.Key,
-        ]).SelectMany(static secret => OfSecret(secret.Variable, secret)),
+        ]).SelectMany(static secret => ForSecret(secret.Variable, secret)),
     ];
 
     /// <summary>Returns the command line, extended with the options from the environment.</summary>
@@ -65,15 +65,15 @@ internal static partial class OptionVariables
         var start = path.Aggregate(0, (at, word) => Array.IndexOf(args, word, at) + 1);
         var isBootstrap = path is [BootstrapCommand.Name];
         if (isBootstrap)
-            RefuseUnknown(variables);
+            RejectUnknown(variables);
         var added = new List<(Variable From, string[] Words)>();
-        foreach (var table in isBootstrap ? [OfBootstrap, OfAll] : (Variable[][])[OfAll]) // in order of precedence
+        foreach (var table in isBootstrap ? [BootstrapVariables, CommonVariables] : (Variable[][])[CommonVariables]) // in order of precedence
         {
             var before = added.Count;
             foreach (var variable in table.Where(v => parsed.CommandResult.Command.Options.Contains(v.Option)))
             {
-                if (variables.GetValueOrDefault(variable.Name) is { Length: > 0 } text && !IsGiven(parsed, variable.Option) && !IsGiven(parsed, variable.Rival))
-                    added.Add((variable, WordsOf(variable, text)));
+                if (variables.GetValueOrDefault(variable.Name) is { Length: > 0 } text && !IsGiven(parsed, variable.Option) && !IsGiven(parsed, variable.OverriddenBy))
+                    added.Add((variable, ArgumentsOf(variable, text)));
             }
 
             if (added.Count > before)
@@ -89,13 +89,13 @@ internal static partial class OptionVariables
         return parsed;
     }
 
-    private static string[] WordsOf(Variable variable, string text)
+    private static string[] ArgumentsOf(Variable variable, string text)
     {
         try
         {
             return text.Contains('\uFFFD', StringComparison.Ordinal)
                 ? throw new FormatException("the value is not valid UTF-8")
-                : variable.Words(text);
+                : variable.ToArguments(text);
         }
         catch (FormatException error)
         {
@@ -104,14 +104,14 @@ internal static partial class OptionVariables
     }
 
     /// <summary>Rejects unknown variables, because a misspelled name would silently isolate the node or change its identity.</summary>
-    private static void RefuseUnknown(IReadOnlyDictionary<string, string> variables)
+    private static void RejectUnknown(IReadOnlyDictionary<string, string> variables)
     {
         foreach (var (name, text) in variables.OrderBy(static v => v.Key, StringComparer.Ordinal))
         {
-            if (name.StartsWith(Prefix, StringComparison.Ordinal) && text.Length > 0 && !Array.Exists(OfBootstrap, v => v.Name == name)
+            if (name.StartsWith(Prefix, StringComparison.Ordinal) && text.Length > 0 && !Array.Exists(BootstrapVariables, v => v.Name == name)
                 && !ServiceLink().IsMatch($"{name}={text}"))
             {
-                var known = string.Join(", ", OfBootstrap.Select(static v => v.Name[Prefix.Length..]));
+                var known = string.Join(", ", BootstrapVariables.Select(static v => v.Name[Prefix.Length..]));
                 throw new UsageException(
                     $"{name} is not a known variable; {Prefix} must be followed by one of {known}");
             }
@@ -129,16 +129,16 @@ internal static partial class OptionVariables
     private static Option? OptionOf(SymbolResult? result) => result is null ? null : (result as OptionResult)?.Option ?? OptionOf(result.Parent);
 
     /// <summary>Passes the variable as a single <c>--name=value</c> argument, because the value may look like an option.</summary>
-    private static Variable Of(string name, Option option) => new(name, option, text => SettingText.Trim(text) is { Length: > 0 } value
+    private static Variable ForOption(string name, Option option) => new(name, option, text => SettingText.Trim(text) is { Length: > 0 } value
         ? [$"{option.Name}={value}"]
         : throw new FormatException("the value contains only white space"));
 
-    private static Variable OfValue(string name, Option option) => Of(Prefix + name, option);
+    private static Variable ForValue(string name, Option option) => ForOption(Prefix + name, option);
 
-    private static Variable[] OfSecret(string name, SecretOption secret) =>
-        [Of(name, secret.Text) with { Rival = secret.File }, Of(name + "_FILE", secret.File) with { Rival = secret.Text }];
+    private static Variable[] ForSecret(string name, SecretOption secret) =>
+        [ForOption(name, secret.Text) with { OverriddenBy = secret.File }, ForOption(name + "_FILE", secret.File) with { OverriddenBy = secret.Text }];
 
-    private static Variable OfSwitch(string name, Option option) => new(Prefix + name, option, text => SwitchText.Parse(text) ? [option.Name] : []);
+    private static Variable ForSwitch(string name, Option option) => new(Prefix + name, option, text => SwitchText.Parse(text) ? [option.Name] : []);
 
     private static string[] Level(string text) => SettingText.Trim(text).ToLowerInvariant() switch
     {
@@ -151,10 +151,10 @@ internal static partial class OptionVariables
     /// <summary>An environment variable that sets an option.</summary>
     /// <param name="Name">The name of the variable.</param>
     /// <param name="Option">The option.</param>
-    /// <param name="Words">Converts the value to command-line arguments, or throws <see cref="FormatException"/>.</param>
-    private sealed record Variable(string Name, Option Option, Func<string, string[]> Words)
+    /// <param name="ToArguments">Converts the value to command-line arguments, or throws <see cref="FormatException"/>.</param>
+    private sealed record Variable(string Name, Option Option, Func<string, string[]> ToArguments)
     {
         /// <summary>An alternative option for the same setting. If it is given, this variable is ignored.</summary>
-        public Option? Rival { get; init; }
+        public Option? OverriddenBy { get; init; }
     }
 }

@@ -10,8 +10,8 @@ namespace Mosaik.Cli.Commands;
 /// <summary><c>mosaik peers</c>: lists the nodes of a network.</summary>
 internal static class PeersCommand
 {
-    private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(200);
-    private static readonly TimeSpan Refresh = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan RefreshInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan DefaultWait = TimeSpan.FromSeconds(5);
 
     private static readonly Option<bool> Watch = new("--watch", "-W")
@@ -37,13 +37,13 @@ internal static class PeersCommand
 
     /// <summary>With <c>--watch</c> the command is a member, which other nodes list.</summary>
     private static NodeSettings SettingsOf(ParseResult parsed) =>
-        parsed.GetValue(Watch) ? NodeSettings.Of(parsed) : NodeSettings.OfObserver(parsed) with { Goal = "the peers were listed" };
+        parsed.GetValue(Watch) ? NodeSettings.Of(parsed) : NodeSettings.ForObserver(parsed) with { Goal = "the peers were listed" };
 
     private static async Task<int> RunAsync(Node node, CancellationToken cancellation)
     {
-        var stays = node.Parsed.GetValue(Watch);
-        await using var watcher = node.Network.Monitor.Watch(new WatchSettings { Interval = stays ? Refresh : Look, Probes = false });
-        return await (!stays ? ListAsync(node, watcher, cancellation)
+        var isWatching = node.Parsed.GetValue(Watch);
+        await using var watcher = node.Network.Monitor.Watch(new WatchSettings { Interval = isWatching ? RefreshInterval : PollInterval, Probes = false });
+        return await (!isWatching ? ListAsync(node, watcher, cancellation)
             : node.Json || !Terminal.CanDraw ? FollowAsync(node, watcher, cancellation)
             : ShowAsync(node, watcher, cancellation)).ConfigureAwait(false);
     }
@@ -51,9 +51,9 @@ internal static class PeersCommand
     /// <summary>Waits for discovery to settle, and prints the peers once.</summary>
     private static async Task<int> ListAsync(Node node, Watcher watcher, CancellationToken cancellation)
     {
-        var picture = await WatchOptions.SettleAsync(node, watcher, node.Parsed.GetValue(Wait) ?? DefaultWait, cancellation).ConfigureAwait(false);
-        var (table, peers) = (new PeerTable(node.Network.Local, picture), node.Network.Discovery.Catalog.Peers);
-        foreach (var line in node.Json ? peers.Select(peer => table.JsonOf(peer)) : [table.Of(peers)])
+        var overview = await WatchOptions.SettleAsync(node, watcher, node.Parsed.GetValue(Wait) ?? DefaultWait, cancellation).ConfigureAwait(false);
+        var (table, peers) = (new PeerTable(node.Network.Local, overview), node.Network.Discovery.Catalog.Peers);
+        foreach (var line in node.Json ? peers.Select(peer => table.JsonOf(peer)) : [table.Format(peers)])
             Console.WriteLine(line);
         return ExitCode.Success;
     }
@@ -62,19 +62,19 @@ internal static class PeersCommand
     private static async Task<int> FollowAsync(Node node, Watcher watcher, CancellationToken cancellation)
     {
         var changes = new PeerChanges();
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        await using var updates = node.Network.Discovery.WatchCatalogAsync(end.Token).GetAsyncEnumerator(end.Token);
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        await using var updates = node.Network.Discovery.WatchCatalogAsync(stop.Token).GetAsyncEnumerator(stop.Token);
         var next = updates.MoveNextAsync().AsTask();
-        var (lookedAt, catalog) = (TimeProvider.System.GetTimestamp(), default(Catalog));
+        var (polledAt, catalog) = (TimeProvider.System.GetTimestamp(), default(Catalog));
         try
         {
             while (true)
             {
-                await ((Task)next).WaitAsync(Refresh, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-                if (TimeProvider.System.GetElapsedTime(lookedAt) >= Refresh / 2 && catalog is not null)
+                await ((Task)next).WaitAsync(RefreshInterval, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                if (TimeProvider.System.GetElapsedTime(polledAt) >= RefreshInterval / 2 && catalog is not null)
                 {
-                    lookedAt = TimeProvider.System.GetTimestamp();
-                    Tell(catalog.Peers);
+                    polledAt = TimeProvider.System.GetTimestamp();
+                    PrintChanges(catalog.Peers);
                 }
 
                 if (!next.IsCompleted)
@@ -83,29 +83,29 @@ internal static class PeersCommand
                     return ExitCode.Success;
                 var update = updates.Current;
                 catalog = update.Catalog;
-                foreach (var id in update.Removed.Where(changes.Forget))
+                foreach (var id in update.Removed.Where(changes.Remove))
                     Console.WriteLine(node.Json ? PeerTable.JsonOfRemoved(id) : $"- {id}");
-                Tell(update.Added.Union(update.Updated).Select(update.Catalog.Get).OfType<PeerInfo>());
+                PrintChanges(update.Added.Union(update.Updated).Select(update.Catalog.Get).OfType<PeerInfo>());
                 next = updates.MoveNextAsync().AsTask();
             }
         }
         finally
         {
-            await end.CancelAsync().ConfigureAwait(false); // an enumerator cannot be disposed during MoveNextAsync
+            await stop.CancelAsync().ConfigureAwait(false); // an enumerator cannot be disposed during MoveNextAsync
             await ((Task)next).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
-        void Tell(IEnumerable<PeerInfo> peers)
+        void PrintChanges(IEnumerable<PeerInfo> peers)
         {
-            var table = new PeerTable(node.Network.Local, watcher.Picture);
-            foreach (var (peer, isNew, hasOtherEntry, newWay) in changes.Of(peers, table.WayTo))
+            var table = new PeerTable(node.Network.Local, watcher.Overview);
+            foreach (var (peer, isNew, hasEntryChanged, newPath) in changes.Update(peers, table.DescribePath))
             {
                 if (node.Json)
                     Console.WriteLine(table.JsonOf(peer, isNew ? "added" : "updated"));
-                if (!node.Json && hasOtherEntry)
+                if (!node.Json && hasEntryChanged)
                     Console.WriteLine($"{(isNew ? '+' : '*')} {PeerText.Of(peer.Address)}");
-                if (!node.Json && newWay is not null)
-                    Console.WriteLine($"~ {peer.Id:S} {newWay}");
+                if (!node.Json && newPath is not null)
+                    Console.WriteLine($"~ {peer.Id:S} {newPath}");
             }
         }
     }
@@ -113,23 +113,23 @@ internal static class PeersCommand
     /// <summary>Redraws a table every second. Peers that do not fit on the terminal are counted but not shown.</summary>
     private static async Task<int> ShowAsync(Node node, Watcher watcher, CancellationToken cancellation)
     {
-        const string homeAndClear = "\e[H\e[J", cutLines = "\e[?7l", wrapLines = "\e[?7h"; // wrapped lines would break the table
-        const int around = 4; // the title, a blank line, the column headers and the cursor line
-        const int mostNews = 8; // path changes, shown below the table if there is space
-        using var timer = new PeriodicTimer(Refresh);
+        const string homeAndClear = "\e[H\e[J", disableWrap = "\e[?7l", enableWrap = "\e[?7h"; // wrapped lines would break the table
+        const int reservedLines = 4; // the title, a blank line, the column headers and the cursor line
+        const int maxEvents = 8; // path changes, shown below the table if there is space
+        using var timer = new PeriodicTimer(RefreshInterval);
         do
         {
             var peers = node.Network.Discovery.Catalog.Peers.ToList();
-            var room = Console.WindowHeight is var height and > 0 ? Math.Max(0, height - around) : int.MaxValue;
-            var picture = watcher.Picture;
-            var moves = picture.Events.Where(static item => item.What.Kind is >= HappeningKind.Silent and <= HappeningKind.Direct)
-                .Take(Math.Clamp(room - peers.Count - 1, 0, mostNews)).Select(item => $"\n{VerdictText.Of(item, picture.At)}").ToList();
-            var news = moves.Count == 0 ? "" : $"\n{string.Concat(moves)}";
-            var more = peers.Count > room ? string.Create(CultureInfo.InvariantCulture, $" ({room} shown)") : "";
+            var maxRows = Console.WindowHeight is var height and > 0 ? Math.Max(0, height - reservedLines) : int.MaxValue;
+            var overview = watcher.Overview;
+            var pathEvents = overview.Events.Where(static item => item.Data.Kind is >= NodeEventKind.Silent and <= NodeEventKind.Direct)
+                .Take(Math.Clamp(maxRows - peers.Count - 1, 0, maxEvents)).Select(item => $"\n{HealthText.Of(item, overview.At)}").ToList();
+            var footer = pathEvents.Count == 0 ? "" : $"\n{string.Concat(pathEvents)}";
+            var more = peers.Count > maxRows ? string.Create(CultureInfo.InvariantCulture, $" ({maxRows} shown)") : "";
             Console.WriteLine(
-                $"{homeAndClear}{cutLines}{peers.Count} peers in network {node.Network.NetworkId:S}{more}, "
+                $"{homeAndClear}{disableWrap}{peers.Count} peers in network {node.Network.NetworkId:S}{more}, "
                 + $"this node is {node.Network.Local.Id:S}\n\n"
-                + new PeerTable(node.Network.Local, picture).Of(peers.Take(room)) + news + wrapLines);
+                + new PeerTable(node.Network.Local, overview).Format(peers.Take(maxRows)) + footer + enableWrap);
         }
         while (await timer.WaitForNextTickAsync(cancellation).ConfigureAwait(false));
         return ExitCode.Success;

@@ -16,7 +16,7 @@ internal static class PubCommand
     // The stream would reject a longer line, so there is no point in buffering it.
     private const int MaxLineBytes = 64 * 1024 * 1024;
 
-    private const int DescriptorOfInput = 0;
+    private const int StdinDescriptor = 0;
 
     private static readonly Option<int?> WaitFor = StreamOptions.Number<int>(
         "--wait-for", "Waits for this many subscribers before publishing. Default: 1.", 1, null, "-w");
@@ -61,8 +61,8 @@ internal static class PubCommand
         StreamOptions.AddTo(command);
         command.Validators.Add(static result =>
         {
-            if (result.GetResult(MaxSubscribers)?.Tokens is [var most] && int.TryParse(most.Value, out var n)
-                && result.GetResult(WaitFor)?.Tokens is [var least] && int.TryParse(least.Value, out var m) && m > n)
+            if (result.GetResult(MaxSubscribers)?.Tokens is [var max] && int.TryParse(max.Value, out var n)
+                && result.GetResult(WaitFor)?.Tokens is [var min] && int.TryParse(min.Value, out var m) && m > n)
                 result.AddError(
                     "--wait-for must not be greater than --max-subscribers, or publishing would never start");
         });
@@ -95,16 +95,16 @@ internal static class PubCommand
 
     private static ProducerOptions<T> OptionsOf<T>(Node node, ChannelWriter<T> undelivered)
     {
-        var (parsed, byDefault) = (node.Parsed, new ProducerOptions<T>());
-        return byDefault with
+        var (parsed, defaults) = (node.Parsed, new ProducerOptions<T>());
+        return defaults with
         {
             StreamId = node.Stream,
             Lagging = parsed.GetValue(Lagging) ?? LagPolicy.SlowProducer,
-            BufferSize = parsed.GetValue(Buffer) ?? byDefault.BufferSize,
-            MaxBufferedBytes = parsed.GetValue(BufferBytes) ?? byDefault.MaxBufferedBytes,
-            MaxConsumers = parsed.GetValue(MaxSubscribers) ?? byDefault.MaxConsumers,
-            StallTimeout = parsed.GetValue(Stall) ?? byDefault.StallTimeout,
-            AcceptIf = StreamOptions.RuleOf(parsed),
+            BufferSize = parsed.GetValue(Buffer) ?? defaults.BufferSize,
+            MaxBufferedBytes = parsed.GetValue(BufferBytes) ?? defaults.MaxBufferedBytes,
+            MaxConsumers = parsed.GetValue(MaxSubscribers) ?? defaults.MaxConsumers,
+            StallTimeout = parsed.GetValue(Stall) ?? defaults.StallTimeout,
+            AcceptIf = StreamOptions.PeerFilterOf(parsed),
             UndeliveredSink = undelivered,
         };
     }
@@ -112,10 +112,10 @@ internal static class PubCommand
     private static async Task<int> PublishAsync<T>(Node node, Func<byte[], T?> read, CancellationToken cancellation)
         where T : class
     {
-        if (Inheritance.IsClosed(DescriptorOfInput))
+        if (StartupEnvironment.IsClosed(StdinDescriptor))
             throw new ToolException("standard input is closed, so there is nothing to publish");
-        var unwanted = new Tally<T>();
-        await using var producer = node.Network.Streams.Produce(OptionsOf(node, unwanted));
+        var undelivered = new CountingWriter<T>();
+        await using var producer = node.Network.Streams.Produce(OptionsOf(node, undelivered));
         await producer.When.Subscribed().AtLeast(node.Parsed.GetValue(WaitFor) ?? 1).WaitAsync(cancellation).ConfigureAwait(false);
 
         var sent = 0L;
@@ -123,7 +123,7 @@ internal static class PubCommand
         {
             await foreach (var line in ReadLinesAsync(cancellation).ConfigureAwait(false))
             {
-                if (read(line) is not { } datum)
+                if (read(line) is not { } message)
                 {
                     await producer.FlushAsync(cancellation).ConfigureAwait(false);
                     throw new ToolException(
@@ -131,7 +131,7 @@ internal static class PubCommand
                         + "convert the input with iconv, or omit --text");
                 }
 
-                await producer.WriteAsync(datum, cancellation).ConfigureAwait(false);
+                await producer.WriteAsync(message, cancellation).ConfigureAwait(false);
                 sent++;
             }
 
@@ -142,7 +142,7 @@ internal static class PubCommand
             if (node.Parsed.GetValue(StreamOptions.Stats))
             {
                 var total = string.Create(
-                    CultureInfo.InvariantCulture, $"sent: {sent} lines, {unwanted.Count} of them to no subscriber");
+                    CultureInfo.InvariantCulture, $"sent: {sent} lines, {undelivered.Count} of them to no subscriber");
                 await StreamOptions.WriteStatsAsync(total, producer.Consumers, static c => c.ConsumerId).ConfigureAwait(false);
             }
         }
@@ -155,7 +155,7 @@ internal static class PubCommand
     private static async IAsyncEnumerable<byte[]> ReadLinesAsync(
         [System.Runtime.CompilerServices.EnumeratorCancellation] CancellationToken cancellation)
     {
-        var input = SystemConsole.Own.OpenInput();
+        var input = SystemConsole.Current.OpenInput();
         while (true)
         {
             // A read from a terminal or pipe cannot be cancelled. Ctrl+C abandons the read, and the process exits.
@@ -177,7 +177,7 @@ internal static class PubCommand
         if (buffer.PositionOf((byte)'\n') is { } end)
         {
             line = buffer.Slice(0, end).ToArray();
-            if (SystemConsole.Own.EndsLinesWithReturn && line is [.., (byte)'\r'])
+            if (SystemConsole.Current.UsesCrLf && line is [.., (byte)'\r'])
                 line = line[..^1];
             buffer = buffer.Slice(buffer.GetPosition(1, end));
             return true;
@@ -191,7 +191,7 @@ internal static class PubCommand
     }
 
     /// <summary>Counts the messages that no subscriber received.</summary>
-    private sealed class Tally<T> : ChannelWriter<T>
+    private sealed class CountingWriter<T> : ChannelWriter<T>
     {
         private long _count;
 

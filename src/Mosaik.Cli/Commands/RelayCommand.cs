@@ -120,7 +120,7 @@ internal static class RelayCommand
             await using var relay = await RelayServer.StartAsync(options, cancellation);
             foreach (var url in Verbosity.IsQuiet(parsed) ? [] : relay.Urls)
                 await parsed.InvocationConfiguration.Error.WriteLineAsync(url.AbsoluteUri);
-            Tell(logging.CreateLogger("Mosaik.Relay"), relay, options);
+            LogStartup(logging.CreateLogger("Mosaik.Relay"), relay, options);
             await Task.Delay(Timeout.Infinite, cancellation);
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
@@ -152,7 +152,7 @@ internal static class RelayCommand
         LoggerFactory = logging,
     };
 
-    private static void Tell(ILogger logger, RelayServer relay, RelayServerOptions options)
+    private static void LogStartup(ILogger logger, RelayServer relay, RelayServerOptions options)
     {
         RelayLog.Started(logger);
         var access = (options.AllowedPeers?.Count, options.AccessToken) switch

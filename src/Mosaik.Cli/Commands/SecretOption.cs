@@ -9,7 +9,7 @@ namespace Mosaik.Cli.Commands;
 /// </summary>
 internal sealed class SecretOption
 {
-    private const int MostCharacters = 4096;
+    private const int MaxCharacters = 4096;
 
     private readonly Func<string, string> _read;
 
@@ -78,10 +78,10 @@ internal sealed class SecretOption
     private static string ReadFile(string path)
     {
         using var reader = new StreamReader(path, Encoding.UTF8, detectEncodingFromByteOrderMarks: true);
-        var text = new char[MostCharacters + 1];
+        var text = new char[MaxCharacters + 1];
         var length = reader.ReadBlock(text);
-        return length <= MostCharacters
+        return length <= MaxCharacters
             ? new string(text, 0, length)
-            : throw new FormatException($"The file must contain at most {MostCharacters} characters.");
+            : throw new FormatException($"The file must contain at most {MaxCharacters} characters.");
     }
 }

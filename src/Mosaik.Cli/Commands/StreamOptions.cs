@@ -35,7 +35,7 @@ internal static class StreamOptions
     }
 
     /// <summary>Creates an integer option with bounds, whose value is null if it is omitted.</summary>
-    public static Option<T?> Number<T>(string name, string description, T least, T? most = null, params string[] aliases)
+    public static Option<T?> Number<T>(string name, string description, T min, T? max = null, params string[] aliases)
         where T : struct, IBinaryInteger<T>
     {
         var option = new Option<T?>(name, aliases) { HelpName = "N", Description = description };
@@ -43,18 +43,18 @@ internal static class StreamOptions
         {
             if (result.Tokens is not [var token]
                 || (T.TryParse(token.Value, NumberStyles.Integer, CultureInfo.InvariantCulture, out var n)
-                    && n >= least && !(n > most)))
+                    && n >= min && !(n > max)))
                 return;
-            var range = most is { } limit
-                ? string.Create(CultureInfo.InvariantCulture, $"from {least} to {limit}")
-                : string.Create(CultureInfo.InvariantCulture, $"of at least {least}");
+            var range = max is { } limit
+                ? string.Create(CultureInfo.InvariantCulture, $"from {min} to {limit}")
+                : string.Create(CultureInfo.InvariantCulture, $"of at least {min}");
             result.AddError($"{name} must be an integer {range}, not '{token.Value}'");
         });
         return option;
     }
 
     /// <summary>Returns the peer filter for <see cref="PeerTags"/>, or null if no tag is given.</summary>
-    public static Func<PeerInfo, bool>? RuleOf(ParseResult parsed)
+    public static Func<PeerInfo, bool>? PeerFilterOf(ParseResult parsed)
     {
         var tags = (parsed.GetValue(PeerTags) ?? []).Select(Tag.From).ToArray();
         return tags.Length == 0 ? null : peer => tags.All(tag => peer.Tags.Contains(tag));

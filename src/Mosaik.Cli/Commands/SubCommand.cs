@@ -40,18 +40,18 @@ internal static class SubCommand
         Description = "Prints only lines that sort at or before this text (ordinal comparison).",
     };
 
-    private static readonly Option<TimeSpan?> FirstBackoff = NodeOptions.Duration(
+    private static readonly Option<TimeSpan?> InitialBackoff = NodeOptions.Duration(
         "--backoff",
         "The initial delay before reconnecting to a publisher. It grows by 50% with each attempt. Default: 500ms.");
 
-    private static readonly Option<TimeSpan?> LongestBackoff = NodeOptions.Duration(
+    private static readonly Option<TimeSpan?> MaxBackoff = NodeOptions.Duration(
         "--max-backoff", "The maximum delay before reconnecting to a publisher. Default: 60s.");
 
     public static Command Create()
     {
         var command = new Command("sub", "Subscribes to a stream and prints the lines of all its publishers to stdout.")
         {
-            NodeOptions.Network, NodeOptions.Stream, Count, Queue, DropOldest, Equal, From, To, FirstBackoff, LongestBackoff,
+            NodeOptions.Network, NodeOptions.Stream, Count, Queue, DropOldest, Equal, From, To, InitialBackoff, MaxBackoff,
         };
         StreamOptions.AddTo(command);
         command.Validators.Add(static result =>
@@ -60,8 +60,8 @@ internal static class SubCommand
             var values = result.GetResult(Equal)?.Tokens.Count ?? 0;
             if (values > Criteria.MaxValues)
                 result.AddError($"--equal must not be given more than {Criteria.MaxValues} times");
-            var usual = new ExponentialBackoff();
-            if ((NodeOptions.Given(result, LongestBackoff) ?? usual.Cap) < (NodeOptions.Given(result, FirstBackoff) ?? usual.Initial))
+            var defaultBackoff = new ExponentialBackoff();
+            if ((NodeOptions.TryGetDuration(result, MaxBackoff) ?? defaultBackoff.Cap) < (NodeOptions.TryGetDuration(result, InitialBackoff) ?? defaultBackoff.Initial))
                 result.AddError("--max-backoff must not be less than --backoff");
         });
         command.SetAction((parsed, cancellation) => Node.RunAsync(
@@ -85,15 +85,15 @@ internal static class SubCommand
 
     private static ConsumerOptions<T> OptionsOf<T>(Node node)
     {
-        var (parsed, byDefault, usual) = (node.Parsed, new ConsumerOptions<T>(), new ExponentialBackoff());
-        var first = parsed.GetValue(FirstBackoff) ?? usual.Initial;
-        var longest = parsed.GetValue(LongestBackoff) ?? usual.Cap;
-        return byDefault with
+        var (parsed, defaults, defaultBackoff) = (node.Parsed, new ConsumerOptions<T>(), new ExponentialBackoff());
+        var first = parsed.GetValue(InitialBackoff) ?? defaultBackoff.Initial;
+        var longest = parsed.GetValue(MaxBackoff) ?? defaultBackoff.Cap;
+        return defaults with
         {
             StreamId = node.Stream,
-            QueueSize = parsed.GetValue(Queue) ?? byDefault.QueueSize,
+            QueueSize = parsed.GetValue(Queue) ?? defaults.QueueSize,
             QueueFullMode = parsed.GetValue(DropOldest) ? QueueFullMode.DropOldest : QueueFullMode.Wait,
-            SubscribeIf = StreamOptions.RuleOf(parsed),
+            SubscribeIf = StreamOptions.PeerFilterOf(parsed),
             SkipUndecodable = true, // a line that is not valid UTF-8 cannot match a filter
             Backoff = () => new ExponentialBackoff { Initial = first, Cap = longest },
         };
@@ -123,10 +123,10 @@ internal static class SubCommand
     }
 
     private static async Task<int> SubscribeAsync<T>(
-        Node node, ConsumerOptions<T> options, Func<T, byte[]> write, CancellationToken cancellation)
+        Node node, ConsumerOptions<T> options, Func<T, byte[]> encode, CancellationToken cancellation)
     {
         await using var consumer = node.Network.Streams.Consume(options);
-        Func<byte[], byte[]> form = node.Json ? static line => Encoding.UTF8.GetBytes(JsonOf(line))
+        Func<byte[], byte[]> format = node.Json ? static line => Encoding.UTF8.GetBytes(JsonOf(line))
             : Console.IsOutputRedirected ? static line => line
             : static line => Encoding.UTF8.GetBytes(ForeignText.Of(Encoding.UTF8.GetString(line).TrimEnd('\r')));
         var left = node.Parsed.GetValue(Count) ?? long.MaxValue;
@@ -135,9 +135,9 @@ internal static class SubCommand
         {
             while (left > 0 && await consumer.WaitToReadAsync(cancellation).ConfigureAwait(false))
             {
-                while (left > 0 && consumer.TryRead(out var datum))
+                while (left > 0 && consumer.TryRead(out var message))
                 {
-                    output.Write(form(write(datum)));
+                    output.Write(format(encode(message)));
                     output.WriteByte((byte)'\n');
                     left--;
                 }

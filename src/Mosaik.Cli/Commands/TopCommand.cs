@@ -2,8 +2,8 @@ using System.CommandLine;
 using System.Text;
 using Mosaik.Cli.Watching;
 using Mosaik.Monitoring.Driver;
-using Mosaik.Monitoring.Protocol.Judging;
-using Mosaik.Monitoring.Protocol.Showing;
+using Mosaik.Monitoring.Protocol.Analysis;
+using Mosaik.Monitoring.Protocol.Presentation;
 
 namespace Mosaik.Cli.Commands;
 
@@ -29,7 +29,7 @@ internal static class TopCommand
         };
         WatchOptions.AddTo(command);
         command.SetAction((parsed, cancellation) => Node.RunAsync(
-            parsed, NodeSettings.OfObserver(parsed).WithRoundTrips() with { Goal = IsOnce(parsed) ? "the report was printed" : null }, RunAsync, cancellation));
+            parsed, NodeSettings.ForObserver(parsed).WithRoundTrips() with { Goal = IsOnce(parsed) ? "the report was printed" : null }, RunAsync, cancellation));
         return command;
     }
 
@@ -40,9 +40,9 @@ internal static class TopCommand
         await using var watcher = WatchOptions.Watch(node);
         if (IsOnce(node.Parsed))
         {
-            var picture = await WatchOptions.SettleAsync(node, watcher, node.Parsed.GetValue(Wait) ?? DefaultWait, cancellation).ConfigureAwait(false);
+            var overview = await WatchOptions.SettleAsync(node, watcher, node.Parsed.GetValue(Wait) ?? DefaultWait, cancellation).ConfigureAwait(false);
             var width = Console.IsOutputRedirected ? int.MaxValue : Size().Width;
-            Console.WriteLine(node.Json ? PictureJson.Of(picture) : string.Join('\n', Screen.Lines(picture, width)));
+            Console.WriteLine(node.Json ? OverviewJson.Of(overview) : string.Join('\n', Screen.Lines(overview, width)));
             return ExitCode.Success;
         }
 
@@ -50,35 +50,35 @@ internal static class TopCommand
             return await ShowAsync(watcher, cancellation).ConfigureAwait(false);
         using var timer = new PeriodicTimer(WatchOptions.IntervalOf(node.Parsed));
         while (await timer.WaitForNextTickAsync(cancellation).ConfigureAwait(false))
-            Console.WriteLine(PictureJson.Of(watcher.Picture));
+            Console.WriteLine(OverviewJson.Of(watcher.Overview));
         return ExitCode.Success;
     }
 
     /// <summary>Draws on the alternate screen buffer, so that the terminal's content is restored on exit.</summary>
     private static async Task<int> ShowAsync(Watcher watcher, CancellationToken cancellation)
     {
-        const string begin = "\e[?1049h\e[?25l\e[?7l", end = "\e[?7h\e[?25h\e[?1049l";
+        const string enterScreen = "\e[?1049h\e[?25l\e[?7l", leaveScreen = "\e[?7h\e[?25h\e[?1049l";
         var isStyled = Environment.GetEnvironmentVariable("NO_COLOR") is null or "";
-        Console.Write(begin);
+        Console.Write(enterScreen);
         try
         {
             using var timer = new PeriodicTimer(Refresh);
             object? drawn = null;
-            for (var view = new ScreenView(); view is not null && await timer.WaitForNextTickAsync(cancellation).ConfigureAwait(false); view = AfterKeys(view))
+            for (var screen = new ScreenState(); screen is not null && await timer.WaitForNextTickAsync(cancellation).ConfigureAwait(false); screen = HandleKeys(screen))
             {
-                var (picture, (width, height)) = (watcher.Picture, Size());
-                if ((picture.At, view, width, height).Equals(drawn))
+                var (overview, (width, height)) = (watcher.Overview, Size());
+                if ((overview.At, screen, width, height).Equals(drawn))
                     continue;
-                drawn = (picture.At, view, width, height);
-                var lines = Screen.Lines(picture, width, Math.Max(1, height - 1), view);
-                Console.Write(Frame(lines, isStyled ? picture.Verdict.Level : null) + (height > 1 ? $"\e[{height};1H{TextWidth.Cut(view.Keys, width)}" : ""));
+                drawn = (overview.At, screen, width, height);
+                var lines = Screen.Lines(overview, width, Math.Max(1, height - 1), screen);
+                Console.Write(Frame(lines, isStyled ? overview.Health.Level : null) + (height > 1 ? $"\e[{height};1H{TextWidth.Truncate(screen.Footer, width)}" : ""));
             }
 
             return ExitCode.Success;
         }
         finally
         {
-            Console.Write(end);
+            Console.Write(leaveScreen);
         }
     }
 
@@ -92,8 +92,8 @@ internal static class TopCommand
             var style = (level, i) switch
             {
                 (null, _) => null,
-                (Level.Impaired, 0) => "1;33",
-                (Level.Broken, 0) => "1;31",
+                (Level.Degraded, 0) => "1;33",
+                (Level.Unhealthy, 0) => "1;31",
                 _ => i == 0 || lines[i - 1].Length == 0 ? "1" : null,
             };
             frame.Append(style is null ? lines[i] : $"\e[{style}m{lines[i]}\e[0m").Append("\e[K");
@@ -106,16 +106,16 @@ internal static class TopCommand
 
     private static (int Width, int Height) Size()
     {
-        const int usualWidth = 80, usualHeight = 24;
+        const int defaultWidth = 80, defaultHeight = 24;
         var (width, height) = (Console.WindowWidth, Console.WindowHeight);
-        return width > 0 && height > 0 ? (width, height) : (usualWidth, usualHeight);
+        return width > 0 && height > 0 ? (width, height) : (defaultWidth, defaultHeight);
     }
 
     /// <summary>Applies the pending key presses. Returns null if the user has quit.</summary>
-    private static ScreenView? AfterKeys(ScreenView? view)
+    private static ScreenState? HandleKeys(ScreenState? screen)
     {
-        while (view is not null && !Console.IsInputRedirected && Console.KeyAvailable)
-            view = view.After(Console.ReadKey(intercept: true));
-        return view;
+        while (screen is not null && !Console.IsInputRedirected && Console.KeyAvailable)
+            screen = screen.HandleKey(Console.ReadKey(intercept: true));
+        return screen;
     }
 }

@@ -18,14 +18,14 @@ internal static class UiCommand
         };
         WatchOptions.AddTo(command);
         command.Options.Remove(NodeOptions.Json);
-        command.SetAction((parsed, cancellation) => Node.RunAsync(parsed, NodeSettings.OfObserver(parsed).WithRoundTrips(), RunAsync, cancellation));
+        command.SetAction((parsed, cancellation) => Node.RunAsync(parsed, NodeSettings.ForObserver(parsed).WithRoundTrips(), RunAsync, cancellation));
         return command;
     }
 
     private static async Task<int> RunAsync(Node node, CancellationToken cancellation)
     {
         await using var watcher = WatchOptions.Watch(node);
-        await using var page = new PageServer(watcher, PeerText.Of(node.Network.Local.Address), node.Parsed.GetValue(Port) ?? 0);
+        await using var page = new DashboardServer(watcher, PeerText.Of(node.Network.Local.Address), node.Parsed.GetValue(Port) ?? 0);
         Console.WriteLine(page.Url);
         await Task.Delay(Timeout.Infinite, cancellation).ConfigureAwait(false);
         return ExitCode.Success;

@@ -23,14 +23,14 @@ internal static class WatchOptions
     };
 
     /// <inheritdoc cref="NodeOptions.AddTo"/>
-    public static void AddTo(Command command, bool keepsData = true)
+    public static void AddTo(Command command, bool hasDataOption = true)
     {
         command.Options.Add(Interval);
         command.Options.Add(Names);
-        NodeOptions.AddTo(command, keepsData);
+        NodeOptions.AddTo(command, hasDataOption);
         command.Validators.Add(static result =>
         {
-            if (NodeOptions.Given(result, Interval) < TimeSpan.FromMilliseconds(100))
+            if (NodeOptions.TryGetDuration(result, Interval) < TimeSpan.FromMilliseconds(100))
                 result.AddError("--interval must be at least 100ms");
         });
     }
@@ -42,8 +42,8 @@ internal static class WatchOptions
 
     /// <summary>Waits for a settled view of the network, for commands that print once and exit.</summary>
     /// <exception cref="ToolException">No node was found.</exception>
-    public static async Task<Picture> SettleAsync(Node node, Watcher watcher, TimeSpan wait, CancellationToken cancellation) =>
-        await watcher.SettleAsync(wait, cancellation) is { Nodes.Count: > 0 } picture
-            ? picture
-            : throw await PeerInquiry.NobodyFoundAsync(node, wait, cancellation);
+    public static async Task<NetworkOverview> SettleAsync(Node node, Watcher watcher, TimeSpan wait, CancellationToken cancellation) =>
+        await watcher.SettleAsync(wait, cancellation) is { Nodes.Count: > 0 } overview
+            ? overview
+            : throw await SeedDiagnostics.NoPeersErrorAsync(node, wait, cancellation);
 }

@@ -16,7 +16,7 @@ internal static class StopSignals
     /// <summary>Registers the handlers for the lifetime of the process.</summary>
     public static CancellationToken Listen()
     {
-        Registrations.AddRange(SystemConsole.Own.StopSignals.Select(static signal => PosixSignalRegistration.Create(signal, OnSignal)));
+        Registrations.AddRange(SystemConsole.Current.StopSignals.Select(static signal => PosixSignalRegistration.Create(signal, OnSignal)));
         return Stop.Token;
     }
 
@@ -24,7 +24,7 @@ internal static class StopSignals
     {
         context.Cancel = true;
         Stop.Cancel();
-        if (SystemConsole.Own.EndsAfterHandler(context.Signal))
+        if (SystemConsole.Current.TerminatesAfterHandler(context.Signal))
             Thread.Sleep(Timeout.Infinite); // until Main returns, or the OS kills the process after about 5 s
     }
 }

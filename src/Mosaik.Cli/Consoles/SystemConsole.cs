@@ -9,18 +9,18 @@ namespace Mosaik.Cli.Consoles;
 /// <summary>The standard streams and signals of a process on Linux and macOS. A subclass overrides the differences on Windows.</summary>
 internal class SystemConsole
 {
-    private const int DescriptorOfOutput = 1;
+    private const int StdoutDescriptor = 1;
     private const int BrokenPipe = 32; // EPIPE
     private const int TerminalGone = 5; // EIO on a terminal
 
     /// <summary>The console of the current operating system.</summary>
-    public static SystemConsole Own { get; } = OperatingSystem.IsWindows() ? new WindowsConsole() : new SystemConsole();
+    public static SystemConsole Current { get; } = OperatingSystem.IsWindows() ? new WindowsConsole() : new SystemConsole();
 
     /// <summary>The signals that request a graceful shutdown: Ctrl+C, a service manager's stop, and a closed terminal.</summary>
     public virtual IReadOnlyList<PosixSignal> StopSignals => [PosixSignal.SIGINT, PosixSignal.SIGTERM, PosixSignal.SIGHUP];
 
     /// <summary>Whether a carriage return before the line feed is part of the line ending.</summary>
-    public virtual bool EndsLinesWithReturn => false;
+    public virtual bool UsesCrLf => false;
 
     /// <summary>The encoding of stderr.</summary>
     public virtual Encoding ErrorEncoding => Console.Error.Encoding;
@@ -41,7 +41,7 @@ internal class SystemConsole
     public virtual bool TryUseEscapes() => true;
 
     /// <summary>Whether the OS terminates the process as soon as the signal's handler returns.</summary>
-    public virtual bool EndsAfterHandler(PosixSignal signal) => false;
+    public virtual bool TerminatesAfterHandler(PosixSignal signal) => false;
 
     /// <summary>Opens stdin. Keyboard input is returned as UTF-8.</summary>
     public virtual PipeReader OpenInput() =>
@@ -51,7 +51,7 @@ internal class SystemConsole
     public virtual Stream OpenOutput() => Console.OpenStandardOutput();
 
     /// <summary>Returns the OS handle of stdout. Disposing the handle does not close stdout.</summary>
-    public virtual SafeFileHandle OutputHandle() => new(DescriptorOfOutput, ownsHandle: false);
+    public virtual SafeFileHandle OutputHandle() => new(StdoutDescriptor, ownsHandle: false);
 
     /// <summary>Whether a write failed because the pipe or terminal was closed.</summary>
     public virtual bool HasNoReader(IOException error) =>

@@ -17,7 +17,7 @@ namespace Mosaik.Cli.Folders;
 internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSecret, FrozenFolder Files) : IDisposable
 {
     private const uint Format = 1;
-    private const int HeadBytes = 96, HeadSumAt = 88, NameBytes = 24, FileHeadBytes = NameBytes + sizeof(long), SumBytes = sizeof(ulong);
+    private const int HeaderBytes = 96, HeaderChecksumOffset = 88, NameBytes = 24, FileHeaderBytes = NameBytes + sizeof(long), ChecksumBytes = sizeof(ulong);
 
     private static ReadOnlySpan<byte> Magic => "MOSKBAK1"u8;
 
@@ -27,9 +27,9 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
         string path, NodeFolder node, GroupId group, IEnumerable<(string Name, FrozenFile File)> files, CancellationToken cancellation) =>
         NewFile.Write(path, "a backup", target =>
         {
-            var length = files.Aggregate((long)HeadBytes, (at, file) =>
-                Append(target, at, file.Name, file.Name == StoredGroup.AboutName ? WithClusterId(file.File, node) : file.File, cancellation));
-            target.Write(0, HeadOf(node, group, length));
+            var length = files.Aggregate((long)HeaderBytes, (at, file) =>
+                Append(target, at, file.Name, file.Name == StoredGroup.MetadataFileName ? WithClusterId(file.File, node) : file.File, cancellation));
+            target.Write(0, CreateHeader(node, group, length));
             return length;
         });
 
@@ -46,23 +46,23 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
         }
         catch (NotSupportedException)
         {
-            throw NoFile(path);
+            throw NotARegularFile(path);
         }
 
         try
         {
-            var head = ReadHead(source, path);
+            var header = ReadHeader(source, path);
             return new BackupFile(
-                GroupId.FromRaw(head.AsSpan(16, UniqueId.Length)),
-                NetworkId.FromRaw(head.AsSpan(48, UniqueId.Length)),
-                head[12] != 0,
+                GroupId.FromRaw(header.AsSpan(16, UniqueId.Length)),
+                NetworkId.FromRaw(header.AsSpan(48, UniqueId.Length)),
+                header[12] != 0,
                 new FrozenFolder(path, ReadFiles(source, path, cancellation), [source]));
         }
         catch (Exception error)
         {
             source.Dispose();
             if (error is NotSupportedException)
-                throw NoFile(path);
+                throw NotARegularFile(path);
             throw;
         }
     }
@@ -70,89 +70,89 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
     public void Dispose() => Files.Dispose();
 
     /// <summary>Appends the cluster id to the file <c>group</c>, because earlier versions reject a backup with an unknown file.</summary>
-    private static FrozenFile WithClusterId(FrozenFile about, NodeFolder node)
+    private static FrozenFile WithClusterId(FrozenFile metadata, NodeFolder node)
     {
-        using var root = FrozenFolder.OfText(node.Path, ClusterFile.Name);
+        using var root = FrozenFolder.CaptureTextFile(node.Path, ClusterFile.Name);
         var ids = string.Join(' ', ClusterFile.Parse(TextFile.ReadText(root, ClusterFile.Name)));
-        return ids.Length == 0 ? about : new FrozenFile((byte[])[.. about.ReadAll(), .. Encoding.UTF8.GetBytes($"{ClusterFile.Name}: {ids}\n")]);
+        return ids.Length == 0 ? metadata : new FrozenFile((byte[])[.. metadata.ReadAll(), .. Encoding.UTF8.GetBytes($"{ClusterFile.Name}: {ids}\n")]);
     }
 
-    private static byte[] HeadOf(NodeFolder node, GroupId group, long length)
+    private static byte[] CreateHeader(NodeFolder node, GroupId group, long length)
     {
-        var head = new byte[HeadBytes];
-        Magic.CopyTo(head);
-        BinaryPrimitives.WriteUInt32LittleEndian(head.AsSpan(8), Format);
-        head[12] = node.HasKey ? (byte)0 : (byte)1;
-        group.CopyTo(head.AsSpan(16));
-        node.Network.CopyTo(head.AsSpan(48));
-        BinaryPrimitives.WriteInt64LittleEndian(head.AsSpan(80), length);
-        BinaryPrimitives.WriteUInt64LittleEndian(head.AsSpan(HeadSumAt), XxHash3.HashToUInt64(head.AsSpan(0, HeadSumAt)));
-        return head;
+        var header = new byte[HeaderBytes];
+        Magic.CopyTo(header);
+        BinaryPrimitives.WriteUInt32LittleEndian(header.AsSpan(8), Format);
+        header[12] = node.HasKey ? (byte)0 : (byte)1;
+        group.CopyTo(header.AsSpan(16));
+        node.Network.CopyTo(header.AsSpan(48));
+        BinaryPrimitives.WriteInt64LittleEndian(header.AsSpan(80), length);
+        BinaryPrimitives.WriteUInt64LittleEndian(header.AsSpan(HeaderChecksumOffset), XxHash3.HashToUInt64(header.AsSpan(0, HeaderChecksumOffset)));
+        return header;
     }
 
     private static long Append(IDiskFile target, long at, string name, FrozenFile file, CancellationToken cancellation)
     {
-        var (head, sum) = (new byte[FileHeadBytes], new XxHash3());
-        Encoding.ASCII.GetBytes(name, head);
-        BinaryPrimitives.WriteInt64LittleEndian(head.AsSpan(NameBytes), file.Length);
-        sum.Append(head);
-        target.Write(at, head);
-        at += head.Length;
-        foreach (var (offset, piece) in file.Pieces(cancellation))
+        var (header, checksum) = (new byte[FileHeaderBytes], new XxHash3());
+        Encoding.ASCII.GetBytes(name, header);
+        BinaryPrimitives.WriteInt64LittleEndian(header.AsSpan(NameBytes), file.Length);
+        checksum.Append(header);
+        target.Write(at, header);
+        at += header.Length;
+        foreach (var (offset, chunk) in file.ReadChunks(cancellation))
         {
-            sum.Append(piece.Span);
-            target.Write(at + offset, piece.Span);
+            checksum.Append(chunk.Span);
+            target.Write(at + offset, chunk.Span);
         }
 
-        BinaryPrimitives.WriteUInt64LittleEndian(head, sum.GetCurrentHashAsUInt64());
-        target.Write(at + file.Length, head.AsSpan(0, SumBytes));
-        return at + file.Length + SumBytes;
+        BinaryPrimitives.WriteUInt64LittleEndian(header, checksum.GetCurrentHashAsUInt64());
+        target.Write(at + file.Length, header.AsSpan(0, ChecksumBytes));
+        return at + file.Length + ChecksumBytes;
     }
 
-    private static byte[] ReadHead(SystemFile source, string path)
+    private static byte[] ReadHeader(SystemFile source, string path)
     {
-        var head = new byte[HeadBytes];
-        source.Read(0, head);
-        if (!head.AsSpan().StartsWith(Magic))
+        var header = new byte[HeaderBytes];
+        source.Read(0, header);
+        if (!header.AsSpan().StartsWith(Magic))
             throw new ToolException($"'{path}' is not a backup written by 'mosaik group backup'");
-        if (source.Length < HeadBytes)
+        if (source.Length < HeaderBytes)
             throw new ToolException(
                 $"'{path}' is truncated: it has only {source.Length} bytes; copy it again, or use another backup");
-        if (BinaryPrimitives.ReadUInt64LittleEndian(head.AsSpan(HeadSumAt)) != XxHash3.HashToUInt64(head.AsSpan(0, HeadSumAt)))
-            throw Damaged(path, "in its header");
-        if (BinaryPrimitives.ReadUInt32LittleEndian(head.AsSpan(8)) is not Format and var format)
+        if (BinaryPrimitives.ReadUInt64LittleEndian(header.AsSpan(HeaderChecksumOffset)) != XxHash3.HashToUInt64(header.AsSpan(0, HeaderChecksumOffset)))
+            throw Corrupted(path, "in its header");
+        if (BinaryPrimitives.ReadUInt32LittleEndian(header.AsSpan(8)) is not Format and var format)
             throw new ToolException(
                 $"'{path}' has format {format}, which was written by a later version of Mosaik; "
                 + "restore it with that version");
-        var length = BinaryPrimitives.ReadInt64LittleEndian(head.AsSpan(80));
+        var length = BinaryPrimitives.ReadInt64LittleEndian(header.AsSpan(80));
         if (source.Length < length)
             throw new ToolException(
                 $"'{path}' is truncated: it has {source.Length} of {length} bytes; copy it again, "
                 + "or use another backup");
-        return source.Length == length ? head : throw Damaged(path, "by extra bytes at its end");
+        return source.Length == length ? header : throw Corrupted(path, "by extra bytes at its end");
     }
 
     private static Dictionary<string, FrozenFile> ReadFiles(SystemFile source, string path, CancellationToken cancellation)
     {
         var files = new Dictionary<string, FrozenFile>(StringComparer.Ordinal);
-        var head = new byte[FileHeadBytes];
-        for (long at = HeadBytes; at < source.Length;)
+        var header = new byte[FileHeaderBytes];
+        for (long at = HeaderBytes; at < source.Length;)
         {
-            source.Read(at, head);
-            var name = Encoding.ASCII.GetString(head, 0, NameBytes).TrimEnd('\0');
-            var length = BinaryPrimitives.ReadInt64LittleEndian(head.AsSpan(NameBytes));
+            source.Read(at, header);
+            var name = Encoding.ASCII.GetString(header, 0, NameBytes).TrimEnd('\0');
+            var length = BinaryPrimitives.ReadInt64LittleEndian(header.AsSpan(NameBytes));
 
             // Validate the name, because it becomes part of a path.
-            if (!(name == StoredGroup.AboutName || FrozenFolder.IsOfJournal(name)) || length < 0 || length > source.Length - at - FileHeadBytes - SumBytes)
-                throw Damaged(path, $"at byte {at}");
-            var (file, sum) = (new FrozenFile(source, at + FileHeadBytes, length), new XxHash3());
-            sum.Append(head);
-            foreach (var (_, piece) in file.Pieces(cancellation))
-                sum.Append(piece.Span);
-            source.Read(at += FileHeadBytes + length, head.AsSpan(0, SumBytes));
-            if (BinaryPrimitives.ReadUInt64LittleEndian(head) != sum.GetCurrentHashAsUInt64() || !files.TryAdd(name, WithUnusedBlocks(file)))
-                throw Damaged(path, $"in its copy of '{name}'");
-            at += SumBytes;
+            if (!(name == StoredGroup.MetadataFileName || FrozenFolder.IsJournalFile(name)) || length < 0 || length > source.Length - at - FileHeaderBytes - ChecksumBytes)
+                throw Corrupted(path, $"at byte {at}");
+            var (file, checksum) = (new FrozenFile(source, at + FileHeaderBytes, length), new XxHash3());
+            checksum.Append(header);
+            foreach (var (_, chunk) in file.ReadChunks(cancellation))
+                checksum.Append(chunk.Span);
+            source.Read(at += FileHeaderBytes + length, header.AsSpan(0, ChecksumBytes));
+            if (BinaryPrimitives.ReadUInt64LittleEndian(header) != checksum.GetCurrentHashAsUInt64() || !files.TryAdd(name, WithUnusedBlocks(file)))
+                throw Corrupted(path, $"in its copy of '{name}'");
+            at += ChecksumBytes;
         }
 
         return files;
@@ -168,11 +168,11 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
         return SegmentHeader.TryRead(block, out var header) && header.Length > file.Length ? new FrozenFile(file, 0, header.Length) : file;
     }
 
-    private static ToolException NoFile(string path) =>
+    private static ToolException NotARegularFile(string path) =>
         new(
             $"'{path}' is a pipe, but a backup must be a regular file because it is read twice; "
             + "save it to a file first");
 
-    private static ToolException Damaged(string path, string where) =>
+    private static ToolException Corrupted(string path, string where) =>
         new($"'{path}' is corrupted {where}; copy it again, or use another backup");
 }

@@ -5,20 +5,20 @@ namespace Mosaik.Cli.Folders;
 /// <summary>The result of verifying the checksums of one file.</summary>
 /// <param name="Name">The file name.</param>
 /// <param name="Bytes">The file size.</param>
-/// <param name="IsWhole">Whether all checksums are valid.</param>
+/// <param name="IsIntact">Whether all checksums are valid.</param>
 /// <param name="Content">A description of the content, or of the corruption.</param>
-internal sealed record FileCheck(string Name, long Bytes, bool IsWhole, string Content)
+internal sealed record FileCheck(string Name, long Bytes, bool IsIntact, string Content)
 {
     /// <summary>Checks all snapshots and segments, including those that a node reads only if the newest snapshot is corrupted.</summary>
-    public static IEnumerable<FileCheck> Of(FrozenFolder folder)
+    public static IEnumerable<FileCheck> CheckAll(FrozenFolder folder)
     {
         foreach (var name in folder.List(FrozenFolder.SnapshotExtension))
-            yield return Check(folder, name, () => OfState(folder, name));
+            yield return Check(folder, name, () => CheckSnapshot(folder, name));
         var segments = folder.List(FrozenFolder.SegmentExtension);
         for (var i = 0; i < segments.Length; i++)
         {
             var (name, next) = (segments[i], segments.ElementAtOrDefault(i + 1));
-            yield return Check(folder, name, () => OfSegment(folder[name], next is null ? null : folder[next]));
+            yield return Check(folder, name, () => CheckSegment(folder[name], next is null ? null : folder[next]));
         }
     }
 
@@ -26,8 +26,8 @@ internal sealed record FileCheck(string Name, long Bytes, bool IsWhole, string C
     {
         try
         {
-            var (isWhole, content) = read();
-            return new FileCheck(name, folder[name].Length, isWhole, content);
+            var (isIntact, content) = read();
+            return new FileCheck(name, folder[name].Length, isIntact, content);
         }
         catch (IOException error)
         {
@@ -35,11 +35,11 @@ internal sealed record FileCheck(string Name, long Bytes, bool IsWhole, string C
         }
     }
 
-    private static (bool, string) OfState(FrozenFolder folder, string name) => StoredSnapshot.Read(folder, name) is { } state
+    private static (bool, string) CheckSnapshot(FrozenFolder folder, string name) => StoredSnapshot.Read(folder, name) is { } state
         ? (true, $"snapshot at entry {state.Header.Cursor.Index}")
         : (false, "corrupted: a checksum is wrong, or the file is truncated");
 
-    private static (bool, string) OfSegment(FrozenFile file, FrozenFile? next)
+    private static (bool, string) CheckSegment(FrozenFile file, FrozenFile? next)
     {
         if (SegmentScan.Of(file.ReadAll()) is not { } scan)
             return (false, "corrupted: the header is invalid");

@@ -5,7 +5,7 @@ namespace Mosaik.Cli.Folders;
 /// <summary>A read-only file of a <see cref="FrozenFolder"/>, backed by memory or by a range of a file that it does not own.</summary>
 internal sealed class FrozenFile : IDiskFile
 {
-    private const int PieceBytes = 1 << 20;
+    private const int ChunkBytes = 1 << 20;
 
     private readonly IDiskFile? _source;
     private readonly long _start;
@@ -40,15 +40,15 @@ internal sealed class FrozenFile : IDiskFile
     }
 
     /// <summary>Enumerates the content in chunks. Each chunk is valid only until the next is requested.</summary>
-    public IEnumerable<(long At, ReadOnlyMemory<byte> Bytes)> Pieces(CancellationToken cancellation)
+    public IEnumerable<(long At, ReadOnlyMemory<byte> Bytes)> ReadChunks(CancellationToken cancellation)
     {
-        var buffer = new byte[Math.Min(Length, PieceBytes)];
+        var buffer = new byte[Math.Min(Length, ChunkBytes)];
         for (long at = 0; at < Length; at += buffer.Length)
         {
             cancellation.ThrowIfCancellationRequested();
-            var piece = buffer.AsMemory(0, (int)Math.Min(buffer.Length, Length - at));
-            Read(at, piece.Span);
-            yield return (at, piece);
+            var chunk = buffer.AsMemory(0, (int)Math.Min(buffer.Length, Length - at));
+            Read(at, chunk.Span);
+            yield return (at, chunk);
         }
     }
 

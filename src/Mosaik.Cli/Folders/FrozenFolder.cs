@@ -16,14 +16,14 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
 {
     public const string SegmentExtension = ".log", SnapshotExtension = ".state";
 
-    private const int MostAttempts = 100, MostTextBytes = 64 * 1024;
+    private const int MaxAttempts = 100, MaxTextBytes = 64 * 1024;
 
     public string Path => path;
 
     /// <summary>Opens all files up front, so that they stay readable if the node deletes them.</summary>
-    public static FrozenFolder Of(string path)
+    public static FrozenFolder Capture(string path)
     {
-        for (var attempt = 0; attempt < MostAttempts; attempt++)
+        for (var attempt = 0; attempt < MaxAttempts; attempt++)
         {
             List<IDisposable> opened = [];
             FrozenFolder? frozen = null;
@@ -32,7 +32,7 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
                 if ((frozen = TryFreeze(path, opened)) is not null)
                     return frozen;
             }
-            catch (FileNotFoundException) when (attempt + 1 < MostAttempts)
+            catch (FileNotFoundException) when (attempt + 1 < MaxAttempts)
             {
                 // The node deleted a file after it was listed.
             }
@@ -47,17 +47,17 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
     }
 
     /// <summary>Reads one small text file, if it exists. The file is not kept open, because Windows would not let the node replace it.</summary>
-    public static FrozenFolder OfText(string path, string name) =>
+    public static FrozenFolder CaptureTextFile(string path, string name) =>
         new(path, ReadText(path, name) is { } file ? new Dictionary<string, FrozenFile>(StringComparer.Ordinal) { [name] = file } : [], []);
 
     /// <summary>Whether a file name is that of a log segment or a snapshot.</summary>
-    public static bool IsOfJournal(string name) =>
+    public static bool IsJournalFile(string name) =>
         name.Length > 16 && name[16..] is SegmentExtension or SnapshotExtension && name[..16].All(char.IsAsciiHexDigitLower);
 
     public IReadOnlyList<string> List() => [.. files.Keys.Order(StringComparer.Ordinal)];
 
     /// <summary>Returns the names with the given extension, oldest first.</summary>
-    public string[] List(string ending) => [.. List().Where(name => name.EndsWith(ending, StringComparison.Ordinal))];
+    public string[] List(string extension) => [.. List().Where(name => name.EndsWith(extension, StringComparison.Ordinal))];
 
     public FrozenFile this[string name] =>
         files.GetValueOrDefault(name) ?? throw new FileNotFoundException(
@@ -74,7 +74,7 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
         // Ignored: startup deletes obsolete files, but an inspection must not.
     }
 
-    public void FlushNames()
+    public void FlushDirectory()
     {
         // Nothing has changed.
     }
@@ -98,7 +98,7 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
     private static FrozenFolder? TryFreeze(string path, List<IDisposable> opened)
     {
         // Read the metadata first, because the node writes it after creating the first segment.
-        var about = ReadText(path, StoredGroup.AboutName);
+        var metadata = ReadText(path, StoredGroup.MetadataFileName);
         var names = NamesIn(path);
         var files = new Dictionary<string, FrozenFile>(StringComparer.Ordinal);
         foreach (var name in names)
@@ -112,9 +112,9 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
         if (!names.SequenceEqual(NamesIn(path), StringComparer.Ordinal))
             return null;
         if (Array.FindLast(names, static name => name.EndsWith(SegmentExtension, StringComparison.Ordinal)) is { } last)
-            files[last] = Settle(files[last]);
-        if (about is not null)
-            files[StoredGroup.AboutName] = about;
+            files[last] = CopyActiveSegment(files[last]);
+        if (metadata is not null)
+            files[StoredGroup.MetadataFileName] = metadata;
         return new FrozenFolder(path, files, opened);
     }
 
@@ -122,7 +122,7 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
     /// Copies the segment that the node is writing. If the writer overtakes the read, the copy has a gap followed by batches, which looks
     /// like corruption. If a second read finds the gap filled, the copy is truncated at the gap.
     /// </summary>
-    internal static FrozenFile Settle(FrozenFile segment)
+    internal static FrozenFile CopyActiveSegment(FrozenFile segment)
     {
         var bytes = segment.ReadAll();
         if (SegmentScan.Of(bytes) is { HasGap: true } first && SegmentScan.Of(segment.ReadAll())?.End > first.End)
@@ -132,7 +132,7 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
 
     /// <summary>The marker and the prepared segment show whether the last segment is missing or truncated.</summary>
     private static bool IsReadAtStart(string name) =>
-        IsOfJournal(name) || name == JournalFiles.Prepared || name.EndsWith(JournalFiles.NewestEnding, StringComparison.Ordinal);
+        IsJournalFile(name) || name == JournalFiles.Prepared || name.EndsWith(JournalFiles.MarkerExtension, StringComparison.Ordinal);
 
     private static string[] NamesIn(string path) =>
         [.. Directory.EnumerateFiles(path).Select(System.IO.Path.GetFileName).OfType<string>().Where(IsReadAtStart).Order(StringComparer.Ordinal)];
@@ -142,6 +142,6 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
         if (!File.Exists(path = System.IO.Path.Combine(path, name)))
             return null;
         using var file = new SystemFile(path, FileAccess.Read);
-        return new FrozenFile(new FrozenFile(file, 0, Math.Min(file.Length, MostTextBytes)).ReadAll());
+        return new FrozenFile(new FrozenFile(file, 0, Math.Min(file.Length, MaxTextBytes)).ReadAll());
     }
 }

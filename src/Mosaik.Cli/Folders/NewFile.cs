@@ -18,23 +18,23 @@ internal static class NewFile
             throw new ToolException($"'{path}' already exists, and {purpose} never overwrites a file; choose another name");
         if (Path.GetDirectoryName(path) is not { } parent || !Directory.Exists(parent))
             throw new ToolException($"the parent directory of '{path}' does not exist");
-        var (disk, unfinished) = (new SystemDisk(parent), $"{Path.GetFileName(path)}.{Guid.NewGuid():N}.tmp");
+        var (disk, tempName) = (new SystemDisk(parent), $"{Path.GetFileName(path)}.{Guid.NewGuid():N}.tmp");
         try
         {
             long length;
-            using (var target = disk.CreateFile(unfinished))
+            using (var target = disk.CreateFile(tempName))
             {
                 length = write(target);
                 target.Flush();
             }
 
-            disk.Rename(unfinished, Path.GetFileName(path));
-            disk.FlushNames();
+            disk.Rename(tempName, Path.GetFileName(path));
+            disk.FlushDirectory();
             return length;
         }
         finally
         {
-            disk.Delete(unfinished);
+            disk.Delete(tempName);
         }
     }
 }

@@ -47,7 +47,7 @@ internal sealed record NodeFolder(string Path, PeerId Peer, NetworkId Network)
     public static NodeFolder? Find(string path)
     {
         const string name = "node";
-        using var folder = FrozenFolder.OfText(path, name);
+        using var folder = FrozenFolder.CaptureTextFile(path, name);
         if (TextFile.Read(folder, name, "peer", "network") is not { } values)
             return null;
         return new NodeFolder(
@@ -64,26 +64,26 @@ internal sealed record NodeFolder(string Path, PeerId Peer, NetworkId Network)
             $"'{Path}' is in use by a running node; stop it first");
 
     /// <summary>Returns the single group that matches an id prefix, a name or a state machine type.</summary>
-    public GroupId Choose(string word)
+    public GroupId ResolveGroup(string text)
     {
-        var store = StoreId.From(word).ToString();
-        return Groups.Where(id => GroupWord.Begins(id, word) || (AboutOf(id) is { } about
-                && (about.Name == word || about.Label == word || about.Label.Contains(store, StringComparison.Ordinal))))
+        var store = StoreId.From(text).ToString();
+        return Groups.Where(id => GroupIdPrefix.Matches(id, text) || (TryReadMetadata(id) is { } metadata
+                && (metadata.Name == text || metadata.Label == text || metadata.Label.Contains(store, StringComparison.Ordinal))))
             .ToArray() switch
         {
             [var one] => one,
-            [] => throw new ToolException($"'{Path}' has no group '{word}'; run 'mosaik group list' to see its groups"),
+            [] => throw new ToolException($"'{Path}' has no group '{text}'; run 'mosaik group list' to see its groups"),
             var several => throw new ToolException(
-                $"'{word}' matches several groups; use one of these ids: {string.Join(", ", several)}"),
+                $"'{text}' matches several groups; use one of these ids: {string.Join(", ", several)}"),
         };
     }
 
     /// <summary>Returns a group's metadata, or null if it is unreadable. Reading the whole group reports that error.</summary>
-    public GroupFile? AboutOf(GroupId group)
+    public GroupFile? TryReadMetadata(GroupId group)
     {
         try
         {
-            using var folder = FrozenFolder.OfText(PathOf(group), StoredGroup.AboutName);
+            using var folder = FrozenFolder.CaptureTextFile(PathOf(group), StoredGroup.MetadataFileName);
             return GroupFile.Read(folder);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)

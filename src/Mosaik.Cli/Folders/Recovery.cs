@@ -14,7 +14,7 @@ namespace Mosaik.Cli.Folders;
 internal static class Recovery
 {
     // Outside the directory of the groups, so that a node ignores it.
-    private const string Unfinished = "restoring.tmp";
+    private const string StagingName = "restoring.tmp";
 
     /// <summary>Throws if the peer cannot become the only voter with this data.</summary>
     public static void Check(StoredGroup group, PeerId peer)
@@ -23,11 +23,11 @@ internal static class Recovery
             throw new ToolException("this member has no log entries for the group; use another member");
         if (!group.Safety.Admits(peer))
             throw new ToolException(
-                $"node {peer} is not a voter of {group.About.Safety}; use the identity of one of these voters");
+                $"node {peer} is not a voter of {group.Metadata.Safety}; use the identity of one of these voters");
     }
 
-    public static void GoOnAlone(NodeFolder node, StoredGroup group) =>
-        GoOnAlone(new SystemDisk(node.PathOf(group.Id)), group, group.About, node.Peer, isRestore: false);
+    public static void MakeSoleVoter(NodeFolder node, StoredGroup group) =>
+        MakeSoleVoter(new SystemDisk(node.PathOf(group.Id)), group, group.Metadata, node.Peer, isRestore: false);
 
     /// <summary>Atomically restores a backup into a group directory that is missing or empty.</summary>
     public static void Restore(NodeFolder node, BackupFile backup, StoredGroup group, CancellationToken cancellation)
@@ -37,25 +37,25 @@ internal static class Recovery
             throw new ToolException(
                 $"'{target}' is not empty, and a restore never overwrites data; move that directory away, "
                 + "or restore into another data directory");
-        var staging = Path.Combine(root.Path, Unfinished);
+        var staging = Path.Combine(root.Path, StagingName);
         Remove(staging);
         try
         {
-            var folder = root.Open(Unfinished);
+            var folder = root.Open(StagingName);
 
             // Use a new incarnation, because the original member may have voted or acknowledged entries since the backup.
             var incarnation = Incarnation.Random(RandomSource.Cryptographic);
-            foreach (var name in backup.Files.List().Where(FrozenFolder.IsOfJournal))
+            foreach (var name in backup.Files.List().Where(FrozenFolder.IsJournalFile))
                 Copy(backup.Files[name], folder, name, incarnation, cancellation);
-            var about = group.About with { Condition = FolderCondition.Whole };
-            about.Write(folder);
-            if (group.HasRoster)
-                GoOnAlone(folder, group, about, node.Peer, isRestore: true);
+            var metadata = group.Metadata with { Condition = FolderCondition.Intact };
+            metadata.Write(folder);
+            if (group.HasVoterSet)
+                MakeSoleVoter(folder, group, metadata, node.Peer, isRestore: true);
             var groups = root.Open(DataFolder.GroupsName);
             Remove(target);
             Directory.Move(staging, target);
-            groups.FlushNames();
-            root.FlushNames();
+            groups.FlushDirectory();
+            root.FlushDirectory();
         }
         finally
         {
@@ -63,9 +63,9 @@ internal static class Recovery
         }
     }
 
-    private static void GoOnAlone(IDisk folder, StoredGroup group, GroupFile about, PeerId peer, bool isRestore)
+    private static void MakeSoleVoter(IDisk folder, StoredGroup group, GroupFile metadata, PeerId peer, bool isRestore)
     {
-        var directory = new GroupFolder(folder, group.Id, about, group.Safety.RosterSize);
+        var directory = new GroupFolder(folder, group.Id, metadata, group.Safety.VoterCount);
         var journal = directory.Open(new InMemoryLogStore(), mayQuarantine: false, RandomSource.Cryptographic, new SegmentSizes());
         using (journal.Files)
         {
@@ -77,8 +77,8 @@ internal static class Recovery
     private static void Copy(FrozenFile source, IDisk folder, string name, Incarnation incarnation, CancellationToken cancellation)
     {
         using var file = folder.CreateFile(name);
-        foreach (var (at, piece) in source.Pieces(cancellation))
-            file.Write(at, piece.Span);
+        foreach (var (at, chunk) in source.ReadChunks(cancellation))
+            file.Write(at, chunk.Span);
         var block = new byte[JournalBlock.Size];
         source.Read(0, block);
         if (SegmentHeader.TryRead(block, out var header))

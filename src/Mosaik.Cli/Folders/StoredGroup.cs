@@ -9,19 +9,19 @@ namespace Mosaik.Cli.Folders;
 
 /// <summary>The state that a member would load from a group's files at startup.</summary>
 /// <param name="Id">The group.</param>
-/// <param name="About">The group's metadata.</param>
+/// <param name="Metadata">The group's metadata.</param>
 /// <param name="Safety">The parsed safety mode.</param>
 /// <param name="Log">The log entries after the snapshot.</param>
 /// <param name="Restored">The term, commit index and snapshot.</param>
-internal sealed record StoredGroup(GroupId Id, GroupFile About, Safety Safety, ILogStore Log, RestoredLog Restored)
+internal sealed record StoredGroup(GroupId Id, GroupFile Metadata, Safety Safety, ILogStore Log, RestoredLog Restored)
 {
-    public const string AboutName = "group";
+    public const string MetadataFileName = "group";
 
     /// <summary>The prefix that <see cref="ProblemOf"/> gives to a corruption.</summary>
     public const string Corrupted = "corrupted: ";
 
     /// <summary>Whether the group has a voter set, and therefore needs a quorum.</summary>
-    public bool HasRoster => Safety.RosterSize > 0;
+    public bool HasVoterSet => Safety.VoterCount > 0;
 
     /// <summary>The last entry that is known to be committed.</summary>
     public ulong Committed => Math.Min(Restored.HardState.Committed.Value, Log.Last.Index.Value);
@@ -30,14 +30,14 @@ internal sealed record StoredGroup(GroupId Id, GroupFile About, Safety Safety, I
     /// <exception cref="IOException">The files are corrupted, or were written by a later version.</exception>
     public static StoredGroup Read(FrozenFolder folder, GroupId id)
     {
-        var about = GroupFile.Read(folder) ?? throw new JournalDamagedException($"the file '{AboutName}' is missing");
-        if (about.Condition == FolderCondition.Damaged)
+        var metadata = GroupFile.Read(folder) ?? throw new JournalDamagedException($"the file '{MetadataFileName}' is missing");
+        if (metadata.Condition == FolderCondition.Damaged)
             throw new JournalDamagedException("the node detected this at an earlier start");
         JournalFiles.CheckNewest(folder);
         var (log, random) = (new InMemoryLogStore(), RandomSource.Cryptographic);
         using var files = JournalFiles.Open(folder, id, Incarnation.Random(random), random, log, out var restored);
         return files.SegmentNumber > 0
-            ? new StoredGroup(id, about, SafetyOf(about), log, restored)
+            ? new StoredGroup(id, metadata, SafetyOf(metadata), log, restored)
             : throw new JournalDamagedException("all log segments are missing");
     }
 
@@ -46,9 +46,9 @@ internal sealed record StoredGroup(GroupId Id, GroupFile About, Safety Safety, I
         error is JournalDamagedException ? Corrupted + error.Message : error.Message.TrimEnd('.');
 
     /// <summary>Returns the files that a node needs to start. Segments omit the unused space after their last batch.</summary>
-    public IEnumerable<(string Name, FrozenFile File)> NeededOf(FrozenFolder folder)
+    public IEnumerable<(string Name, FrozenFile File)> RequiredFiles(FrozenFolder folder)
     {
-        yield return (AboutName, folder[AboutName]);
+        yield return (MetadataFileName, folder[MetadataFileName]);
         var firstBatch = Restored.State?.Header.FirstBatch ?? 1;
         if (Restored.State is not null && string.Create(CultureInfo.InvariantCulture, $"{firstBatch:x16}{FrozenFolder.SnapshotExtension}") is var state)
             yield return (state, folder[state]);
@@ -59,15 +59,15 @@ internal sealed record StoredGroup(GroupId Id, GroupFile About, Safety Safety, I
         }
     }
 
-    private static Safety SafetyOf(GroupFile about)
+    private static Safety SafetyOf(GroupFile metadata)
     {
         try
         {
-            return SafetyText.Parse(about.Safety);
+            return SafetyText.Parse(metadata.Safety);
         }
         catch (FormatException)
         {
-            throw TextFile.Broken(AboutName, "safety");
+            throw TextFile.Broken(MetadataFileName, "safety");
         }
     }
 }

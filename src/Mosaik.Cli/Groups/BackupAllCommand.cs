@@ -11,7 +11,7 @@ internal static class BackupAllCommand
     private const int MaxNameLength = 60;
 
     private static readonly Argument<string> Target =
-        GroupCommands.Word("DIRECTORY", "The directory for the backup files. It is created if it does not exist, and must be empty.");
+        GroupCommands.NonEmptyArgument("DIRECTORY", "The directory for the backup files. It is created if it does not exist, and must be empty.");
 
     public static Command Create()
     {
@@ -56,14 +56,14 @@ internal static class BackupAllCommand
     /// <returns>A line for the user; null if the group has no entries.</returns>
     private static string? Write(NodeFolder node, GroupId id, string target, CancellationToken cancellation)
     {
-        using var folder = FrozenFolder.Of(node.PathOf(id));
+        using var folder = FrozenFolder.Capture(node.PathOf(id));
         if (folder.List().Count == 0 || GroupCommands.Read(folder, id) is not { Log.Last.Index.IsZero: false } group)
             return null;
 
         // A name can be any string, so only characters that every file system accepts are kept. The id makes the file name unique.
-        var name = string.Concat((group.About.Name ?? group.About.Label.Split(' ')[0]).Take(MaxNameLength).Select(static c => char.IsAsciiLetterOrDigit(c) ? c : '_'));
+        var name = string.Concat((group.Metadata.Name ?? group.Metadata.Label.Split(' ')[0]).Take(MaxNameLength).Select(static c => char.IsAsciiLetterOrDigit(c) ? c : '_'));
         var file = $"{name}-{id:S}.backup";
-        var bytes = BackupFile.Write(Path.Combine(target, file), node, id, group.NeededOf(folder), cancellation);
-        return $"backed up group {id:S} up to entry {group.Log.Last.Index} to {file} ({GroupCommands.SizeOf(bytes)})";
+        var bytes = BackupFile.Write(Path.Combine(target, file), node, id, group.RequiredFiles(folder), cancellation);
+        return $"backed up group {id:S} up to entry {group.Log.Last.Index} to {file} ({GroupCommands.FormatSize(bytes)})";
     }
 }

@@ -7,7 +7,7 @@ namespace Mosaik.Cli.Groups;
 internal static class BackupCommand
 {
     private static readonly Argument<string> Target =
-        GroupCommands.Word("FILE", "The backup file to create. It must not exist.");
+        GroupCommands.NonEmptyArgument("FILE", "The backup file to create. It must not exist.");
 
     public static Command Create()
     {
@@ -22,13 +22,13 @@ internal static class BackupCommand
 
     private static async Task RunAsync(ParseResult parsed, CancellationToken cancellation)
     {
-        var (node, id) = GroupCommands.Chosen(parsed);
-        using var folder = FrozenFolder.Of(node.PathOf(id));
+        var (node, id) = GroupCommands.ResolveGroup(parsed);
+        using var folder = FrozenFolder.Capture(node.PathOf(id));
         var group = GroupCommands.Read(folder, id);
         if (group.Log.Last.Index.IsZero)
             throw new ToolException("this member has no log entries for the group, so there is nothing to back up");
-        var bytes = BackupFile.Write(parsed.GetRequiredValue(Target), node, id, group.NeededOf(folder), cancellation);
+        var bytes = BackupFile.Write(parsed.GetRequiredValue(Target), node, id, group.RequiredFiles(folder), cancellation);
         await parsed.InvocationConfiguration.Output.WriteLineAsync(
-            $"backed up group {id:S} up to entry {group.Log.Last.Index} ({GroupCommands.SizeOf(bytes)})");
+            $"backed up group {id:S} up to entry {group.Log.Last.Index} ({GroupCommands.FormatSize(bytes)})");
     }
 }

@@ -30,20 +30,20 @@ internal static class ExportCommand
 
     private static void Run(ParseResult parsed, CancellationToken cancellation)
     {
-        var (node, id) = GroupCommands.Chosen(parsed);
-        using var folder = FrozenFolder.Of(node.PathOf(id));
+        var (node, id) = GroupCommands.ResolveGroup(parsed);
+        using var folder = FrozenFolder.Capture(node.PathOf(id));
         var group = GroupCommands.Read(folder, id);
-        var shape = CollectionShape.Parse(GroupFile.DescriptionOf(group.About.Label), static name => new RawType(name))
+        var shape = CollectionShape.Parse(GroupFile.DescriptionOf(group.Metadata.Label), static name => new RawType(name))
             ?? throw new ToolException($"group {id:S} is a state machine, not a collection; use 'mosaik group backup'");
-        shape.Describe(group.About.Layout is { } layout ? LayoutRecord.Parse(layout) : null);
+        shape.ApplyLayout(group.Metadata.Layout is { } layout ? LayoutRecord.Parse(layout) : null);
         var items = shape.Kind == CollectionKind.Table
             ? RowsOf(group, cancellation)
-            : ItemsOf(group, new Replica(RulesOf(shape), node.Peer, TimeProvider.System.GetUtcNow, TimeSpan.Zero), cancellation);
+            : ItemsOf(group, new Replica(CreateCore(shape), node.Peer, TimeProvider.System.GetUtcNow, TimeSpan.Zero), cancellation);
         var rows = items.Select(item => shape.RowOf(i => item.Part(i).ToArray(), (item as TableItem)?.ExpiresAt ?? 0));
         ItemExport.Write(parsed, rows, items.Count, cancellation);
     }
 
-    private static CollectionCore RulesOf(CollectionShape shape)
+    private static CollectionCore CreateCore(CollectionShape shape)
     {
         var keys = ValueForm<RawBytes>.Instance;
         var compared = JsonForm.IsFormat(shape.WireNames[^1]) ? null : keys;
@@ -57,7 +57,7 @@ internal static class ExportCommand
 
     private static List<StoredItem> ItemsOf(StoredGroup group, Replica replica, CancellationToken cancellation)
     {
-        Replay(group, (pieces, cursor) => new ItemSnapshotStore(replica).Restore(pieces, cursor), command => replica.Core.Apply(command.ToArray()), cancellation);
+        Replay(group, (chunks, cursor) => new ItemSnapshotStore(replica).Restore(chunks, cursor), command => replica.Core.Apply(command.ToArray()), cancellation);
         return [.. replica.Core.FreezeItems()];
     }
 
@@ -65,7 +65,7 @@ internal static class ExportCommand
     {
         // The group's time precedes the snapshot and each command.
         var table = new TableCore(TableLimits.Default);
-        Replay(group, (pieces, _) => table.Load(new(pieces.Skip(1))), Apply, cancellation);
+        Replay(group, (chunks, _) => table.Load(new(chunks.Skip(1))), Apply, cancellation);
         List<StoredItem> rows = [.. table.Freeze().Items];
         return rows.FindAll(static row => row is TableItem { Owner: 0 });
 
@@ -94,8 +94,8 @@ internal static class ExportCommand
             {
                 cancellation.ThrowIfCancellationRequested();
                 var entry = group.Log.TryGet(index, out var found) ? found.Bytes : throw new InvalidDataException($"Entry {index} is missing.");
-                if (!group.HasRoster || entry.Span is [(byte)EntryKind.Command, ..])
-                    apply(entry.Span[(group.HasRoster ? 1 : 0)..]);
+                if (!group.HasVoterSet || entry.Span is [(byte)EntryKind.Command, ..])
+                    apply(entry.Span[(group.HasVoterSet ? 1 : 0)..]);
             }
         }
         catch (InvalidDataException error)

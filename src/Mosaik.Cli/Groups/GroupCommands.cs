@@ -11,7 +11,7 @@ namespace Mosaik.Cli.Groups;
 /// <summary><c>mosaik group …</c>: administers persisted groups and collections.</summary>
 internal static partial class GroupCommands
 {
-    public const string GroupForms =
+    public const string GroupHelp =
         "The group's id (at least the first 6 digits), the name that the application gave it, or the type of a state machine.";
 
     public static readonly Option<string> Data = new("--data")
@@ -22,7 +22,7 @@ internal static partial class GroupCommands
         CustomParser = static result => NodeOptions.Read(result, result.Tokens[0].Value, PathText.Read), // the option requires one value
     };
 
-    public static readonly Argument<string> Group = Word("GROUP", GroupForms);
+    public static readonly Argument<string> Group = NonEmptyArgument("GROUP", GroupHelp);
 
     public static Command Create() => new("group", "Checks, backs up and recovers groups and collections.")
     {
@@ -30,7 +30,7 @@ internal static partial class GroupCommands
         RestoreCommand.Create(), RecoverCommand.Create(), ExportCommand.Create(),
     };
 
-    public static Argument<string> Word(string name, string description) => new(name)
+    public static Argument<string> NonEmptyArgument(string name, string description) => new(name)
     {
         Description = description,
         Validators =
@@ -44,10 +44,10 @@ internal static partial class GroupCommands
     };
 
     /// <summary>Returns the data directory and the group that the command line selects.</summary>
-    public static (NodeFolder Node, GroupId Id) Chosen(ParseResult parsed)
+    public static (NodeFolder Node, GroupId Id) ResolveGroup(ParseResult parsed)
     {
         var node = NodeFolder.Open(parsed.GetRequiredValue(Data));
-        return (node, node.Choose(parsed.GetRequiredValue(Group)));
+        return (node, node.ResolveGroup(parsed.GetRequiredValue(Group)));
     }
 
     /// <summary>Reads a group, or throws a <see cref="ToolException"/> if its files are unusable.</summary>
@@ -65,9 +65,9 @@ internal static partial class GroupCommands
     }
 
     /// <summary>Sanitizes text from a file for the terminal, and shortens the ids in it.</summary>
-    public static string Shown(string text) => ForeignText.LineOf(LongId().Replace(text, static id => UniqueId.From(id.Value).ToString("S", null)));
+    public static string ForDisplay(string text) => ForeignText.LineOf(LongId().Replace(text, static id => UniqueId.From(id.Value).ToString("S", null)));
 
-    public static string SizeOf(long bytes) => bytes switch
+    public static string FormatSize(long bytes) => bytes switch
     {
         < 1 << 10 => $"{bytes} B",
         < 1 << 20 => $"{bytes / 1024.0:0.#} KiB",

@@ -35,20 +35,20 @@ internal static class InspectCommand
 
     private static int Run(ParseResult parsed)
     {
-        var ((node, id), output) = (GroupCommands.Chosen(parsed), parsed.InvocationConfiguration.Output);
-        using var folder = FrozenFolder.Of(node.PathOf(id));
-        var checks = FileCheck.Of(folder).ToList();
+        var ((node, id), output) = (GroupCommands.ResolveGroup(parsed), parsed.InvocationConfiguration.Output);
+        using var folder = FrozenFolder.Capture(node.PathOf(id));
+        var checks = FileCheck.CheckAll(folder).ToList();
         var table = new TextTable(("FILE", 0), ("BYTES", 0), ("CONTENT", 0));
         foreach (var check in checks)
-            table.Add(check.Name, check.Bytes.ToString(), GroupCommands.Shown(check.Content));
+            table.Add(check.Name, check.Bytes.ToString(), GroupCommands.ForDisplay(check.Content));
         foreach (var line in table.Lines(int.MaxValue, table.Count))
             output.WriteLine(line);
 
         var group = GroupCommands.Read(folder, id);
         output.WriteLine();
         output.WriteLine($"group:      {id}");
-        output.WriteLine($"label:      {GroupCommands.Shown(group.About.Label)}");
-        output.WriteLine($"safety:     {GroupCommands.Shown(group.About.Safety)}");
+        output.WriteLine($"label:      {GroupCommands.ForDisplay(group.Metadata.Label)}");
+        output.WriteLine($"safety:     {GroupCommands.ForDisplay(group.Metadata.Safety)}");
         output.WriteLine($"condition:  {ListCommand.ConditionOf(group)}");
         output.WriteLine(
             $"term:       {group.Restored.HardState.Term}, voted for {group.Restored.HardState.Vote?.ToString() ?? "no node"}");
@@ -56,17 +56,17 @@ internal static class InspectCommand
         output.WriteLine($"committed:  at least {group.Committed}");
         if (parsed.GetValue(Entries) is { } range)
             Show(group, range, output);
-        return checks.Find(static check => !check.IsWhole) is { } damaged
+        return checks.Find(static check => !check.IsIntact) is { } corrupted
             ? throw new ToolException(
-                $"'{damaged.Name}' is corrupted. The node does not need this file to start, so no data is lost, "
+                $"'{corrupted.Name}' is corrupted. The node does not need this file to start, so no data is lost, "
                 + "but check the disk")
             : ExitCode.Success;
     }
 
     private static void Show(StoredGroup group, LogRange wanted, TextWriter output)
     {
-        var there = group.Log.Available;
-        var (first, last) = (Math.Max(Math.Max(wanted.Start.Value, there.Start.Value), 1), Math.Min(wanted.End.Value, there.End.Value));
+        var available = group.Log.Available;
+        var (first, last) = (Math.Max(Math.Max(wanted.Start.Value, available.Start.Value), 1), Math.Min(wanted.End.Value, available.End.Value));
         output.WriteLine();
         if (group.Restored.State is { Header: { IsEntries: false } state } && wanted.Start <= state.Cursor.Index)
             output.WriteLine($"entries up to {state.Cursor.Index} have been compacted into the snapshot");
@@ -79,9 +79,9 @@ internal static class InspectCommand
 
     private static string TextOf(ReadOnlySpan<byte> entry, StoredGroup group)
     {
-        if (group.HasRoster)
+        if (group.HasVoterSet)
         {
-            if (ConfigEntry.TryRead(entry, group.Safety.RosterSize, out var change) && change is not null)
+            if (ConfigEntry.TryRead(entry, group.Safety.VoterCount, out var change) && change is not null)
                 return $"voters{(change.VoterSet.TargetSize is { } size ? $" (target {size})" : "")}: {string.Join(", ", change.VoterSet.Members)}"
                     + (change.Level > 1 ? $"; feature level {change.Level}" : "");
             if (entry.SequenceEqual(ConfigEntry.NoOp.Span))
@@ -95,13 +95,13 @@ internal static class InspectCommand
     private static LogRange? ParseRange(ArgumentResult result)
     {
         var text = result.Tokens[0].Value; // the option requires one value
-        var ends = text.Split("..", StringSplitOptions.TrimEntries);
-        if (text.Trim().Length > 0 && ends.Length <= 2 && EndOf(ends[0], 0) is { } first && EndOf(ends[^1], ulong.MaxValue) is { } last && first <= last)
+        var bounds = text.Split("..", StringSplitOptions.TrimEntries);
+        if (text.Trim().Length > 0 && bounds.Length <= 2 && ParseBound(bounds[0], 0) is { } first && ParseBound(bounds[^1], ulong.MaxValue) is { } last && first <= last)
             return LogRange.Of(first, last);
         result.AddError($"--entries must be an index or a range, such as 10, 10..20 or 10.., not '{text}'");
         return null;
 
-        static ulong? EndOf(string digits, ulong open) =>
+        static ulong? ParseBound(string digits, ulong open) =>
             digits.Length == 0 ? open : ulong.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out var index) ? index : null;
     }
 }

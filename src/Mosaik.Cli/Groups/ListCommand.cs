@@ -24,7 +24,7 @@ internal static class ListCommand
     }
 
     /// <summary>Returns the condition of a group whose files are readable.</summary>
-    public static string ConditionOf(StoredGroup group) => group.About.Condition == FolderCondition.OldCopy ? StaleCopy : Intact;
+    public static string ConditionOf(StoredGroup group) => group.Metadata.Condition == FolderCondition.StaleCopy ? StaleCopy : Intact;
 
     /// <summary>Scripts depend on the released values of the JSON field <c>condition</c>.</summary>
     private static string JsonValueOf(string condition) => condition switch
@@ -44,22 +44,22 @@ internal static class ListCommand
             ("ID", 0), ("NAME", 0), ("LABEL", 0), ("SAFETY", 0), ("SIZE", 0), ("TERM", 0), ("LAST", 0), ("COMMITTED", 0), ("CONDITION", 0));
         foreach (var id in node.Groups)
         {
-            var (group, bytes, condition) = Look(node, id);
-            var about = group?.About ?? node.AboutOf(id);
+            var (group, bytes, condition) = TryRead(node, id);
+            var metadata = group?.Metadata ?? node.TryReadMetadata(id);
             if (isJson)
             {
                 output.WriteLine(JsonLine.Of(
-                    ("id", id), ("name", about?.Name), ("label", about?.Label), ("safety", group?.About.Safety), ("bytes", bytes),
+                    ("id", id), ("name", metadata?.Name), ("label", metadata?.Label), ("safety", group?.Metadata.Safety), ("bytes", bytes),
                     ("term", group?.Log.Last.Term.Value),
                     ("last", group?.Log.Last.Index.Value), ("committed", group?.Committed),
                     ("condition", JsonValueOf(condition)), ("running", isRunning)));
             }
 
             table.Add(
-                id.ToString("S", null), GroupCommands.Shown(about?.Name ?? "-"), GroupCommands.Shown(about?.Label ?? "-"),
-                GroupCommands.Shown(group?.About.Safety ?? "-"), GroupCommands.SizeOf(bytes),
+                id.ToString("S", null), GroupCommands.ForDisplay(metadata?.Name ?? "-"), GroupCommands.ForDisplay(metadata?.Label ?? "-"),
+                GroupCommands.ForDisplay(group?.Metadata.Safety ?? "-"), GroupCommands.FormatSize(bytes),
                 group?.Log.Last.Term.ToString() ?? "-", group?.Log.Last.Index.ToString() ?? "-", group?.Committed.ToString() ?? "-",
-                GroupCommands.Shown(condition));
+                GroupCommands.ForDisplay(condition));
         }
 
         if (isJson)
@@ -70,12 +70,12 @@ internal static class ListCommand
     }
 
     /// <summary>Returns a read error as the condition, so that the other groups are still listed.</summary>
-    private static (StoredGroup? Group, long Bytes, string Condition) Look(NodeFolder node, GroupId id)
+    private static (StoredGroup? Group, long Bytes, string Condition) TryRead(NodeFolder node, GroupId id)
     {
         long bytes = 0;
         try
         {
-            using var folder = FrozenFolder.Of(node.PathOf(id));
+            using var folder = FrozenFolder.Capture(node.PathOf(id));
             bytes = folder.List().Sum(name => folder[name].Length);
             if (folder.List().Count == 0)
                 return (null, 0, "empty");

@@ -28,37 +28,37 @@ internal static class RecoverCommand
 
     private static async Task RunAsync(ParseResult parsed, CancellationToken cancellation)
     {
-        var ((node, id), people) = (GroupCommands.Chosen(parsed), parsed.InvocationConfiguration.Error);
-        using var held = node.Lock();
+        var ((node, id), errors) = (GroupCommands.ResolveGroup(parsed), parsed.InvocationConfiguration.Error);
+        using var directoryLock = node.Lock();
         StoredGroup group;
-        using (var folder = FrozenFolder.Of(node.PathOf(id)))
+        using (var folder = FrozenFolder.Capture(node.PathOf(id)))
             group = GroupCommands.Read(folder, id);
-        if (!group.HasRoster)
+        if (!group.HasVoterSet)
             throw new ToolException(
                 "this group uses Safety.Available and needs no quorum, so there is nothing to recover; "
                 + "start any of its members");
-        if (group.About.Condition == FolderCondition.OldCopy)
+        if (group.Metadata.Condition == FolderCondition.StaleCopy)
             throw new ToolException(
                 "this member's data is a stale copy; use another member, or, if there is none, "
                 + "back up this copy and restore the backup");
         Recovery.Check(group, node.Peer);
-        await people.WriteLineAsync(RisksOf(group, node));
+        await errors.WriteLineAsync(RisksOf(group, node));
         if (!parsed.GetValue(Yes))
         {
-            await people.WriteLineAsync("To continue, type the id of the group:");
+            await errors.WriteLineAsync("To continue, type the id of the group:");
 
             // Reading the console cannot be cancelled.
             var answer = await Task.Run(Console.In.ReadLine, cancellation).WaitAsync(cancellation);
             if (answer is null)
                 throw new ToolException("no confirmation was entered, so nothing was changed; use --yes in scripts");
-            if (!GroupWord.Begins(id, answer.Trim()))
+            if (!GroupIdPrefix.Matches(id, answer.Trim()))
                 throw new ToolException("the input does not match the group's id, so nothing was changed");
         }
 
-        Recovery.GoOnAlone(node, group);
+        Recovery.MakeSoleVoter(node, group);
         await parsed.InvocationConfiguration.Output.WriteLineAsync(
             $"recovered group {id:S} at entry {group.Log.Last.Index}, with node {node.Peer} as its only voter");
-        await people.WriteLineAsync(NextSteps);
+        await errors.WriteLineAsync(NextSteps);
     }
 
     private static string RisksOf(StoredGroup group, NodeFolder node)
@@ -71,7 +71,7 @@ internal static class RecoverCommand
         return string.Join('\n', (string[])
         [
             $"Node {node.Peer:S} will become the only voter of "
-            + $"group {group.Id:S} ({GroupCommands.Shown(group.About.Label)}).",
+            + $"group {group.Id:S} ({GroupCommands.ForDisplay(group.Metadata.Label)}).",
             $"- Its last entry is {last.Index} (term {last.Term}). Any later writes that other members acknowledged "
             + "will be lost.",
             .. unconfirmed,

@@ -11,7 +11,7 @@ namespace Mosaik.Cli.Groups;
 internal static class RestoreCommand
 {
     private static readonly Argument<string> Source =
-        GroupCommands.Word("FILE", "A backup written by 'mosaik group backup'.");
+        GroupCommands.NonEmptyArgument("FILE", "A backup written by 'mosaik group backup'.");
 
     public static Command Create()
     {
@@ -33,7 +33,7 @@ internal static class RestoreCommand
         var path = parsed.GetRequiredValue(GroupCommands.Data);
         using var backup = BackupFile.Open(parsed.GetRequiredValue(Source), cancellation);
         var group = GroupCommands.Read(backup.Files, backup.Group);
-        var node = NodeFolder.Find(path) ?? Begin(path, backup, group, given);
+        var node = NodeFolder.Find(path) ?? InitializeDirectory(path, backup, group, given);
         if (given is not null && given.PeerId != node.Peer)
             throw new ToolException(
                 $"'{path}' belongs to node {node.Peer}, but the secret belongs to node {given.PeerId}; "
@@ -51,7 +51,7 @@ internal static class RestoreCommand
     }
 
     /// <summary>Creates a data directory with a node identity, as a node's first start does.</summary>
-    private static NodeFolder Begin(string path, BackupFile backup, StoredGroup group, SecretKey? given)
+    private static NodeFolder InitializeDirectory(string path, BackupFile backup, StoredGroup group, SecretKey? given)
     {
         // An application with a configured identity would reject a directory with a generated key.
         if (given is null && (backup.NeedsSecret || group.Safety is Mosaik.Groups.Safety.StrictProfile))

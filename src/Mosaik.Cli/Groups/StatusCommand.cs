@@ -5,7 +5,7 @@ using Mosaik.Cli.Watching;
 using Mosaik.Hosting.Settings;
 using Mosaik.Monitoring;
 using Mosaik.Monitoring.Driver;
-using Mosaik.Monitoring.Protocol.Showing;
+using Mosaik.Monitoring.Protocol.Presentation;
 using Mosaik.Monitoring.Protocol.Watching;
 using Mosaik.Primitives;
 
@@ -20,7 +20,7 @@ internal static class StatusCommand
 
     private static readonly Argument<string?> Group = new("GROUP")
     {
-        Description = $"{GroupCommands.GroupForms} Default: all groups.",
+        Description = $"{GroupCommands.GroupHelp} Default: all groups.",
         Arity = ArgumentArity.ZeroOrOne,
     };
 
@@ -36,84 +36,84 @@ internal static class StatusCommand
         {
             Group, NodeOptions.Network, Wait,
         };
-        NodeOptions.AddTo(command, keepsData: false);
+        NodeOptions.AddTo(command, hasDataOption: false);
         command.SetAction(static (parsed, cancellation) => Node.RunAsync(
-            parsed, NodeSettings.OfObserver(parsed) with { ShowsAddress = false, Goal = "the members answered" }, RunAsync, cancellation));
+            parsed, NodeSettings.ForObserver(parsed) with { ShowsAddress = false, Goal = "the members answered" }, RunAsync, cancellation));
         return command;
     }
 
     private static async Task<int> RunAsync(Node node, CancellationToken cancellation)
     {
-        var (word, wait) = (node.Parsed.GetValue(Group) is { Length: > 0 } given ? given : null, node.Parsed.GetValue(Wait) ?? DefaultWait);
-        await using var watcher = node.Network.Monitor.Watch(new WatchSettings { Interval = Interval, Probes = false, Names = word is null ? [] : [word] });
-        var picture = await WatchOptions.SettleAsync(node, watcher, wait, cancellation);
-        var groups = picture.Groups.Where(group => word is null || GroupWord.Begins(group.Id, word) || group.Name == word || group.Type == word
-            || group.Store == StoreId.From(word)).ToList();
+        var (filter, wait) = (node.Parsed.GetValue(Group) is { Length: > 0 } given ? given : null, node.Parsed.GetValue(Wait) ?? DefaultWait);
+        await using var watcher = node.Network.Monitor.Watch(new WatchSettings { Interval = Interval, Probes = false, Names = filter is null ? [] : [filter] });
+        var overview = await WatchOptions.SettleAsync(node, watcher, wait, cancellation);
+        var groups = overview.Groups.Where(group => filter is null || GroupIdPrefix.Matches(group.Id, filter) || group.Name == filter || group.Type == filter
+            || group.Store == StoreId.From(filter)).ToList();
         if (groups.Count == 0)
         {
-            throw new ToolException(word is null
+            throw new ToolException(filter is null
                 ? "none of the discovered nodes is a member of a group"
-                : $"none of the discovered nodes is a member of group '{word}'; omit the name to list all groups");
+                : $"none of the discovered nodes is a member of group '{filter}'; omit the name to list all groups");
         }
 
         // Members whose reports are still in flight must not be mistaken for members that send none.
-        if (!picture.IsSettled && groups.Exists(static group => group.Members.All(static m => m.Figures is null)))
+        if (!overview.IsSettled && groups.Exists(static group => group.Members.All(static m => m.Status is null)))
             throw new ToolException("not all members have answered yet, so the state of their groups is unknown; allow more time with --wait");
         foreach (var group in groups)
         {
             var members = MembersOf(group);
-            foreach (var line in node.Json ? JsonOf(group, members, picture) : TextOf(group, members, picture, isFirst: group == groups[0]))
+            foreach (var line in node.Json ? JsonOf(group, members, overview) : TextOf(group, members, overview, isFirst: group == groups[0]))
                 await node.Parsed.InvocationConfiguration.Output.WriteLineAsync(line);
         }
 
-        return groups.Find(static group => ObstacleOf(group) is not null) is { } stuck
-            ? throw new ToolException($"group {stuck.Id:S} cannot accept writes: {ObstacleOf(stuck)}")
+        return groups.Find(static group => WriteBlockerOf(group) is not null) is { } stuck
+            ? throw new ToolException($"group {stuck.Id:S} cannot accept writes: {WriteBlockerOf(stuck)}")
             : ExitCode.Success;
     }
 
     /// <summary>Returns why a group cannot accept writes, or null if it can or its state is unknown.</summary>
-    private static string? ObstacleOf(GroupView group) =>
+    private static string? WriteBlockerOf(GroupView group) =>
         group.MissingVoters ?? (group is { Leader: null, Committed: not null } ? "it has no leader" : null);
 
     /// <summary>Returns the discovered members, followed by the absent voters.</summary>
     private static List<Member> MembersOf(GroupView group) =>
     [
-        .. group.Members.Select(static m => new Member(m.Node, m.Role, m.Figures)),
+        .. group.Members.Select(static m => new Member(m.Node, m.Role, m.Status)),
         .. group.Voters.Except(group.Members.Select(static m => m.Node)).Select(static voter => new Member(voter, "absent", null)),
     ];
 
-    private static IEnumerable<string> JsonOf(GroupView group, List<Member> members, Picture picture) => members.Select(m => JsonLine.Of(
-        ("group", group.Id), ("name", PictureJson.NameOf(group, picture)), ("leader", group.Leader), ("cannotWrite", ObstacleOf(group)), ("node", m.Node), ("role", m.Role),
-        ("voter", m.IsVoter), ("committed", m.Figures?.Committed.Value), ("last", m.Figures?.LogEnd.Value), ("diskBytes", m.Keeping?.Disk?.Bytes),
-        ("flushes", m.Keeping?.Disk?.Flushes), ("flushMs", m.MeanFlush?.TotalMilliseconds),
-        ("label", group.Name), ("nodeLabel", picture.NameOf(m.Node))));
+    private static IEnumerable<string> JsonOf(GroupView group, List<Member> members, NetworkOverview overview) => members.Select(m => JsonLine.Of(
+        ("group", group.Id), ("name", OverviewJson.NameOf(group, overview)), ("leader", group.Leader), ("cannotWrite", WriteBlockerOf(group)), ("node", m.Node), ("role", m.Role),
+        ("voter", m.IsVoter), ("committed", m.Status?.Committed.Value), ("last", m.Status?.LogEnd.Value), ("diskBytes", m.Persistence?.Disk?.Bytes),
+        ("flushes", m.Persistence?.Disk?.Flushes), ("flushMs", m.MeanFlush?.TotalMilliseconds),
+        ("label", group.Name), ("nodeLabel", overview.NameOf(m.Node))));
 
-    private static IEnumerable<string> TextOf(GroupView group, List<Member> members, Picture picture, bool isFirst)
+    private static IEnumerable<string> TextOf(GroupView group, List<Member> members, NetworkOverview overview, bool isFirst)
     {
         var table = new TextTable(("MEMBER", 0), ("ROLE", 0), ("VOTER", 0), ("COMMITTED", 0), ("LAST", 0), ("DISK", 0), ("FLUSHES", 0), ("FLUSH", 0), ("NAME", 0));
         foreach (var member in members)
         {
-            var disk = member.Keeping?.Disk;
+            var disk = member.Persistence?.Disk;
             table.Add(
                 member.Node.ToString("S"), member.Role, member.IsVoter switch { true => "yes", false => "no", null => Unknown },
-                member.Figures?.Committed.ToString() ?? Unknown, member.Figures?.LogEnd.ToString() ?? Unknown,
-                disk is null ? Unknown : GroupCommands.SizeOf(disk.Bytes), disk?.Flushes.ToString() ?? Unknown,
-                member.MeanFlush is { } mean ? DurationText.Of(mean) : Unknown, picture.NameOf(member.Node));
+                member.Status?.Committed.ToString() ?? Unknown, member.Status?.LogEnd.ToString() ?? Unknown,
+                disk is null ? Unknown : GroupCommands.FormatSize(disk.Bytes), disk?.Flushes.ToString() ?? Unknown,
+                member.MeanFlush is { } mean ? DurationText.Format(mean) : Unknown, overview.NameOf(member.Node));
         }
 
-        var state = ObstacleOf(group) is { } obstacle ? $"cannot accept writes: {obstacle}"
+        var state = WriteBlockerOf(group) is { } blocker ? $"cannot accept writes: {blocker}"
             : group.Leader is { } leader ? $"is led by {leader:S}"
             : "has no member that sends status reports";
         var title = $"group {group.Id:S} {(group.Type.Length == 0 ? "" : group.Name == group.Type ? $"({group.Type}) " : $"({group.Name}: {group.Type}) ")}{state}";
         return [.. isFirst ? (string[])[] : [""], title, .. table.Lines(int.MaxValue, table.Count)];
     }
 
-    private sealed record Member(PeerId Node, string Role, GroupFigures? Figures)
+    private sealed record Member(PeerId Node, string Role, GroupFigures? Status)
     {
-        public KeepingFigures? Keeping => Figures?.Keeping;
+        public PersistenceStatus? Persistence => Status?.Persistence;
 
-        public bool? IsVoter => Role == "absent" ? true : Figures is null ? null : Figures.Role == Mosaik.Groups.GroupRole.Voter;
+        public bool? IsVoter => Role == "absent" ? true : Status is null ? null : Status.Role == Mosaik.Groups.GroupRole.Voter;
 
-        public TimeSpan? MeanFlush => Keeping?.Disk is { Flushes: > 0 } disk ? disk.FlushTime / disk.Flushes : null;
+        public TimeSpan? MeanFlush => Persistence?.Disk is { Flushes: > 0 } disk ? disk.FlushTime / disk.Flushes : null;
     }
 }

@@ -12,8 +12,8 @@ namespace Mosaik.Cli.Jobs;
 /// <summary><c>mosaik jobs list|running|dead|requeue|remove|remove-group</c>.</summary>
 internal static class JobsCommand
 {
-    private static readonly Argument<string> Queue = GroupCommands.Word("QUEUE", "The name of the work queue.");
-    private static readonly Argument<string> RetiredGroup = GroupCommands.Word("GROUP", "The name of the consumer group.");
+    private static readonly Argument<string> Queue = GroupCommands.NonEmptyArgument("QUEUE", "The name of the work queue.");
+    private static readonly Argument<string> RetiredGroup = GroupCommands.NonEmptyArgument("GROUP", "The name of the consumer group.");
 
     private static readonly Argument<long[]> Numbers = new("JOB")
     {
@@ -30,11 +30,11 @@ internal static class JobsCommand
     public static Command Create() => new("jobs", "Inspects work queues, and requeues or removes dead letters.")
     {
         List(),
-        Joining(new("running", "Prints the running jobs of a queue, the longest-running first.") { Queue, Limit }, static (node, queue, _) => PrintAsync(node, queue, isDead: false)),
-        Joining(new("dead", "Prints the dead letters of a queue with their errors.") { Queue, Group, Limit }, static (node, queue, _) => PrintAsync(node, queue, isDead: true)),
-        Selecting("requeue", "Runs dead letters again.", Verb.Requeue),
-        Selecting("remove", "Deletes dead letters.", Verb.Remove),
-        Joining(new("remove-group", "Deletes a consumer group that has no workers, with all its jobs.") { Queue, RetiredGroup }, RemoveGroupAsync),
+        WithQueueAction(new("running", "Prints the running jobs of a queue, the longest-running first.") { Queue, Limit }, static (node, queue, _) => PrintAsync(node, queue, isDead: false)),
+        WithQueueAction(new("dead", "Prints the dead letters of a queue with their errors.") { Queue, Group, Limit }, static (node, queue, _) => PrintAsync(node, queue, isDead: true)),
+        CreateDeadLetterCommand("requeue", "Runs dead letters again.", Verb.Requeue),
+        CreateDeadLetterCommand("remove", "Deletes dead letters.", Verb.Remove),
+        WithQueueAction(new("remove-group", "Deletes a consumer group that has no workers, with all its jobs.") { Queue, RetiredGroup }, RemoveGroupAsync),
     };
 
     private static TimeSpan WaitOf(Node node) => node.Parsed.GetValue(Wait) ?? TimeSpan.FromSeconds(15);
@@ -42,21 +42,21 @@ internal static class JobsCommand
     private static Command List()
     {
         var command = new Command("list", "Prints the backlog, the age of the oldest job and the rates of all work queues.") { NodeOptions.Network, Wait };
-        WatchOptions.AddTo(command, keepsData: false);
+        WatchOptions.AddTo(command, hasDataOption: false);
         command.SetAction(static (parsed, cancellation) => Node.RunAsync(
-            parsed, NodeSettings.OfObserver(parsed) with { ShowsAddress = false, Goal = "the nodes answered" }, ListAsync, cancellation));
+            parsed, NodeSettings.ForObserver(parsed) with { ShowsAddress = false, Goal = "the nodes answered" }, ListAsync, cancellation));
         return command;
     }
 
     private static async Task<int> ListAsync(Node node, CancellationToken cancellation)
     {
         await using var watcher = WatchOptions.Watch(node);
-        var picture = await WatchOptions.SettleAsync(node, watcher, WaitOf(node), cancellation);
-        await WriteAsync(node, JobsText.Queues(picture, node.Json), "no node reports a work queue");
+        var overview = await WatchOptions.SettleAsync(node, watcher, WaitOf(node), cancellation);
+        await WriteAsync(node, JobsText.Queues(overview, node.Json), "no node reports a work queue");
         return ExitCode.Success;
     }
 
-    private static Command Selecting(string name, string description, Verb verb)
+    private static Command CreateDeadLetterCommand(string name, string description, Verb verb)
     {
         var command = new Command(name, description) { Queue, Numbers, All, Group };
         command.Validators.Add(static result =>
@@ -65,15 +65,15 @@ internal static class JobsCommand
             if (result.GetValue(All) == numbers.Length > 0 || numbers.Any(static number => number <= 0))
                 result.AddError("give either the numbers of dead letters, as 'jobs dead' prints them, or --all");
         });
-        return Joining(command, (node, queue, cancellation) => OperateAsync(node, queue, verb, cancellation));
+        return WithQueueAction(command, (node, queue, cancellation) => OperateAsync(node, queue, verb, cancellation));
     }
 
-    private static Command Joining(Command command, Func<Node, JobDriver, CancellationToken, Task> run)
+    private static Command WithQueueAction(Command command, Func<Node, JobDriver, CancellationToken, Task> run)
     {
         command.Options.Add(NodeOptions.Network);
         command.Options.Add(Wait);
         CollectionCommands.Secret.AddTo(command);
-        NodeOptions.AddTo(command, keepsData: false);
+        NodeOptions.AddTo(command, hasDataOption: false);
         command.SetAction((parsed, cancellation) => Node.RunAsync(
             parsed, NodeSettings.Of(parsed) with { ShowsAddress = false, Goal = "the work queue answered" }, RunAsync, cancellation));
         return command;
@@ -89,7 +89,7 @@ internal static class JobsCommand
 
     private static async Task PrintAsync(Node node, JobDriver queue, bool isDead)
     {
-        var (limit, group) = (node.Parsed.GetValue(Limit) ?? 100, isDead ? Existing(queue, node.Parsed.GetValue(Group)) : null);
+        var (limit, group) = (node.Parsed.GetValue(Limit) ?? 100, isDead ? RequireGroup(queue, node.Parsed.GetValue(Group)) : null);
         var form = JsonForm.Of(queue.Identity.Type, "value", await queue.Group.GetPeerLayoutAsync());
         var rows = queue.Read(table => isDead ? JobReports.Dead(table, group, limit) : JobReports.Running(table, limit));
         await WriteAsync(node, [.. rows.SelectMany(row => JobsText.Job(row, form, isDead, node.Json))], isDead ? "there are no dead letters" : "no job is running");
@@ -99,7 +99,7 @@ internal static class JobsCommand
 
     private static async Task OperateAsync(Node node, JobDriver queue, Verb verb, CancellationToken cancellation)
     {
-        var group = Existing(queue, node.Parsed.GetValue(Group)) ?? "";
+        var group = RequireGroup(queue, node.Parsed.GetValue(Group)) ?? "";
         long[] numbers = [.. (node.Parsed.GetValue(Numbers) ?? []).Distinct().DefaultIfEmpty()];
         var counts = await Task.WhenAll(numbers.Select(number => queue.OperateAsync(new Operation(verb, group, number, ""), cancellation).AsTask()));
         var (done, total) = (verb == Verb.Requeue ? "requeued" : "removed", (long)counts.Sum());
@@ -110,7 +110,7 @@ internal static class JobsCommand
 
     private static async Task RemoveGroupAsync(Node node, JobDriver queue, CancellationToken cancellation)
     {
-        var group = Existing(queue, node.Parsed.GetRequiredValue(RetiredGroup)) ?? "";
+        var group = RequireGroup(queue, node.Parsed.GetRequiredValue(RetiredGroup)) ?? "";
         try
         {
             await queue.OperateAsync(new Operation(Verb.RemoveGroup, group, 0, ""), cancellation);
@@ -124,7 +124,7 @@ internal static class JobsCommand
             await node.Parsed.InvocationConfiguration.Error.WriteLineAsync("the group was emptied, but a node that lists it in ConsumerGroups has created it again");
     }
 
-    private static string? Existing(JobDriver queue, string? group)
+    private static string? RequireGroup(JobDriver queue, string? group)
     {
         var names = queue.Read(static table => table.Groups.Select(static known => known.Name).ToList());
         return group is null || names.Contains(group) ? group : throw new ToolException(

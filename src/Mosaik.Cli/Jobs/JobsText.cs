@@ -3,7 +3,7 @@ using Mosaik.Cli.Watching;
 using Mosaik.Collections.Json;
 using Mosaik.Jobs;
 using Mosaik.Jobs.Protocol;
-using Mosaik.Monitoring.Protocol.Showing;
+using Mosaik.Monitoring.Protocol.Presentation;
 using Mosaik.Monitoring.Protocol.Watching;
 using Mosaik.Quic;
 
@@ -12,9 +12,9 @@ namespace Mosaik.Cli.Jobs;
 /// <summary>Formats the output of <c>mosaik jobs</c>.</summary>
 internal static class JobsText
 {
-    public static List<string> Queues(Picture picture, bool isJson)
+    public static List<string> Queues(NetworkOverview overview, bool isJson)
     {
-        var rows = (from view in picture.Groups.OrderBy(static view => view.Name, StringComparer.Ordinal)
+        var rows = (from view in overview.Groups.OrderBy(static view => view.Name, StringComparer.Ordinal)
                     from consumers in view.Queue?.ConsumerGroups.DefaultIfEmpty(new ConsumerGroupStatistics()) ?? []
                     select (view.Name, view.Queue, Group: consumers)).ToList();
         if (isJson || rows.Count == 0)
@@ -34,7 +34,7 @@ internal static class JobsText
 
     public static IEnumerable<string> Job(JobRow row, JsonForm form, bool isDead, bool isJson)
     {
-        var (attempt, since, value) = (row.Job.CountAttempts() + (isDead ? 0L : 1), PictureJson.TextOf(row.Since), form.ToJson(row.Payload.ToArray()));
+        var (attempt, since, value) = (row.Job.CountAttempts() + (isDead ? 0L : 1), OverviewJson.TextOf(row.Since), form.ToJson(row.Payload.ToArray()));
         var base64 = value is null ? Convert.ToBase64String(row.Payload) : null;
         if (isJson)
         {

@@ -13,25 +13,25 @@ internal static class QueueOpener
 {
     public static async Task<JobDriver> OpenAsync(Node node, string name, UniqueId? secret, TimeSpan wait, CancellationToken cancellation)
     {
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        limit.CancelAfter(wait);
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        timeout.CancelAfter(wait);
         JobDriver? queue = null;
         try
         {
             // The members of a queue with a secret do not announce its type.
-            var (identity, safety) = await FindAsync(node, new QueueIdentity(name, secret, DatumFormat.Json().WireName ?? ""), limit.Token);
+            var (identity, safety) = await FindAsync(node, new QueueIdentity(name, secret, DatumFormat.Json().WireName ?? ""), timeout.Token);
             queue = node.Network.Jobs.Open(identity, new WorkQueueOptions { Safety = safety, Secret = secret, Role = GroupRole.Learner, IsStored = false }, null);
-            var leader = await queue.Group.QueryAsync(default, Consistency.Strong, new CallOptions { Timeout = Timeout.InfiniteTimeSpan }, limit.Token);
-            await queue.Group.When.Committed().Reaches(leader.Position).WaitAsync(limit.Token);
+            var leader = await queue.Group.QueryAsync(default, Consistency.Strong, new CallOptions { Timeout = Timeout.InfiniteTimeSpan }, timeout.Token);
+            await queue.Group.When.Committed().Reaches(leader.Position).WaitAsync(timeout.Token);
             return queue;
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
             if (node.Network.Discovery.Catalog.PeersCount == 0)
-                throw await PeerInquiry.NobodyFoundAsync(node, wait, cancellation);
+                throw await SeedDiagnostics.NoPeersErrorAsync(node, wait, cancellation);
             throw new ToolException(queue is null
-                ? $"no member of the work queue '{name}' was found within {DurationText.Of(wait)}; check its name with 'mosaik jobs list', and --collection-secret"
-                : $"the work queue '{name}' has no leader, or its jobs did not arrive within {DurationText.Of(wait)}; run 'mosaik status' to see why, or increase --wait");
+                ? $"no member of the work queue '{name}' was found within {DurationText.Format(wait)}; check its name with 'mosaik jobs list', and --collection-secret"
+                : $"the work queue '{name}' has no leader, or its jobs did not arrive within {DurationText.Format(wait)}; run 'mosaik status' to see why, or increase --wait");
         }
     }
 
@@ -42,7 +42,7 @@ internal static class QueueOpener
         await foreach (var _ in node.Network.Discovery.WatchCatalogAsync(cancellation))
         {
             context.Definitions.Peers.Refresh(() => context.Discovery.Driver.State);
-            foreach (var group in context.Definitions.Peers.Find(definition, infers: true))
+            foreach (var group in context.Definitions.Peers.Find(definition, includeInferred: true))
             {
                 var identity = group.Description.StartsWith(QueueIdentity.LabelPrefix, StringComparison.Ordinal)
                     ? assumed with { Type = group.Description[QueueIdentity.LabelPrefix.Length..] }

@@ -24,7 +24,7 @@ internal sealed class TextTable(params (string Title, int Rank)[] columns)
             shown.Remove(least);
         var isNumber = columns.Select((_, column) => IsNumber(column)).ToArray();
         foreach (var row in all)
-            yield return TextWidth.Cut(string.Join(Gap, shown.Select(c => Pad(row[c], widths[c], isNumber[c]))).TrimEnd(), width);
+            yield return TextWidth.Truncate(string.Join(Gap, shown.Select(c => Pad(row[c], widths[c], isNumber[c]))).TrimEnd(), width);
     }
 
     private static string Pad(string cell, int width, bool isNumber) =>

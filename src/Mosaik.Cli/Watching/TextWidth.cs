@@ -9,7 +9,7 @@ internal static class TextWidth
     public static int Of(string text) => Ascii.IsValid(text) ? text.Length : text.EnumerateRunes().Sum(Of);
 
     /// <summary>Truncates text to a width without splitting a character.</summary>
-    public static string Cut(string text, int width)
+    public static string Truncate(string text, int width)
     {
         var length = 0;
         foreach (var rune in text.EnumerateRunes())
@@ -30,14 +30,14 @@ internal static class TextWidth
         {
             if (line.Length > label.Length && Of(line) + 1 + Of(word) > width)
             {
-                yield return Cut(line, width);
+                yield return Truncate(line, width);
                 line = new string(' ', label.Length);
             }
 
             line += line.Length > label.Length ? $" {word}" : word;
         }
 
-        yield return Cut(line, width);
+        yield return Truncate(line, width);
     }
 
     private static int Of(Rune rune) => Rune.GetUnicodeCategory(rune) is UnicodeCategory.NonSpacingMark or UnicodeCategory.EnclosingMark ? 0

@@ -13,10 +13,10 @@ internal sealed class LockCaller(string name, TaskScheduler scheduler)
     public string Label => SettingText.Visible(name);
 
     /// <summary>The result of the request: held, unavailable or table full.</summary>
-    public Completion<ClaimNews> Answer { get; } = new(scheduler);
+    public Completion<ClaimEvent> Result { get; } = new(scheduler);
 
     /// <summary>Completes when the request has left the lock table, or when the group has stopped on this node.</summary>
-    public Completion Gone { get; } = new(scheduler);
+    public Completion Removed { get; } = new(scheduler);
 
     public CancellationTokenSource Lost { get; } = new();
 }

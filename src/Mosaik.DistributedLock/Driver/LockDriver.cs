@@ -25,7 +25,7 @@ internal sealed class LockDriver : IAsyncDisposable
     private readonly Task _watch;
     private Task _sending = Task.CompletedTask;
     private bool _isSending;
-    private Exception? _end;
+    private Exception? _stopReason;
 
     public LockDriver(Network network, GroupKey key, GroupOptions options, TimeSpan lease, ILogger logger)
     {
@@ -55,10 +55,10 @@ internal sealed class LockDriver : IAsyncDisposable
         Claim claim;
         lock (_lock)
         {
-            if (_end is not null)
-                throw Ended();
+            if (_stopReason is not null)
+                throw StoppedError();
             if (_session.Count >= LockTableCore.Capacity)
-                throw Full();
+                throw TableFullError();
             claim = _session.Open(key, waits, caller, ticket);
         }
 
@@ -77,13 +77,13 @@ internal sealed class LockDriver : IAsyncDisposable
     public void Abandon(Claim claim, LockCaller caller)
     {
         // A simulation runs on one thread and must not depend on the garbage collector.
-        if (_node.Scheduler is IContinuationScheduler || Volatile.Read(ref _end) is not null)
+        if (_node.Scheduler is IContinuationScheduler || Volatile.Read(ref _stopReason) is not null)
             return;
-        _node.Scheduler.Post(() => TellLostAsync(caller, Loss.Abandoned));
+        _node.Scheduler.Post(() => NotifyLostAsync(caller, LossReason.Abandoned));
         Close(claim);
     }
 
-    public static InvalidOperationException Full() =>
+    public static InvalidOperationException TableFullError() =>
         new($"The limit of {LockTableCore.Capacity} held or awaited locks was reached. "
             + "Make sure that every lock handle is disposed.");
 
@@ -96,24 +96,24 @@ internal sealed class LockDriver : IAsyncDisposable
         _stop.Dispose();
     }
 
-    private InvalidOperationException Ended() =>
+    private InvalidOperationException StoppedError() =>
         new("This server can no longer acquire locks, because it has left the lock group or the group has failed on "
-            + "this server.", _end);
+            + "this server.", _stopReason);
 
     private async Task WatchAsync()
     {
-        Exception end = new ObjectDisposedException(nameof(MosaikLockProvider));
+        Exception reason = new ObjectDisposedException(nameof(MosaikLockProvider));
         try
         {
             await Group.Completion.ConfigureAwait(false);
         }
         catch (MosaikException error)
         {
-            end = error;
+            reason = error;
         }
 
         lock (_lock)
-            _end = end;
+            _stopReason = reason;
         _stop.Cancel();
         _signal.Set();
     }
@@ -123,33 +123,33 @@ internal sealed class LockDriver : IAsyncDisposable
         while (true)
         {
             TimeSpan next;
-            bool sends;
+            bool shouldSend;
             lock (_lock)
             {
-                if (_end is not null)
+                if (_stopReason is not null)
                     break;
                 _session.Now = Now;
                 _session.Advance();
-                Tell(Loss.LeaseExpired);
-                sends = !_isSending && _session.NextCommand <= _session.Now;
-                _isSending |= sends;
-                next = _isSending || _session.NextLoss < _session.NextCommand ? _session.NextLoss : _session.NextCommand;
+                NotifyCallers(LossReason.LeaseExpired);
+                shouldSend = !_isSending && _session.NextCommandAt <= _session.Now;
+                _isSending |= shouldSend;
+                next = _isSending || _session.LossDeadline < _session.NextCommandAt ? _session.LossDeadline : _session.NextCommandAt;
             }
 
-            if (sends)
+            if (shouldSend)
                 _sending = SendAsync();
             await _signal.WaitAsync(next == TimeSpan.MaxValue ? Timeout.InfiniteTimeSpan : Max(next - Now, TimeSpan.Zero)).ConfigureAwait(false);
         }
 
         lock (_lock)
         {
-            Tell(Loss.LeaseExpired); // these locks were lost before the group stopped
-            var open = _session.End();
-            Tell(Loss.LeftGroup);
+            NotifyCallers(LossReason.LeaseExpired); // these locks were lost before the group stopped
+            var open = _session.Stop();
+            NotifyCallers(LossReason.LeftGroup);
             foreach (var caller in open.Select(static claim => claim.Caller).OfType<LockCaller>())
             {
-                caller.Answer.TrySetException(Ended());
-                caller.Gone.TrySetResult();
+                caller.Result.TrySetException(StoppedError());
+                caller.Removed.TrySetResult();
             }
         }
 
@@ -188,22 +188,22 @@ internal sealed class LockDriver : IAsyncDisposable
     }
 
     /// <summary>Runs under the lock, so it must not call application code.</summary>
-    private void Tell(Loss loss)
+    private void NotifyCallers(LossReason loss)
     {
-        while (_session.News.TryDequeue(out var item))
+        while (_session.Events.TryDequeue(out var item))
         {
             if (item.Claim.Caller is not LockCaller caller)
                 continue;
-            if (item.News == ClaimNews.Lost)
-                _node.Scheduler.Post(() => TellLostAsync(caller, loss));
-            else if (item.News != ClaimNews.Released)
-                caller.Answer.TrySetResult(item.News);
-            if (item.Claim.Phase == ClaimPhase.Gone)
-                caller.Gone.TrySetResult();
+            if (item.News == ClaimEvent.Lost)
+                _node.Scheduler.Post(() => NotifyLostAsync(caller, loss));
+            else if (item.News != ClaimEvent.Released)
+                caller.Result.TrySetResult(item.News);
+            if (item.Claim.Phase == ClaimPhase.Removed)
+                caller.Removed.TrySetResult();
         }
     }
 
-    private async Task TellLostAsync(LockCaller caller, Loss loss)
+    private async Task NotifyLostAsync(LockCaller caller, LossReason loss)
     {
         try
         {
@@ -214,15 +214,15 @@ internal sealed class LockDriver : IAsyncDisposable
             LocksLog.CallbackFailed(Logger, error, caller.Label);
         }
 
-        if (loss == Loss.Abandoned)
+        if (loss == LossReason.Abandoned)
             LocksLog.Abandoned(Logger, caller.Label);
-        else if (loss == Loss.LeftGroup)
+        else if (loss == LossReason.LeftGroup)
             LocksLog.LostByLeaving(Logger, caller.Label);
         else
             LocksLog.Lost(Logger, caller.Label, Lease);
     }
 
-    private enum Loss
+    private enum LossReason
     {
         LeaseExpired,
         LeftGroup,

@@ -26,13 +26,13 @@ internal class SharedLock(LockDriver driver, string name, Ticket? ticket = null)
         NodeWork.Block(() => AcquireAsync(timeout, cancellationToken));
 
     public ValueTask<IDistributedSynchronizationHandle> AcquireAsync(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        AcquireOrThrowAsync(Checked(timeout ?? Timeout.InfiniteTimeSpan), cancellationToken);
+        AcquireOrThrowAsync(ValidateTimeout(timeout ?? Timeout.InfiniteTimeSpan), cancellationToken);
 
     public ValueTask<IDistributedSynchronizationHandle?> TryAcquireAsync(TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
-        AcquireOrNullAsync(Checked(timeout), cancellationToken);
+        AcquireOrNullAsync(ValidateTimeout(timeout), cancellationToken);
 
     /// <summary>Runs outside the async methods, so that an invalid argument throws at the call.</summary>
-    private static TimeSpan Checked(TimeSpan timeout) =>
+    private static TimeSpan ValidateTimeout(TimeSpan timeout) =>
         timeout == Timeout.InfiniteTimeSpan || (timeout >= TimeSpan.Zero && timeout <= TimeSpan.FromMilliseconds(int.MaxValue))
             ? timeout
             : throw new ArgumentOutOfRangeException(nameof(timeout), timeout, "The timeout must be between zero and Int32.MaxValue milliseconds, or infinite.");
@@ -51,20 +51,20 @@ internal class SharedLock(LockDriver driver, string name, Ticket? ticket = null)
 
         // A free lock is acquired however short the timeout is. The timeout is not extended while too few replicas have joined the lock
         // group, because no response can arrive.
-        var (start, patience) = (driver.Time.GetTimestamp(), timeout > driver.Lease || driver.Group.IsAwaitingReplicas ? timeout : driver.Lease);
-        for (var before = TimeSpan.Zero; ;)
+        var (start, responseTimeout) = (driver.Time.GetTimestamp(), timeout > driver.Lease || driver.Group.IsAwaitingReplicas ? timeout : driver.Lease);
+        for (var attemptStart = TimeSpan.Zero; ;)
         {
-            var (handle, isAnswered) = await RequestAsync(waits: false, patience - before, cancellationToken).ConfigureAwait(false);
+            var (handle, isAnswered) = await RequestAsync(waits: false, responseTimeout - attemptStart, cancellationToken).ConfigureAwait(false);
             if (!isAnswered)
-                LocksLog.NoAnswer(driver.Logger, SettingText.Visible(name), patience);
+                LocksLog.NoAnswer(driver.Logger, SettingText.Visible(name), responseTimeout);
             var elapsed = driver.Time.GetElapsedTime(start);
             if (handle is not null || !isAnswered || elapsed >= timeout)
                 return handle;
 
             // A waiter that times out before the table can answer only blocks the others, so the caller tries again instead.
-            if (timeout - elapsed > 2 * (elapsed - before))
+            if (timeout - elapsed > 2 * (elapsed - attemptStart))
                 return (await RequestAsync(waits: true, timeout - elapsed, cancellationToken).ConfigureAwait(false)).Handle;
-            before = elapsed;
+            attemptStart = elapsed;
         }
     }
 
@@ -75,10 +75,10 @@ internal class SharedLock(LockDriver driver, string name, Ticket? ticket = null)
         MosaikLockHandle? handle = null;
         try
         {
-            var answer = await caller.Answer.WaitAsync(CancellationToken.None).AsTask().WaitAsync(timeout, driver.Time, cancellationToken).ConfigureAwait(false);
-            if (answer == ClaimNews.Full)
-                throw LockDriver.Full();
-            handle = answer == ClaimNews.Held ? new MosaikLockHandle(driver, claim, caller) : null;
+            var answer = await caller.Result.WaitAsync(CancellationToken.None).AsTask().WaitAsync(timeout, driver.Time, cancellationToken).ConfigureAwait(false);
+            if (answer == ClaimEvent.TableFull)
+                throw LockDriver.TableFullError();
+            handle = answer == ClaimEvent.Held ? new MosaikLockHandle(driver, claim, caller) : null;
             return (handle, true);
         }
         catch (TimeoutException)

@@ -4,7 +4,7 @@ namespace Mosaik.DistributedLock.Protocol;
 internal enum ClaimPhase
 {
     /// <summary>The request is not applied yet, or waits in the lock table.</summary>
-    Wanted,
+    Requested,
 
     /// <summary>The claim's ticket is in the table and waits for earlier tickets.</summary>
     Queued,
@@ -19,18 +19,18 @@ internal enum ClaimPhase
     Lost,
 
     /// <summary>The request must still be removed from the table.</summary>
-    Leaving,
+    Releasing,
 
     /// <summary>The session no longer tracks the claim.</summary>
-    Gone,
+    Removed,
 }
 
 /// <summary>An event that the session reports to the local caller of a claim.</summary>
-internal enum ClaimNews
+internal enum ClaimEvent
 {
     Held,
-    Taken,
-    Full,
+    Unavailable,
+    TableFull,
 
     /// <summary>The caller must no longer rely on the lock.</summary>
     Lost,

@@ -4,7 +4,7 @@ namespace Mosaik.DistributedLock.Protocol;
 internal interface ILockObserver
 {
     /// <summary>A session has renewed its lease.</summary>
-    void OnSign(ulong session, TimeSpan sign, TimeSpan lease);
+    void OnRenewed(ulong session, TimeSpan renewedAt, TimeSpan lease);
 
     /// <summary>A session has no request in the table any more.</summary>
     void OnIdle(ulong session);
@@ -13,21 +13,21 @@ internal interface ILockObserver
     void OnGranted(ulong session, ulong request, string name, long fencingToken);
 
     /// <summary>A request was rejected or removed from the table.</summary>
-    void OnAbsent(ulong session, ulong request, Absence why);
+    void OnAbsent(ulong session, ulong request, AbsenceReason reason);
 
     /// <summary>The table was loaded from a snapshot.</summary>
     void OnLoaded(LockTableCore table);
 }
 
 /// <summary>Why a request is not in the table.</summary>
-internal enum Absence
+internal enum AbsenceReason
 {
     Released,
     Expired,
 
     /// <summary>The lock is held, and the request does not wait.</summary>
-    Taken,
+    Unavailable,
 
     /// <summary>The table is at capacity, or the lock name is too long.</summary>
-    Full,
+    TableFull,
 }

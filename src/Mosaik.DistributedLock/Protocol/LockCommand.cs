@@ -25,11 +25,11 @@ internal enum LockVerb
 /// <summary>A command of the lock table. All commands are idempotent.</summary>
 /// <param name="Verb">The operation.</param>
 /// <param name="Session">The random id of the process that the command concerns.</param>
-/// <param name="Sign">When that process sent the command, by its own monotonic clock. Other nodes treat it only as an increasing number.</param>
+/// <param name="RenewedAt">When that process sent the command, by its own monotonic clock. Other nodes treat it only as an increasing number.</param>
 /// <param name="Lease">How long the session lasts without a renewal.</param>
 /// <param name="Request">The request number, unique within the session.</param>
 /// <param name="Name">The name of the lock.</param>
 [GenerateShape]
 [StructLayout(LayoutKind.Auto)]
 internal readonly partial record struct LockCommand(
-    LockVerb Verb, ulong Session, TimeSpan Sign, TimeSpan Lease = default, ulong Request = 0, string Name = "");
+    LockVerb Verb, ulong Session, TimeSpan RenewedAt, TimeSpan Lease = default, ulong Request = 0, string Name = "");

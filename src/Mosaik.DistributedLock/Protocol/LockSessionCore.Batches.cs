@@ -15,7 +15,7 @@ internal sealed partial class LockSessionCore
     // The targets that were recently granted to a caller that had given up, and until when they count as congested.
     private readonly Dictionary<object, TimeSpan> _congested = [];
 
-    /// <summary>Returns the next batch. It may also refuse claims, which adds to <see cref="News"/>.</summary>
+    /// <summary>Returns the next batch. It may also refuse claims, which adds to <see cref="Events"/>.</summary>
     public List<LockCommand> TakeCommands()
     {
         if (_congested.Count > 0)
@@ -36,20 +36,20 @@ internal sealed partial class LockSessionCore
                 continue;
             }
 
-            var verb = claim.Phase == ClaimPhase.Leaving ? LockVerb.Release : claim.Waits ? LockVerb.Acquire : LockVerb.TryAcquire;
+            var verb = claim.Phase == ClaimPhase.Releasing ? LockVerb.Release : claim.Waits ? LockVerb.Acquire : LockVerb.TryAcquire;
             commands.Add(new LockCommand(verb, self, Now, _lease, claim.Number, verb == LockVerb.Release ? "" : claim.Name));
             claim.WasSent = true;
         }
 
         commands.ForEach(command => _unsent.Remove(command.Request));
-        refused.ForEach(claim => Forget(claim, ClaimNews.Taken));
+        refused.ForEach(claim => Remove(claim, ClaimEvent.Unavailable));
         if (commands.Count == 0 && needsRoundTrip)
             commands.Add(new LockCommand(LockVerb.Renew, self, Now, _lease));
         commands.AddRange(_leases.GetExpired(Now).Select(static lease => new LockCommand(LockVerb.Expire, lease.Holder, lease.Renewal)));
         return commands;
     }
 
-    private void NoteWastedGrant(Claim claim)
+    private void RecordWastedGrant(Claim claim)
     {
         claim.WastedGrants++;
         if (_congested.Count < MaxBatch)
@@ -65,14 +65,14 @@ internal sealed partial class LockSessionCore
         foreach (var claims in _unsent.Select(number => _claims[number]).Where(claim => _congested.GetValueOrDefault(claim.Target) > Now).ToLookup(static claim => claim.Target))
         {
             var places = claims.Where(static claim => claim is { HasGivenUp: true, WastedGrants: < MaxWastedGrants });
-            foreach (var (abandoned, heir) in places.Zip(claims.Where(static claim => claim is { Waits: true, WasSent: false })))
+            foreach (var (abandoned, successor) in places.Zip(claims.Where(static claim => claim is { Waits: true, WasSent: false })))
             {
-                Forget(abandoned, ClaimNews.Released);
-                _claims.Remove(heir.Number);
-                _unsent.Remove(heir.Number);
-                heir.TakePlaceOf(abandoned);
-                _claims.Add(heir.Number, heir);
-                _unsent.Add(heir.Number);
+                Remove(abandoned, ClaimEvent.Released);
+                _claims.Remove(successor.Number);
+                _unsent.Remove(successor.Number);
+                successor.TakePlaceOf(abandoned);
+                _claims.Add(successor.Number, successor);
+                _unsent.Add(successor.Number);
             }
         }
 

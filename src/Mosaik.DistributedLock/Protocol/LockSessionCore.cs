@@ -22,21 +22,21 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
     private readonly TicketQueuesCore _tickets = new();
     private readonly TimeSpan _lease = lease;
     private ulong _lastNumber;
-    private int _held;
+    private int _heldCount;
 
     /// <summary>The monotonic time, starting at zero.</summary>
     public TimeSpan Now { get; set; }
 
     /// <summary>The events to deliver to callers, in order.</summary>
-    public Queue<(Claim Claim, ClaimNews News)> News { get; } = new();
+    public Queue<(Claim Claim, ClaimEvent News)> Events { get; } = new();
 
     public int Count => _claims.Count;
 
     /// <summary>When the held locks are lost unless the lease is renewed. Call <see cref="Advance"/> at that time.</summary>
-    public TimeSpan NextLoss => _held > 0 ? _leases.ValidUntil : TimeSpan.MaxValue;
+    public TimeSpan LossDeadline => _heldCount > 0 ? _leases.ValidUntil : TimeSpan.MaxValue;
 
     /// <summary>When <see cref="TakeCommands"/> next has commands to return.</summary>
-    public TimeSpan NextCommand => _unsent.Count > 0 ? TimeSpan.Zero : TimeSpan.FromTicks(Math.Min(RenewalAt.Ticks, _leases.NextExpiration.Ticks));
+    public TimeSpan NextCommandAt => _unsent.Count > 0 ? TimeSpan.Zero : TimeSpan.FromTicks(Math.Min(RenewalAt.Ticks, _leases.NextExpiration.Ticks));
 
     private TimeSpan RenewalAt => _claims.Count > 0 ? _leases.RenewAt : TimeSpan.MaxValue;
 
@@ -53,34 +53,34 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
     /// <summary>Releases the claim's lock, or withdraws its request.</summary>
     public void Close(Claim claim)
     {
-        if (claim.Phase is ClaimPhase.Leaving or ClaimPhase.Gone)
+        if (claim.Phase is ClaimPhase.Releasing or ClaimPhase.Removed)
             return;
         if (!claim.WasSent)
         {
-            Forget(claim, ClaimNews.Released);
+            Remove(claim, ClaimEvent.Released);
             return;
         }
 
         claim.HasGivenUp = claim is { Waits: true, Phase: not (ClaimPhase.Held or ClaimPhase.Lost) };
-        Move(claim, ClaimPhase.Leaving);
+        SetPhase(claim, ClaimPhase.Releasing);
         _unsent.Add(claim.Number);
     }
 
     /// <summary>Reports held locks as lost if the lease is no longer valid, and hands granted locks to their callers if it is fresh.</summary>
     public void Advance()
     {
-        if (Now >= NextLoss)
-            LoseAll();
+        if (Now >= LossDeadline)
+            MarkHeldLocksLost();
 
-        Invariant.Always(_held == 0 || Now < _leases.ValidUntil, "no lock is held beyond the lease");
+        Invariant.Always(_heldCount == 0 || Now < _leases.ValidUntil, "no lock is held beyond the lease");
 
         // Hand out a lock only if enough of the lease remains to use it.
         if (Now >= _leases.FreshUntil)
             return;
         foreach (var claim in _granted.Where(static claim => claim.Phase == ClaimPhase.Granted))
         {
-            Move(claim, ClaimPhase.Held);
-            News.Enqueue((claim, ClaimNews.Held));
+            SetPhase(claim, ClaimPhase.Held);
+            Events.Enqueue((claim, ClaimEvent.Held));
         }
 
         _granted.Clear();
@@ -88,24 +88,24 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
 
     /// <summary>Drops all claims after the group has stopped on this node.</summary>
     /// <returns>The claims that were still open.</returns>
-    public Claim[] End()
+    public Claim[] Stop()
     {
-        LoseAll();
+        MarkHeldLocksLost();
         Claim[] open = [.. _claims.Values];
         foreach (var claim in open)
-            Move(claim, ClaimPhase.Gone);
+            SetPhase(claim, ClaimPhase.Removed);
         _claims.Clear();
         _unsent.Clear();
         return open;
     }
 
     /// <inheritdoc/>
-    public void OnSign(ulong session, TimeSpan sign, TimeSpan lease)
+    public void OnRenewed(ulong session, TimeSpan renewedAt, TimeSpan lease)
     {
         // A late renewal does not return the locks that a stalled process has already lost.
-        if (session == self && Now >= NextLoss)
-            LoseAll();
-        _leases.OnRenewed(session, sign, lease, Now);
+        if (session == self && Now >= LossDeadline)
+            MarkHeldLocksLost();
+        _leases.OnRenewed(session, renewedAt, lease, Now);
     }
 
     /// <inheritdoc/>
@@ -125,9 +125,9 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
         }
         else if (claim.HasGivenUp && (claim.Ticket is null || _tickets.IsAdmitted(claim.Ticket, fencingToken)))
         {
-            NoteWastedGrant(claim);
+            RecordWastedGrant(claim);
         }
-        else if (claim.Phase == ClaimPhase.Wanted)
+        else if (claim.Phase == ClaimPhase.Requested)
         {
             claim.FencingToken = fencingToken;
             if (claim.Ticket is not { } ticket || _tickets.IsAdmitted(ticket, fencingToken))
@@ -148,30 +148,30 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
     }
 
     /// <inheritdoc/>
-    public void OnAbsent(ulong session, ulong request, Absence why)
+    public void OnAbsent(ulong session, ulong request, AbsenceReason reason)
     {
         foreach (var admitted in _tickets.Remove(session, request))
         {
             if (admitted.Phase == ClaimPhase.Queued)
                 Grant(admitted);
             else if (admitted.HasGivenUp)
-                NoteWastedGrant(admitted);
+                RecordWastedGrant(admitted);
         }
 
         if (session != self || !_claims.TryGetValue(request, out var claim))
             return;
-        if (claim.Phase is ClaimPhase.Held or ClaimPhase.Lost or ClaimPhase.Leaving)
+        if (claim.Phase is ClaimPhase.Held or ClaimPhase.Lost or ClaimPhase.Releasing)
         {
-            Forget(claim, claim.Phase == ClaimPhase.Held ? ClaimNews.Lost : claim.IsRefused ? ClaimNews.Taken : ClaimNews.Released);
+            Remove(claim, claim.Phase == ClaimPhase.Held ? ClaimEvent.Lost : claim.IsRefused ? ClaimEvent.Unavailable : ClaimEvent.Released);
         }
-        else if (why is Absence.Taken or Absence.Full)
+        else if (reason is AbsenceReason.Unavailable or AbsenceReason.TableFull)
         {
-            Forget(claim, why == Absence.Taken ? ClaimNews.Taken : ClaimNews.Full);
+            Remove(claim, reason == AbsenceReason.Unavailable ? ClaimEvent.Unavailable : ClaimEvent.TableFull);
         }
         else
         {
             // The request left the queue when the lease expired, so it is sent again.
-            claim.Phase = ClaimPhase.Wanted;
+            claim.Phase = ClaimPhase.Requested;
             _unsent.Add(request);
         }
     }
@@ -181,16 +181,16 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
     {
         _leases.Clear();
         _tickets.Clear();
-        foreach (var (session, sign, length) in table.Sessions)
-            OnSign(session, sign, length);
+        foreach (var (session, renewedAt, length) in table.Sessions)
+            OnRenewed(session, renewedAt, length);
         var requests = table.RequestsOf(self).ToDictionary(static request => request.Number);
         foreach (var claim in _claims.Values.Where(static claim => claim.WasSent).ToArray())
         {
             if (claim.Phase == ClaimPhase.Queued)
-                claim.Phase = ClaimPhase.Wanted; // it is queued again below
+                claim.Phase = ClaimPhase.Requested; // it is queued again below
             var token = requests.GetValueOrDefault(claim.Number)?.Token;
             if (token is null || (claim.Phase is ClaimPhase.Granted or ClaimPhase.Held && token != claim.FencingToken))
-                OnAbsent(self, claim.Number, Absence.Expired);
+                OnAbsent(self, claim.Number, AbsenceReason.Expired);
         }
 
         _tickets.Load(table);
@@ -202,12 +202,12 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
     /// A lost lock stays in the table until its holder releases it or the lease expires, because the protected work may take a moment to
     /// stop.
     /// </summary>
-    private void LoseAll()
+    private void MarkHeldLocksLost()
     {
         foreach (var claim in _claims.Values.Where(static claim => claim.Phase == ClaimPhase.Held).ToArray())
         {
-            Move(claim, ClaimPhase.Lost);
-            News.Enqueue((claim, ClaimNews.Lost));
+            SetPhase(claim, ClaimPhase.Lost);
+            Events.Enqueue((claim, ClaimEvent.Lost));
         }
     }
 
@@ -217,17 +217,17 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
         _granted.Add(claim);
     }
 
-    private void Move(Claim claim, ClaimPhase phase)
+    private void SetPhase(Claim claim, ClaimPhase phase)
     {
-        _held += (phase == ClaimPhase.Held ? 1 : 0) - (claim.Phase == ClaimPhase.Held ? 1 : 0);
+        _heldCount += (phase == ClaimPhase.Held ? 1 : 0) - (claim.Phase == ClaimPhase.Held ? 1 : 0);
         claim.Phase = phase;
     }
 
-    private void Forget(Claim claim, ClaimNews news)
+    private void Remove(Claim claim, ClaimEvent claimEvent)
     {
-        Move(claim, ClaimPhase.Gone);
+        SetPhase(claim, ClaimPhase.Removed);
         _claims.Remove(claim.Number);
         _unsent.Remove(claim.Number);
-        News.Enqueue((claim, news));
+        Events.Enqueue((claim, claimEvent));
     }
 }

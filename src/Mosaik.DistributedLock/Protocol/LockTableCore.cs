@@ -12,20 +12,20 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
     public const int Capacity = 100_000;
     public const int MaxNameLength = 512;
 
-    private const int RequestsPerPiece = 1024;
+    private const int RequestsPerChunk = 1024;
 
     // The first request in each queue holds the lock.
-    private readonly Dictionary<string, LinkedList<Request>> _lines = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, LinkedList<Request>> _queues = new(StringComparer.Ordinal);
     private readonly Dictionary<ulong, Session> _sessions = [];
     private long _lastToken;
 
     /// <summary>The number of requests that hold or wait for a lock.</summary>
     public int Count { get; private set; }
 
-    public IEnumerable<(ulong Id, TimeSpan RenewedAt, TimeSpan Lease)> Sessions => _sessions.Select(static s => (s.Key, s.Value.Sign, s.Value.Lease));
+    public IEnumerable<(ulong Id, TimeSpan RenewedAt, TimeSpan Lease)> Sessions => _sessions.Select(static s => (s.Key, s.Value.RenewedAt, s.Value.Lease));
 
     /// <summary>Returns the requests of a session, ordered by number.</summary>
-    public IEnumerable<Request> RequestsOf(ulong session) => _sessions.GetValueOrDefault(session)?.Requests.Values.Select(static place => place.Value) ?? [];
+    public IEnumerable<Request> RequestsOf(ulong session) => _sessions.GetValueOrDefault(session)?.Requests.Values.Select(static node => node.Value) ?? [];
 
     /// <param name="command">The command.</param>
     /// <param name="microseconds">
@@ -37,46 +37,46 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
         var session = _sessions.GetValueOrDefault(command.Session);
         if (command.Verb == LockVerb.Expire)
         {
-            if (session?.Sign == command.Sign)
+            if (session?.RenewedAt == command.RenewedAt)
                 Expire(session);
             return;
         }
 
         if (session is null)
             _sessions.Add(command.Session, session = new Session());
-        (session.Sign, session.Lease) = (command.Sign > session.Sign ? command.Sign : session.Sign, command.Lease);
-        observer.OnSign(command.Session, session.Sign, session.Lease);
+        (session.RenewedAt, session.Lease) = (command.RenewedAt > session.RenewedAt ? command.RenewedAt : session.RenewedAt, command.Lease);
+        observer.OnRenewed(command.Session, session.RenewedAt, session.Lease);
         if (command.Verb is LockVerb.Acquire or LockVerb.TryAcquire)
             Acquire(session, command);
         else if (command.Verb == LockVerb.Release)
             Release(session, command);
-        ForgetIfIdle(command.Session);
-        Invariant.Always(_lines.Count <= Count && _sessions.Count <= Count, "every queue and every session has a request");
+        RemoveIfIdle(command.Session);
+        Invariant.Always(_queues.Count <= Count && _sessions.Count <= Count, "every queue and every session has a request");
     }
 
     public IEnumerable<ReadOnlyMemory<byte>> Save()
     {
         SavedRequest[] requests =
         [
-            .. _lines.OrderBy(static line => line.Key, StringComparer.Ordinal).SelectMany(static line => line.Value)
-                .Select(request => new SavedRequest(request, _sessions[request.Session].Sign, _sessions[request.Session].Lease)),
+            .. _queues.OrderBy(static queue => queue.Key, StringComparer.Ordinal).SelectMany(static queue => queue.Value)
+                .Select(request => new SavedRequest(request, _sessions[request.Session].RenewedAt, _sessions[request.Session].Lease)),
         ];
         var lastToken = _lastToken;
-        return requests.Chunk(RequestsPerPiece).DefaultIfEmpty([])
-            .Select(piece => (ReadOnlyMemory<byte>)PostcardSerializer.Default.Encode(new SavedLocks(lastToken, piece)));
+        return requests.Chunk(RequestsPerChunk).DefaultIfEmpty([])
+            .Select(chunk => (ReadOnlyMemory<byte>)PostcardSerializer.Default.Encode(new SavedLocks(lastToken, chunk)));
     }
 
-    public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces)
+    public void Load(IReadOnlyList<ReadOnlyMemory<byte>> chunks)
     {
-        _lines.Clear();
+        _queues.Clear();
         _sessions.Clear();
         (Count, _lastToken) = (0, 0);
-        foreach (var piece in pieces)
+        foreach (var chunk in chunks)
         {
-            (_lastToken, var requests) = PostcardSerializer.Default.Decode<SavedLocks>(piece.Span, PostcardForm.Canonical);
-            foreach (var (request, sign, lease) in requests)
+            (_lastToken, var requests) = PostcardSerializer.Default.Decode<SavedLocks>(chunk.Span, PostcardForm.Canonical);
+            foreach (var (request, renewedAt, lease) in requests)
             {
-                _sessions.TryAdd(request.Session, new Session { Sign = sign, Lease = lease });
+                _sessions.TryAdd(request.Session, new Session { RenewedAt = renewedAt, Lease = lease });
                 Add(request);
             }
         }
@@ -86,18 +86,18 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
 
     private void Acquire(Session session, in LockCommand command)
     {
-        if (session.Requests.TryGetValue(command.Request, out var known))
+        if (session.Requests.TryGetValue(command.Request, out var existing))
         {
-            if (known.Value.Token > 0)
-                observer.OnGranted(command.Session, command.Request, known.Value.Name, known.Value.Token);
+            if (existing.Value.Token > 0)
+                observer.OnGranted(command.Session, command.Request, existing.Value.Name, existing.Value.Token);
         }
-        else if (command.Verb == LockVerb.TryAcquire && _lines.ContainsKey(command.Name))
+        else if (command.Verb == LockVerb.TryAcquire && _queues.ContainsKey(command.Name))
         {
-            observer.OnAbsent(command.Session, command.Request, Absence.Taken);
+            observer.OnAbsent(command.Session, command.Request, AbsenceReason.Unavailable);
         }
         else if (Count >= capacity || command.Name.Length > MaxNameLength)
         {
-            observer.OnAbsent(command.Session, command.Request, Absence.Full);
+            observer.OnAbsent(command.Session, command.Request, AbsenceReason.TableFull);
         }
         else
         {
@@ -108,57 +108,57 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
 
     private void Release(Session session, in LockCommand command)
     {
-        var place = session.Requests.GetValueOrDefault(command.Request);
-        if (place is not null)
-            Remove(place);
-        observer.OnAbsent(command.Session, command.Request, Absence.Released);
-        if (place is not null)
-            GrantFirst(place.Value.Name);
+        var node = session.Requests.GetValueOrDefault(command.Request);
+        if (node is not null)
+            Remove(node);
+        observer.OnAbsent(command.Session, command.Request, AbsenceReason.Released);
+        if (node is not null)
+            GrantFirst(node.Value.Name);
     }
 
     /// <summary>Removes all requests of the session before it grants any lock, because the next waiter may belong to the same session.</summary>
     private void Expire(Session session)
     {
-        LinkedListNode<Request>[] places = [.. session.Requests.Values];
-        foreach (var place in places)
+        LinkedListNode<Request>[] nodes = [.. session.Requests.Values];
+        foreach (var node in nodes)
         {
-            Remove(place);
-            observer.OnAbsent(place.Value.Session, place.Value.Number, Absence.Expired);
+            Remove(node);
+            observer.OnAbsent(node.Value.Session, node.Value.Number, AbsenceReason.Expired);
         }
 
-        foreach (var place in places)
-            GrantFirst(place.Value.Name);
-        ForgetIfIdle(places[0].Value.Session);
+        foreach (var node in nodes)
+            GrantFirst(node.Value.Name);
+        RemoveIfIdle(nodes[0].Value.Session);
     }
 
     private void Add(Request request)
     {
-        if (!_lines.TryGetValue(request.Name, out var line))
-            _lines.Add(request.Name, line = []);
-        _sessions[request.Session].Requests.Add(request.Number, line.AddLast(request));
+        if (!_queues.TryGetValue(request.Name, out var queue))
+            _queues.Add(request.Name, queue = []);
+        _sessions[request.Session].Requests.Add(request.Number, queue.AddLast(request));
         Count++;
     }
 
-    private void Remove(LinkedListNode<Request> place)
+    private void Remove(LinkedListNode<Request> node)
     {
-        var line = _lines[place.Value.Name];
-        line.Remove(place);
-        if (line.Count == 0)
-            _lines.Remove(place.Value.Name);
-        _sessions[place.Value.Session].Requests.Remove(place.Value.Number);
+        var queue = _queues[node.Value.Name];
+        queue.Remove(node);
+        if (queue.Count == 0)
+            _queues.Remove(node.Value.Name);
+        _sessions[node.Value.Session].Requests.Remove(node.Value.Number);
         Count--;
     }
 
     private void GrantFirst(string name)
     {
-        if (_lines.GetValueOrDefault(name)?.First is not { Value.Token: 0 } first)
+        if (_queues.GetValueOrDefault(name)?.First is not { Value.Token: 0 } first)
             return;
         Invariant.Always(first.Next is not { Value.Token: > 0 }, "only the first request of a queue holds the lock");
         first.Value = first.Value with { Token = ++_lastToken };
         observer.OnGranted(first.Value.Session, first.Value.Number, name, _lastToken);
     }
 
-    private void ForgetIfIdle(ulong session)
+    private void RemoveIfIdle(ulong session)
     {
         if (_sessions[session].Requests.Count == 0 && _sessions.Remove(session))
             observer.OnIdle(session);
@@ -166,7 +166,7 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
 
     private sealed class Session
     {
-        public TimeSpan Sign { get; set; }
+        public TimeSpan RenewedAt { get; set; }
 
         public TimeSpan Lease { get; set; }
 
@@ -182,7 +182,7 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
 internal sealed record Request(ulong Session, ulong Number, string Name, long Token);
 
 /// <summary>A request in a snapshot, with the last renewal and the lease of its session.</summary>
-internal sealed record SavedRequest(Request Request, TimeSpan Sign, TimeSpan Lease);
+internal sealed record SavedRequest(Request Request, TimeSpan RenewedAt, TimeSpan Lease);
 
 /// <summary>A chunk of a snapshot. The requests for each lock are in queue order.</summary>
 [GenerateShape]

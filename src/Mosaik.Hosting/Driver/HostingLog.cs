@@ -7,8 +7,8 @@ internal static partial class HostingLog
 {
     [LoggerMessage(7001, LogLevel.Warning,
         "The configuration section {Section}:{Name} matches nothing that this application registers, so it is "
-        + "ignored. Registered names: {Known}")]
-    public static partial void Unused(ILogger logger, string section, string name, string known);
+        + "ignored. Registered names: {Known}", EventName = "Unused")]
+    public static partial void UnusedSection(ILogger logger, string section, string name, string known);
 
     [LoggerMessage(7002, LogLevel.Error,
         "The leader-only service {Service} failed. It will be restarted in {Pause} if this node is still the leader")]
@@ -19,8 +19,8 @@ internal static partial class HostingLog
 
     [LoggerMessage(7004, LogLevel.Warning,
         "The leader-only service {Service} did not stop in time and is still running, possibly alongside the next "
-        + "leader's instance. Make sure that it observes its cancellation token")]
-    public static partial void JobOutlives(ILogger logger, string service);
+        + "leader's instance. Make sure that it observes its cancellation token", EventName = "JobOutlives")]
+    public static partial void JobStillRunning(ILogger logger, string service);
 
     [LoggerMessage(7005, LogLevel.Warning, "The leader-only service {Service} will no longer run on this node: {Reason}")]
     public static partial void JobHasNoGroup(ILogger logger, string service, string reason);
@@ -31,16 +31,16 @@ internal static partial class HostingLog
     public static partial void LeavesEarly(ILogger logger, string timeout);
 
     [LoggerMessage(7007, LogLevel.Information,
-        "The setting {Section}:Network differs from the network name in the code and overrides it")]
-    public static partial void OtherNetwork(ILogger logger, string section);
+        "The setting {Section}:Network differs from the network name in the code and overrides it", EventName = "OtherNetwork")]
+    public static partial void NetworkNameOverridden(ILogger logger, string section);
 
     [LoggerMessage(7204, LogLevel.Warning,
         "The node accepts connections from other hosts and has no network key, so anyone who can reach its port can read and change its data. "
-        + "Set {Section}:Key to the same random value on all replicas, or listen on a loopback address")]
-    public static partial void NoKey(ILogger logger, string section);
+        + "Set {Section}:Key to the same random value on all replicas, or listen on a loopback address", EventName = "NoKey")]
+    public static partial void NoNetworkKey(ILogger logger, string section);
 
-    [LoggerMessage(7205, LogLevel.Warning, "The configuration entry {Key} {Problem}")]
-    public static partial void NearMiss(ILogger logger, string key, string problem);
+    [LoggerMessage(7205, LogLevel.Warning, "The configuration entry {Key} {Problem}", EventName = "NearMiss")]
+    public static partial void LikelyTypo(ILogger logger, string key, string problem);
 
     [LoggerMessage(7830, LogLevel.Error, "A worker of the work queue {Queue} has stopped, so this replica no longer processes its jobs. Fix the cause and restart the replica")]
     public static partial void WorkerStopped(ILogger logger, Exception error, string queue);

@@ -12,37 +12,37 @@ namespace Mosaik.Hosting.Driver;
 /// A failure of the service never reaches the host. Every new leader runs the same service, so one bad entry would otherwise stop all
 /// replicas and lose their data.
 /// </remarks>
-internal sealed class LeaderJob(IServiceProvider provider, string name, Func<IServiceProvider, IHostedService> make)
+internal sealed class LeaderJob(IServiceProvider provider, string name, Func<IServiceProvider, IHostedService> factory)
 {
-    private static readonly TimeSpan FirstPause = TimeSpan.FromSeconds(1), LongestPause = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan InitialBackoff = TimeSpan.FromSeconds(1), MaxBackoff = TimeSpan.FromMinutes(1);
 
     private readonly TimeProvider _time = provider.Clock;
     private readonly ILogger _logger = provider.Logger;
-    private readonly TimeSpan _timeToStop = provider.ShutdownTimeout;
+    private readonly TimeSpan _shutdownTimeout = provider.ShutdownTimeout;
 
     /// <summary>Runs until <paramref name="stop"/> is canceled or the group stops. Never throws.</summary>
     /// <param name="when">The group's conditions.</param>
     /// <param name="stop">Requests a graceful stop of the service.</param>
-    /// <param name="hurry">Signals that the time for a graceful stop has elapsed.</param>
-    public async Task RunAsync(GroupWhen when, CancellationToken stop, CancellationToken hurry)
+    /// <param name="abort">Signals that the time for a graceful stop has elapsed.</param>
+    public async Task RunAsync(GroupWhen when, CancellationToken stop, CancellationToken abort)
     {
         await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding); // host startup must not wait for the service
-        var pause = FirstPause;
+        var backoff = InitialBackoff;
         try
         {
             while (!stop.IsCancellationRequested)
             {
                 await when.IsLeader().WaitAsync(stop).ConfigureAwait(false);
-                var began = _time.GetTimestamp();
-                var failure = await LeadAsync(when, stop, hurry).ConfigureAwait(false);
-                if (failure is null || _time.GetElapsedTime(began) >= LongestPause)
-                    pause = FirstPause;
+                var startedAt = _time.GetTimestamp();
+                var failure = await RunInstanceAsync(when, stop, abort).ConfigureAwait(false);
+                if (failure is null || _time.GetElapsedTime(startedAt) >= MaxBackoff)
+                    backoff = InitialBackoff;
                 if (failure is null)
                     continue;
-                var paused = Task.Delay(pause, _time, stop); // starts at the failure, however long logging takes
-                HostingLog.JobFailed(_logger, failure, name, DurationText.Of(pause));
-                await paused.ConfigureAwait(false);
-                pause = pause * 2 < LongestPause ? pause * 2 : LongestPause;
+                var delay = Task.Delay(backoff, _time, stop); // starts at the failure, however long logging takes
+                HostingLog.JobFailed(_logger, failure, name, DurationText.Format(backoff));
+                await delay.ConfigureAwait(false);
+                backoff = backoff * 2 < MaxBackoff ? backoff * 2 : MaxBackoff;
             }
         }
         catch (Exception error) when (error is OperationCanceledException or MosaikException)
@@ -55,90 +55,90 @@ internal sealed class LeaderJob(IServiceProvider provider, string name, Func<ISe
     /// <summary>
     /// Runs one service instance until leadership is lost or the host stops. Returns the exception if the instance fails earlier.
     /// </summary>
-    private async Task<Exception?> LeadAsync(GroupWhen when, CancellationToken stop, CancellationToken hurry)
+    private async Task<Exception?> RunInstanceAsync(GroupWhen when, CancellationToken stop, CancellationToken abort)
     {
-        using var life = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        var end = when.IsLeader().Not().WaitAsync(life.Token).AsTask();
+        using var lifetime = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        var stopRequested = when.IsLeader().Not().WaitAsync(lifetime.Token).AsTask();
         AsyncServiceScope? scope = null;
         IHostedService? service = null;
         Exception? failure = null;
         try
         {
             scope = provider.CreateAsyncScope();
-            service = make(scope.Value.ServiceProvider);
-            await ServeAsync(service, end).ConfigureAwait(false);
+            service = factory(scope.Value.ServiceProvider);
+            await ServeAsync(service, stopRequested).ConfigureAwait(false);
         }
         catch (Exception error)
         {
             failure = error;
         }
 
-        life.Cancel();
-        await end.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // the next wait reports a stopped group
+        lifetime.Cancel();
+        await stopRequested.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // the next wait reports a stopped group
         if (service is not null)
-            await StopAsync(service, hasFailed: failure is not null, hurry).ConfigureAwait(false);
-        if (scope is { } used)
-            await StepAsync(() => used.DisposeAsync().AsTask(), CancellationToken.None).ConfigureAwait(false);
+            await StopAsync(service, hasFailed: failure is not null, abort).ConfigureAwait(false);
+        if (scope is { } createdScope)
+            await RunStopStepAsync(() => createdScope.DisposeAsync().AsTask(), CancellationToken.None).ConfigureAwait(false);
         return failure;
     }
 
-    private static async Task ServeAsync(IHostedService service, Task end)
+    private static async Task ServeAsync(IHostedService service, Task stopRequested)
     {
         // As in a host, the startup token cancels only the startup. A running service is stopped by StopAsync.
-        using (var tooLate = new CancellationTokenSource())
+        using (var startupCancellation = new CancellationTokenSource())
         {
-            var start = StartAsync(service, tooLate.Token);
-            if (await Task.WhenAny(start, end).ConfigureAwait(false) != start)
-                tooLate.Cancel();
+            var start = StartAsync(service, startupCancellation.Token);
+            if (await Task.WhenAny(start, stopRequested).ConfigureAwait(false) != start)
+                startupCancellation.Cancel();
             try
             {
                 await start.ConfigureAwait(false);
             }
-            catch (OperationCanceledException) when (tooLate.IsCancellationRequested)
+            catch (OperationCanceledException) when (startupCancellation.IsCancellationRequested)
             {
                 return;
             }
         }
 
         // A service that has finished its work is not restarted before the next term.
-        if (service is BackgroundService { ExecuteTask: { } work } && await Task.WhenAny(end, work).ConfigureAwait(false) == work)
+        if (service is BackgroundService { ExecuteTask: { } work } && await Task.WhenAny(stopRequested, work).ConfigureAwait(false) == work)
             await work.ConfigureAwait(false);
-        await end.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await stopRequested.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    private static async Task StartAsync(IHostedService service, CancellationToken tooLate)
+    private static async Task StartAsync(IHostedService service, CancellationToken startupCancellation)
     {
         var lifecycle = service as IHostedLifecycleService;
-        await (lifecycle?.StartingAsync(tooLate) ?? Task.CompletedTask).ConfigureAwait(false);
-        await service.StartAsync(tooLate).ConfigureAwait(false);
-        await (lifecycle?.StartedAsync(tooLate) ?? Task.CompletedTask).ConfigureAwait(false);
+        await (lifecycle?.StartingAsync(startupCancellation) ?? Task.CompletedTask).ConfigureAwait(false);
+        await service.StartAsync(startupCancellation).ConfigureAwait(false);
+        await (lifecycle?.StartedAsync(startupCancellation) ?? Task.CompletedTask).ConfigureAwait(false);
     }
 
     /// <summary>
     /// Stops the service as a host does: runs every step even if one fails, with a token that is canceled after the shutdown timeout.
     /// </summary>
-    private async Task StopAsync(IHostedService service, bool hasFailed, CancellationToken hurry)
+    private async Task StopAsync(IHostedService service, bool hasFailed, CancellationToken abort)
     {
-        using var timeout = new CancellationTokenSource(_timeToStop, _time);
-        using var over = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, hurry);
+        using var timeout = new CancellationTokenSource(_shutdownTimeout, _time);
+        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, abort);
         var lifecycle = service as IHostedLifecycleService;
-        await StepAsync(() => lifecycle?.StoppingAsync(over.Token), over.Token).ConfigureAwait(false);
-        await StepAsync(() => service.StopAsync(over.Token), over.Token).ConfigureAwait(false);
-        await StepAsync(() => lifecycle?.StoppedAsync(over.Token), over.Token).ConfigureAwait(false);
+        await RunStopStepAsync(() => lifecycle?.StoppingAsync(deadline.Token), deadline.Token).ConfigureAwait(false);
+        await RunStopStepAsync(() => service.StopAsync(deadline.Token), deadline.Token).ConfigureAwait(false);
+        await RunStopStepAsync(() => lifecycle?.StoppedAsync(deadline.Token), deadline.Token).ConfigureAwait(false);
         if (service is BackgroundService { ExecuteTask.IsCompleted: false })
-            HostingLog.JobOutlives(_logger, name);
-        else if (!hasFailed && service is BackgroundService { ExecuteTask.Exception: { } late })
-            HostingLog.JobFailedToStop(_logger, late.GetBaseException(), name);
-        await StepAsync(() => DisposeAsync(service), CancellationToken.None).ConfigureAwait(false);
+            HostingLog.JobStillRunning(_logger, name);
+        else if (!hasFailed && service is BackgroundService { ExecuteTask.Exception: { } stopError })
+            HostingLog.JobFailedToStop(_logger, stopError.GetBaseException(), name);
+        await RunStopStepAsync(() => DisposeAsync(service), CancellationToken.None).ConfigureAwait(false);
     }
 
-    private async Task StepAsync(Func<Task?> step, CancellationToken over)
+    private async Task RunStopStepAsync(Func<Task?> step, CancellationToken deadline)
     {
         try
         {
             await (step() ?? Task.CompletedTask).ConfigureAwait(false);
         }
-        catch (OperationCanceledException) when (over.IsCancellationRequested)
+        catch (OperationCanceledException) when (deadline.IsCancellationRequested)
         {
             // The step was aborted, which is not a failure.
         }

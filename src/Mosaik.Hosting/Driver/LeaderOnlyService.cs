@@ -7,20 +7,20 @@ namespace Mosaik.Hosting.Driver;
 /// <param name="provider">The host's services.</param>
 /// <param name="group">The group whose leader runs the service.</param>
 /// <param name="name">The service's name in logs.</param>
-/// <param name="make">Creates the service in a scope.</param>
-internal sealed class LeaderOnlyService(IServiceProvider provider, NodePart group, string name, Func<IServiceProvider, IHostedService> make)
+/// <param name="factory">Creates the service in a scope.</param>
+internal sealed class LeaderOnlyService(IServiceProvider provider, NodeComponent group, string name, Func<IServiceProvider, IHostedService> factory)
     : IHostedService
 {
-    private LeaderDuty? _duty;
+    private LeaderJobSupervisor? _supervisor;
 
     /// <inheritdoc/>
     public Task StartAsync(CancellationToken cancellationToken)
     {
-        _duty = provider.GetRequiredKeyedService<LeaderDuty>(group);
-        _duty.Begin(new LeaderJob(provider, name, make));
+        _supervisor = provider.GetRequiredKeyedService<LeaderJobSupervisor>(group);
+        _supervisor.Start(new LeaderJob(provider, name, factory));
         return Task.CompletedTask;
     }
 
     /// <inheritdoc/>
-    public Task StopAsync(CancellationToken cancellationToken) => _duty?.StopAsync(cancellationToken) ?? Task.CompletedTask;
+    public Task StopAsync(CancellationToken cancellationToken) => _supervisor?.StopAsync(cancellationToken) ?? Task.CompletedTask;
 }

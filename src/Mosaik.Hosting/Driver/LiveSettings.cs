@@ -47,7 +47,7 @@ internal sealed class LiveSettings(string name, Func<CollectionOptions, Collecti
 
     /// <summary>Applies the entries of the map, and notifies the listeners if the settings have changed.</summary>
     /// <exception cref="AggregateException">A listener has thrown; the entries are applied.</exception>
-    public void Take(IEnumerable<KeyValuePair<string, string>> entries)
+    public void Apply(IEnumerable<KeyValuePair<string, string>> entries)
     {
         var data = SettingsOf(entries);
         if (AreEqual(data, Data))

@@ -20,9 +20,9 @@ internal sealed partial class LiveSettingsService(IServiceProvider provider) : E
 
     /// <summary>The maps stay open until the node leaves, which transfers their leadership.</summary>
     protected override Task ExecuteAsync(CancellationToken stoppingToken) =>
-        Task.WhenAll(_sources.Select(source => FollowAsync(source.Settings, source.Map, stoppingToken)));
+        Task.WhenAll(_sources.Select(source => WatchAsync(source.Settings, source.Map, stoppingToken)));
 
-    private async Task FollowAsync(LiveSettings settings, Map<string, string> map, CancellationToken stoppingToken)
+    private async Task WatchAsync(LiveSettings settings, Map<string, string> map, CancellationToken stoppingToken)
     {
         try
         {
@@ -32,11 +32,11 @@ internal sealed partial class LiveSettingsService(IServiceProvider provider) : E
                 await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
                 try
                 {
-                    settings.Take(update.Snapshot);
+                    settings.Apply(update.Snapshot);
                 }
                 catch (AggregateException e)
                 {
-                    Refused(provider.Logger, e, settings.Name);
+                    LogApplyFailed(provider.Logger, e, settings.Name);
                 }
             }
         }
@@ -48,6 +48,6 @@ internal sealed partial class LiveSettingsService(IServiceProvider provider) : E
 
     [LoggerMessage(7210, LogLevel.Error,
         "Failed to apply changed settings from the map \"{Map}\": code that reads them threw an exception. "
-        + "Correct the values in the map.")]
-    private static partial void Refused(ILogger logger, Exception error, string map);
+        + "Correct the values in the map.", EventName = "Refused")]
+    private static partial void LogApplyFailed(ILogger logger, Exception error, string map);
 }

@@ -12,17 +12,17 @@ namespace Mosaik.Hosting.Driver;
 internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter starter) : IHostedLifecycleService, IDisposable
 {
     /// <summary>The part of the shutdown timeout that is reserved for leaving. At most a quarter of the timeout is reserved.</summary>
-    private static readonly TimeSpan Reserve = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan LeaveReserve = TimeSpan.FromSeconds(2);
 
     private readonly Lock _lock = new();
     private readonly CancellationTokenSource _stopped = new();
     private CancellationTokenRegistration _onStopping;
-    private Task? _lastCall;
+    private Task? _deadlineTask;
     private long? _stoppingAt;
 
     /// <summary>How long after the start of the shutdown the node has to leave; null if the host has no timeout.</summary>
-    private TimeSpan? Patience => provider.ShutdownTimeout is var timeout && timeout != Timeout.InfiniteTimeSpan
-        ? timeout - (timeout / 4 < Reserve ? timeout / 4 : Reserve)
+    private TimeSpan? LeaveDeadline => provider.ShutdownTimeout is var timeout && timeout != Timeout.InfiniteTimeSpan
+        ? timeout - (timeout / 4 < LeaveReserve ? timeout / 4 : LeaveReserve)
         : null;
 
     /// <inheritdoc/>
@@ -33,8 +33,8 @@ internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter start
         _onStopping = lifetime.ApplicationStopping.Register(() =>
         {
             if (!lifetime.ApplicationStarted.IsCancellationRequested)
-                AbandonedStart.Excuse(cancellationToken);
-            WatchTime();
+                CanceledStartup.SuppressCrash(cancellationToken);
+            StartDeadline();
         });
         return Task.CompletedTask;
     }
@@ -48,7 +48,7 @@ internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter start
     /// <inheritdoc/>
     public Task StoppingAsync(CancellationToken cancellationToken)
     {
-        WatchTime();
+        StartDeadline();
         return Task.CompletedTask;
     }
 
@@ -59,8 +59,8 @@ internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter start
     public Task StoppedAsync(CancellationToken cancellationToken)
     {
         _stopped.Cancel();
-        var spent = _stoppingAt is { } began ? provider.Clock.GetElapsedTime(began) : TimeSpan.Zero;
-        return starter.LeaveAsync(cancellationToken, Patience is { } patience ? patience - spent : null);
+        var elapsed = _stoppingAt is { } startedAt ? provider.Clock.GetElapsedTime(startedAt) : TimeSpan.Zero;
+        return starter.LeaveAsync(cancellationToken, LeaveDeadline is { } deadline ? deadline - elapsed : null);
     }
 
     /// <inheritdoc/>
@@ -70,22 +70,22 @@ internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter start
         _stopped.Cancel();
     }
 
-    private void WatchTime()
+    private void StartDeadline()
     {
         lock (_lock)
-            _lastCall ??= LeaveInTimeAsync();
+            _deadlineTask ??= LeaveAtDeadlineAsync();
     }
 
-    private async Task LeaveInTimeAsync()
+    private async Task LeaveAtDeadlineAsync()
     {
         var (timeout, logger) = (provider.ShutdownTimeout, provider.Logger);
-        if (Patience is not { } patience)
+        if (LeaveDeadline is not { } deadline)
             return;
         _stoppingAt = provider.Clock.GetTimestamp();
-        await Task.Delay(patience, provider.Clock, _stopped.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.Delay(deadline, provider.Clock, _stopped.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (_stopped.IsCancellationRequested)
             return;
-        HostingLog.LeavesEarly(logger, DurationText.Of(timeout));
+        HostingLog.LeavesEarly(logger, DurationText.Format(timeout));
         await starter.LeaveAsync(CancellationToken.None).ConfigureAwait(false);
     }
 }

@@ -11,17 +11,17 @@ namespace Mosaik.Hosting.Driver;
 internal sealed class NodeHealth(NodeStarter starter, Func<NodeStarter, Network, (bool IsHealthy, IEnumerable<string> Reasons)> check) : IHealthCheck
 {
     /// <summary>The check that fails when a restart of the process is the fix.</summary>
-    public static HealthCheckRegistration Liveness(NodePlan plan) => Register(plan.HealthName, "live", plan.ServiceKey, static (_, network) =>
+    public static HealthCheckRegistration Liveness(NodeRegistration registration) => Register(registration.HealthName, "live", registration.ServiceKey, static (_, network) =>
     {
         var result = network.CheckReadiness();
         return (!result.NeedsRestart, result.RestartReasons);
     });
 
     /// <summary>The check that fails while the replica must not receive requests.</summary>
-    public static HealthCheckRegistration Readiness(NodePlan plan) => Register(plan.HealthName + "-ready", "ready", plan.ServiceKey, (starter, network) =>
+    public static HealthCheckRegistration Readiness(NodeRegistration registration) => Register(registration.HealthName + "-ready", "ready", registration.ServiceKey, (starter, network) =>
     {
         var result = network.CheckReadiness();
-        string[] pending = plan.Key is not null ? [] :
+        string[] pending = registration.Key is not null ? [] :
             [.. LiveSettings.Of(starter.Services).Where(static s => s.IsPending()).Select(static s => $"The live settings \"{s.Name}\" have not been applied yet.")];
 
         // Replicas that reach each other directly serve without their relay.
@@ -30,9 +30,9 @@ internal sealed class NodeHealth(NodeStarter starter, Func<NodeStarter, Network,
     });
 
     /// <summary>A separately named check for one component of the default node. <see cref="Readiness"/> also covers that component.</summary>
-    public static HealthCheckRegistration OfPart(string checkName, string kind, string name) => Register(checkName, "ready", MosaikBuilder.RootSection, (_, network) =>
+    public static HealthCheckRegistration ForComponent(string checkName, string kind, string name) => Register(checkName, "ready", MosaikBuilder.RootSection, (_, network) =>
     {
-        var result = network.CheckReadiness(part => part.Kind == kind && part.Name == name);
+        var result = network.CheckReadiness(component => component.Kind == kind && component.Name == name);
         return (result.IsReady, result.Reasons);
     });
 
@@ -44,13 +44,13 @@ internal sealed class NodeHealth(NodeStarter starter, Func<NodeStarter, Network,
     {
         var network = await starter.StartAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
         var (isHealthy, reasons) = check(starter, network);
-        var facts = new Dictionary<string, object>(StringComparer.Ordinal)
+        var data = new Dictionary<string, object>(StringComparer.Ordinal)
         {
             ["node"] = network.Local.Id.ToString(null, null),
             ["peers"] = network.Discovery.Catalog.PeersCount,
         };
         var description = string.Join(' ', reasons) is { Length: > 0 } text ? text : null;
-        return new HealthCheckResult(isHealthy ? HealthStatus.Healthy : context.Registration.FailureStatus, description, data: facts);
+        return new HealthCheckResult(isHealthy ? HealthStatus.Healthy : context.Registration.FailureStatus, description, data: data);
     }
 
     private static HealthCheckRegistration Register(string name, string tag, string node, Func<NodeStarter, Network, (bool, IEnumerable<string>)> check) =>

@@ -3,11 +3,11 @@ using Microsoft.Extensions.DependencyInjection;
 namespace Mosaik.Hosting.Driver;
 
 /// <summary>Starts a node and opens its components when the host starts, and stops the host if the node fails.</summary>
-internal sealed class NodeService(IServiceProvider provider, NodePlan plan) : EagerBackgroundService
+internal sealed class NodeService(IServiceProvider provider, NodeRegistration registration) : EagerBackgroundService
 {
     private NodeStarter? _starter;
 
-    private NodeStarter Starter => _starter ??= provider.GetRequiredKeyedService<NodeStarter>(plan.ServiceKey);
+    private NodeStarter Starter => _starter ??= provider.GetRequiredKeyedService<NodeStarter>(registration.ServiceKey);
 
     /// <inheritdoc/>
     public override async Task StartAsync(CancellationToken cancellationToken)
@@ -15,8 +15,8 @@ internal sealed class NodeService(IServiceProvider provider, NodePlan plan) : Ea
         // Throwing because of a shutdown request would crash the process, so the wait is cancelable only if OnlineTimeout prolongs it.
         var start = Starter.StartAsync();
         await start.WaitAsync(Starter.Options?.OnlineTimeout > TimeSpan.Zero ? cancellationToken : CancellationToken.None).ConfigureAwait(false);
-        foreach (var part in plan.Parts)
-            part.Open(provider);
+        foreach (var component in registration.Components)
+            component.Open(provider);
         Starter.WarnOfUnusedCollections();
         await base.StartAsync(cancellationToken).ConfigureAwait(false);
     }

@@ -13,16 +13,16 @@ using Mosaik.Primitives;
 namespace Mosaik.Hosting.Driver;
 
 /// <summary>Starts a node once, on first use: by the host, or by a service that is created before the host starts.</summary>
-internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IAsyncDisposable, IDisposable
+internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration registration) : IAsyncDisposable, IDisposable
 {
-    private readonly ConcurrentQueue<string> _sources = [];
+    private readonly ConcurrentQueue<string> _migrationSources = [];
     private readonly Lock _lock = new();
-    private readonly CancellationTokenSource _end = new();
+    private readonly CancellationTokenSource _cancelStart = new();
     private Task<Network>? _network;
 
     public IServiceProvider Services => provider;
 
-    public SettingsSection Section { get; } = new(provider.GetService<IConfiguration>(), plan.Section);
+    public SettingsSection Section { get; } = new(provider.GetService<IConfiguration>(), registration.Section);
 
     /// <summary>The node's settings, read on first access.</summary>
     public NodeSettings Settings => field ??= NodeSettings.Read(Section);
@@ -54,23 +54,23 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
     }
 
     /// <summary>Makes the node leave its network, if it was started. This method is idempotent.</summary>
-    /// <param name="hurry">Aborts the graceful shutdown.</param>
+    /// <param name="abortToken">Aborts the graceful shutdown.</param>
     /// <param name="handoverTime">
     /// The remainder of the host's shutdown timeout, used to hand votes over. Ignored if the node has its own timeout.
     /// </param>
-    public async Task LeaveAsync(CancellationToken hurry, TimeSpan? handoverTime = null)
+    public async Task LeaveAsync(CancellationToken abortToken, TimeSpan? handoverTime = null)
     {
         Task<Network>? start;
         lock (_lock)
             start = _network;
         if (start is null)
             return;
-        _end.Cancel(); // the host may stop while the node is still starting
+        _cancelStart.Cancel(); // the host may stop while the node is still starting
         await ((Task)start).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // callers of StartAsync observe the error
         if (!start.IsCompletedSuccessfully)
             return;
         var network = await start.ConfigureAwait(false);
-        await using var abort = hurry.Register(network.Abort).ConfigureAwait(false);
+        await using var abort = abortToken.Register(network.Abort).ConfigureAwait(false);
         if (handoverTime > TimeSpan.Zero && Settings.ShutdownTimeout is null && Options?.ShutdownTimeout == new NetworkOptions().ShutdownTimeout)
             await network.Groups.HandOverVotesAsync(handoverTime.Value).ConfigureAwait(false);
         await network.DisposeAsync().ConfigureAwait(false);
@@ -84,25 +84,25 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
     public async ValueTask DisposeAsync() => await LeaveAsync(CancellationToken.None).ConfigureAwait(false);
 
     /// <summary>Records that a collection is the source of a migration, so that its settings are not reported as unused.</summary>
-    public void AddSource(string name) => _sources.Enqueue(name);
+    public void AddMigrationSource(string name) => _migrationSources.Enqueue(name);
 
     /// <summary>Warns about settings for unused collections. Migration sources are known only once all components are open.</summary>
-    public void WarnOfUnusedCollections() => TellUnused($"{plan.Section}:Collections", CollectionNames().Union(_sources, StringComparer.Ordinal));
+    public void WarnOfUnusedCollections() => WarnOfUnusedSections($"{registration.Section}:Collections", CollectionNames().Union(_migrationSources, StringComparer.Ordinal));
 
     private async Task<Network> StartOnceAsync()
     {
-        WarnOfNearMisses();
+        WarnOfLikelyTypos();
         var settings = Settings;
-        TellUnused($"{plan.Section}:Groups", plan.Parts.Where(static p => p.Kind == "group").Select(static p => p.Name));
-        if (plan.Nodes.Count > 0)
-            TellUnused($"{MosaikBuilder.RootSection}:Networks", plan.Nodes.Select(static n => n.Key).OfType<string>());
-        var name = settings.Network ?? plan.Network ?? plan.Key
-            ?? throw Section.Wrong(nameof(settings.Network),
+        WarnOfUnusedSections($"{registration.Section}:Groups", registration.Components.Where(static p => p.Kind == "group").Select(static p => p.Name));
+        if (registration.Nodes.Count > 0)
+            WarnOfUnusedSections($"{MosaikBuilder.RootSection}:Networks", registration.Nodes.Select(static n => n.Key).OfType<string>());
+        var name = settings.Network ?? registration.Network ?? registration.Key
+            ?? throw Section.Invalid(nameof(settings.Network),
                 "is missing. Set it to the network name, or pass the name to AddMosaik(\"name\")");
-        if (plan.Network is not null && plan.Network != name)
-            HostingLog.OtherNetwork(provider.Logger, plan.Section);
-        if (plan.Format is { } format && settings.Format is { } configured && configured.Name != format.Name)
-            throw Section.Wrong(nameof(settings.Format), $"is {configured}, but the program calls UseFormat with {format}: remove one of the two");
+        if (registration.Network is not null && registration.Network != name)
+            HostingLog.NetworkNameOverridden(provider.Logger, registration.Section);
+        if (registration.Format is { } format && settings.Format is { } configured && configured.Name != format.Name)
+            throw Section.Invalid(nameof(settings.Format), $"is {configured}, but the program calls UseFormat with {format}: remove one of the two");
         var options = new NetworkOptions
         {
             Name = settings.Name ?? (RecentNames.IsName(Environment.MachineName) ? Environment.MachineName : null), // only a named node learns the names of its peers
@@ -110,7 +110,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
             Key = settings.Key,
             PreviousKey = settings.PreviousKey,
             Replicas = settings.Replicas,
-            Format = plan.Format ?? settings.Format ?? DatumFormat.Postcard,
+            Format = registration.Format ?? settings.Format ?? DatumFormat.Postcard,
             Zone = settings.Zone,
             ClusterId = settings.ClusterId,
             DataDirectory = DataDirectoryOf(settings),
@@ -135,30 +135,30 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
             CongestionControl = settings.CongestionControl ?? options.CongestionControl,
             MaxDatagramSize = settings.MaxDatagramSize ?? options.MaxDatagramSize,
         };
-        Options = plan.Configure(options);
-        if (IsOpenToStrangers(Options))
-            HostingLog.NoKey(provider.Logger, plan.Section);
-        return await Network.StartAsync(name, Options, _end.Token).ConfigureAwait(false);
+        Options = registration.Configure(options);
+        if (AcceptsUnknownPeers(Options))
+            HostingLog.NoNetworkKey(provider.Logger, registration.Section);
+        return await Network.StartAsync(name, Options, _cancelStart.Token).ConfigureAwait(false);
     }
 
     /// <summary>Whether other hosts can reach a node and join without a network key.</summary>
-    public static bool IsOpenToStrangers(NetworkOptions options) => options.Key is null && options.TransportFactory is null
-        && (options.Relay.Urls.Count > 0 || options.BindAddresses.Count == 0 || options.BindAddresses.Any(static at => !IPAddress.IsLoopback(at.Address)));
+    public static bool AcceptsUnknownPeers(NetworkOptions options) => options.Key is null && options.TransportFactory is null
+        && (options.Relay.Urls.Count > 0 || options.BindAddresses.Count == 0 || options.BindAddresses.Any(static endpoint => !IPAddress.IsLoopback(endpoint.Address)));
 
     /// <summary>The first node of the host checks the settings of all nodes.</summary>
-    private void WarnOfNearMisses()
+    private void WarnOfLikelyTypos()
     {
-        if (plan.Nodes.Count == 0 || provider.GetService<IConfiguration>() is not { } configuration)
+        if (registration.Nodes.Count == 0 || provider.GetService<IConfiguration>() is not { } configuration)
             return;
-        foreach (var (key, problem) in NearMisses.Find(configuration))
-            HostingLog.NearMiss(provider.Logger, key, problem);
+        foreach (var (key, problem) in SettingsLinter.Find(configuration))
+            HostingLog.LikelyTypo(provider.Logger, key, problem);
     }
 
     /// <summary>The names of the collections that read settings.</summary>
     private IEnumerable<string> CollectionNames()
     {
-        var added = plan.Parts.Where(static p => p.Kind is not ("group" or "producer" or "consumer" or "cache")).Select(static p => p.Name);
-        return plan.Key is not null
+        var added = registration.Components.Where(static p => p.Kind is not ("group" or "producer" or "consumer" or "cache")).Select(static p => p.Name);
+        return registration.Key is not null
             ? added
             : [.. added, .. LiveSettings.Of(provider).Select(static s => s.Name), .. provider.GetServices<CollectionInUse>().Select(static c => c.Name)];
     }
@@ -170,7 +170,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
     private string? DataDirectoryOf(NodeSettings settings)
     {
         var path = settings.DataDirectory;
-        if (path is null && plan.Key is { } key && new SettingsSection(provider.GetService<IConfiguration>(), MosaikBuilder.RootSection)
+        if (path is null && registration.Key is { } key && new SettingsSection(provider.GetService<IConfiguration>(), MosaikBuilder.RootSection)
             .Value<string?>(nameof(settings.DataDirectory), PathText.Read, null) is { } shared)
         {
             path = Path.Combine(shared, "networks", Uri.EscapeDataString(key));
@@ -183,10 +183,10 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
     /// Unused sections are not an error, because several applications may share a configuration file. They deserve a warning, because a
     /// misspelled name leaves a collection less safe than intended.
     /// </summary>
-    private void TellUnused(string section, IEnumerable<string> known)
+    private void WarnOfUnusedSections(string section, IEnumerable<string> known)
     {
         string[] names = [.. known];
-        foreach (var name in new SettingsSection(provider.GetService<IConfiguration>(), section).NamesBut(names.Select(static n => n.Split(':')[0])))
-            HostingLog.Unused(provider.Logger, section, name, names.Length == 0 ? "none" : string.Join(", ", names));
+        foreach (var name in new SettingsSection(provider.GetService<IConfiguration>(), section).KeysExcept(names.Select(static n => n.Split(':')[0])))
+            HostingLog.UnusedSection(provider.Logger, section, name, names.Length == 0 ? "none" : string.Join(", ", names));
     }
 }

@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Hosting.Driver;
 
 /// <summary>Runs the workers and recurring jobs of one queue.</summary>
-internal sealed class WorkQueueService<T>(IServiceProvider provider, NodePart part, WorkQueuePlan<T> plan) : EagerBackgroundService, IHostedLifecycleService
+internal sealed class WorkQueueService<T>(IServiceProvider provider, NodeComponent component, WorkQueueRegistration<T> registration) : EagerBackgroundService, IHostedLifecycleService
 {
     public Task StartingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
@@ -18,7 +18,7 @@ internal sealed class WorkQueueService<T>(IServiceProvider provider, NodePart pa
         // A release with a missing dependency must fail to start, instead of turning the backlog into dead letters.
         var scope = provider.CreateAsyncScope();
         await using (scope.ConfigureAwait(false))
-            plan.Workers.ForEach(worker => worker.Resolve(scope.ServiceProvider));
+            registration.Workers.ForEach(worker => worker.Resolve(scope.ServiceProvider));
         await base.StartAsync(cancellationToken).ConfigureAwait(false);
     }
 
@@ -29,9 +29,9 @@ internal sealed class WorkQueueService<T>(IServiceProvider provider, NodePart pa
 
     protected override Task ExecuteAsync(CancellationToken stoppingToken)
     {
-        var queue = (WorkQueue<T>)part.Open(provider);
-        var workers = plan.Workers.Select(worker => queue.ProcessAsync((job, stop) => RunAsync(worker.Resolve, job, stop), worker.Options, stoppingToken));
-        return Task.WhenAll(workers.Concat(plan.Schedules.Select(schedule => schedule.RunAsync(queue, stoppingToken))).Select(ObserveAsync));
+        var queue = (WorkQueue<T>)component.Open(provider);
+        var workers = registration.Workers.Select(worker => queue.ProcessAsync((job, stop) => RunAsync(worker.Resolve, job, stop), worker.Options, stoppingToken));
+        return Task.WhenAll(workers.Concat(registration.Schedules.Select(schedule => schedule.RunAsync(queue, stoppingToken))).Select(ObserveAsync));
     }
 
     private async Task RunAsync(Func<IServiceProvider, IWorker<T>> resolve, Job<T> job, CancellationToken stop)
@@ -49,13 +49,13 @@ internal sealed class WorkQueueService<T>(IServiceProvider provider, NodePart pa
         }
         catch (Exception error) when (error is MosaikException or InvalidOperationException)
         {
-            HostingLog.WorkerStopped(provider.Logger, error, part.Name);
+            HostingLog.WorkerStopped(provider.Logger, error, component.Name);
         }
     }
 }
 
 /// <summary>The workers and recurring jobs that the application has registered for a queue.</summary>
-internal sealed class WorkQueuePlan<T>
+internal sealed class WorkQueueRegistration<T>
 {
     public List<(WorkerOptions Options, Func<IServiceProvider, IWorker<T>> Resolve)> Workers { get; } = [];
 

@@ -16,13 +16,13 @@ internal static class DurationText
     public static bool TryParse(string text, out TimeSpan duration)
     {
         var seconds = SecondsOf(SettingText.Trim(text));
-        var isOne = seconds is >= 0.001 and <= 365 * 86_400.0;
-        duration = isOne ? TimeSpan.FromSeconds(seconds) : default;
-        return isOne;
+        var isValid = seconds is >= 0.001 and <= 365 * 86_400.0;
+        duration = isValid ? TimeSpan.FromSeconds(seconds) : default;
+        return isValid;
     }
 
     /// <summary>Formats a duration for display, in a unit that suits its size.</summary>
-    public static string Of(TimeSpan duration) => duration switch
+    public static string Format(TimeSpan duration) => duration switch
     {
         { TotalSeconds: < 1 } => string.Create(CultureInfo.InvariantCulture, $"{duration.TotalMilliseconds:0.#} ms"),
         { TotalSeconds: < 120 } => string.Create(CultureInfo.InvariantCulture, $"{duration.TotalSeconds:0.#} s"),

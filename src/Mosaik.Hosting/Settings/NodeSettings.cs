@@ -87,7 +87,7 @@ internal sealed record NodeSettings
     /// <exception cref="MosaikConfigurationException">A setting is invalid. The message names the key and the problem.</exception>
     public static NodeSettings Read(SettingsSection section)
     {
-        section.Expect(Names);
+        section.RejectUnknownKeys(Names);
         return new NodeSettings
         {
             Network = section.Value<string?>(nameof(Network), SettingText.Read, null),

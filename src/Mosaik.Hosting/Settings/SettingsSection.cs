@@ -20,62 +20,62 @@ internal readonly struct SettingsSection(IConfiguration? configuration, string p
         if (_section?.GetSection(name) is not { } found)
             return null;
         if (found.Value is null && found.GetChildren().Any())
-            throw Wrong(name, "is a list or an object, but must be a single value");
+            throw Invalid(name, "is a list or an object, but must be a single value");
         var text = found.Value is { } value ? SettingText.Trim(value) : null;
-        return text is "" ? throw Wrong(name, "is empty; remove it or give a value") : text;
+        return text is "" ? throw Invalid(name, "is empty; remove it or give a value") : text;
     }
 
     /// <summary>Returns a parsed value.</summary>
     /// <param name="name">The name of the setting.</param>
-    /// <param name="read">The parser, which throws <see cref="FormatException"/> or <see cref="ArgumentException"/>.</param>
-    /// <param name="otherwise">The value to return if the setting is absent.</param>
-    public T Value<T>(string name, Func<string, T> read, T otherwise) => Text(name) is { } text ? Read(name, text, read) : otherwise;
+    /// <param name="parse">The parser, which throws <see cref="FormatException"/> or <see cref="ArgumentException"/>.</param>
+    /// <param name="defaultValue">The value to return if the setting is absent.</param>
+    public T Value<T>(string name, Func<string, T> parse, T defaultValue) => Text(name) is { } text ? Read(name, text, parse) : defaultValue;
 
     /// <summary>
     /// Returns a parsed list. A single value, such as an environment variable, is split into items. Empty items are skipped, because that
     /// is the only way to remove an item that another configuration source has set.
     /// </summary>
     /// <param name="name">The name of the setting.</param>
-    /// <param name="read">Parses an item.</param>
+    /// <param name="parse">Parses an item.</param>
     /// <param name="split">Splits a single value; null = at commas.</param>
-    public IReadOnlyList<T> List<T>(string name, Func<string, T> read, Func<string, IEnumerable<string>>? split = null)
+    public IReadOnlyList<T> List<T>(string name, Func<string, T> parse, Func<string, IEnumerable<string>>? split = null)
     {
         if (_section?.GetSection(name) is not { } found)
             return [];
         var list = new List<T>();
         foreach (var text in (split ?? ListText.Split)(found.Value ?? ""))
-            list.Add(Read(name, text, read));
+            list.Add(Read(name, text, parse));
         foreach (var item in found.GetChildren())
         {
             var itemName = $"{name}:{item.Key}";
-            if (SettingText.Trim(item.Value ?? throw Wrong(itemName, "must be a string")) is { Length: > 0 } text)
-                list.Add(Read(itemName, text, read));
+            if (SettingText.Trim(item.Value ?? throw Invalid(itemName, "must be a string")) is { Length: > 0 } text)
+                list.Add(Read(itemName, text, parse));
         }
 
         return list;
     }
 
     /// <summary>Throws for an unknown key, which is usually a typo.</summary>
-    public void Expect(params string[] known)
+    public void RejectUnknownKeys(params string[] known)
     {
-        foreach (var name in NamesBut(known))
-            throw Wrong(name, $"is not a known setting. Valid settings: {string.Join(", ", known)}");
+        foreach (var name in KeysExcept(known))
+            throw Invalid(name, $"is not a known setting. Valid settings: {string.Join(", ", known)}");
     }
 
-    public IEnumerable<string> NamesBut(IEnumerable<string> known) =>
+    public IEnumerable<string> KeysExcept(IEnumerable<string> known) =>
         _section?.GetChildren().Select(static s => s.Key).Except(known, StringComparer.OrdinalIgnoreCase) ?? [];
 
-    public MosaikConfigurationException Wrong(string name, string problem) => new($"{path}:{name}", problem);
+    public MosaikConfigurationException Invalid(string name, string problem) => new($"{path}:{name}", problem);
 
-    private T Read<T>(string name, string text, Func<string, T> read)
+    private T Read<T>(string name, string text, Func<string, T> parse)
     {
         try
         {
-            return read(text);
+            return parse(text);
         }
         catch (Exception e) when (e is FormatException or ArgumentException or OverflowException)
         {
-            throw Wrong(name, $"cannot be read: {e.Message.TrimEnd('.')}");
+            throw Invalid(name, $"cannot be read: {e.Message.TrimEnd('.')}");
         }
     }
 }

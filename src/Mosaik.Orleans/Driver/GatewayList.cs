@@ -9,7 +9,7 @@ using Orleans.Runtime;
 namespace Mosaik.Orleans.Driver;
 
 /// <summary>Lists the gateways from a client's local replica of the membership table, which also works while the silos have no leader.</summary>
-internal sealed class GatewayList(TableGroup group, IOptions<GatewayOptions> options) : IGatewayListProvider
+internal sealed class GatewayList(MembershipGroup group, IOptions<GatewayOptions> options) : IGatewayListProvider
 {
     public TimeSpan MaxStaleness => options.Value.GatewayListRefreshPeriod;
 
@@ -19,7 +19,7 @@ internal sealed class GatewayList(TableGroup group, IOptions<GatewayOptions> opt
 
     public async Task<IList<Uri>> GetGateways()
     {
-        Table table;
+        MembershipSnapshot table;
         try
         {
             table = await group.ReadAsync(null, Consistency.Weak, CancellationToken.None).ConfigureAwait(false);

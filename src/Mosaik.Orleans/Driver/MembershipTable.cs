@@ -7,7 +7,7 @@ using Orleans.Runtime;
 namespace Mosaik.Orleans.Driver;
 
 /// <summary>The Orleans membership table of a silo. Reads are linearizable.</summary>
-internal sealed class MembershipTable(TableGroup group) : IMembershipTable
+internal sealed class MembershipTable(MembershipGroup group) : IMembershipTable
 {
     private volatile bool _hasInserted;
 
@@ -20,11 +20,11 @@ internal sealed class MembershipTable(TableGroup group) : IMembershipTable
     }
 
     public Task DeleteMembershipTableEntriesAsync(string clusterId, CancellationToken cancellationToken = default) => clusterId == group.ClusterId
-        ? group.ExecuteAsync(new TableCommand.Clear(), cancellationToken)
+        ? group.ExecuteAsync(new MembershipCommand.Clear(), cancellationToken)
         : Task.CompletedTask; // this table has no rows of other clusters
 
     public Task CleanupDefunctSiloEntriesAsync(DateTimeOffset beforeDate, CancellationToken cancellationToken = default) =>
-        group.ExecuteAsync(new TableCommand.Sweep(beforeDate.UtcTicks), cancellationToken);
+        group.ExecuteAsync(new MembershipCommand.Sweep(beforeDate.UtcTicks), cancellationToken);
 
     public Task<MembershipTableData> ReadRowAsync(SiloAddress key, CancellationToken cancellationToken = default) =>
         ReadAsync(key.ToParsableString(), cancellationToken);
@@ -47,7 +47,7 @@ internal sealed class MembershipTable(TableGroup group) : IMembershipTable
     }
 
     public Task UpdateIAmAliveAsync(MembershipEntry entry, CancellationToken cancellationToken = default) =>
-        group.ExecuteAsync(new TableCommand.Alive(entry.SiloAddress.ToParsableString(), entry.IAmAliveTime.Ticks), cancellationToken);
+        group.ExecuteAsync(new MembershipCommand.Alive(entry.SiloAddress.ToParsableString(), entry.IAmAliveTime.Ticks), cancellationToken);
 
     Task IMembershipTable.InitializeMembershipTable(bool tryInitTableVersion) => InitializeMembershipTableAsync(tryInitTableVersion);
 
@@ -65,10 +65,10 @@ internal sealed class MembershipTable(TableGroup group) : IMembershipTable
 
     Task IMembershipTable.UpdateIAmAlive(MembershipEntry entry) => UpdateIAmAliveAsync(entry);
 
-    private static string TagOf(long revision) => revision.ToString(CultureInfo.InvariantCulture);
+    private static string ETagOf(long revision) => revision.ToString(CultureInfo.InvariantCulture);
 
     /// <summary>An ETag that this table did not issue yields -1, which matches no revision.</summary>
-    private static long RevisionOf(string? tag) => long.TryParse(tag, NumberStyles.None, CultureInfo.InvariantCulture, out var revision) ? revision : -1;
+    private static long RevisionOf(string? eTag) => long.TryParse(eTag, NumberStyles.None, CultureInfo.InvariantCulture, out var revision) ? revision : -1;
 
     private static DateTime TimeOf(long ticks) => new(ticks, DateTimeKind.Utc);
 
@@ -106,7 +106,7 @@ internal sealed class MembershipTable(TableGroup group) : IMembershipTable
             if (Array.Find(table.Rows, row => row.Status != Row.Dead && RowOwner.Of(row) == group.NodeId) is not { } old)
                 return;
             var dead = old with { Status = Row.Dead, Suspicions = [.. old.Suspicions, new Suspicion(old.Silo, group.Now.UtcTicks)] };
-            await group.ExecuteAsync(new TableCommand.Write(dead, old.Revision, table.Version + 1, table.Revision), cancellationToken).ConfigureAwait(false);
+            await group.ExecuteAsync(new MembershipCommand.Write(dead, old.Revision, table.Version + 1, table.Revision), cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -114,17 +114,17 @@ internal sealed class MembershipTable(TableGroup group) : IMembershipTable
     {
         var table = await group.ReadAsync(silo, Consistency.Strong, cancellationToken).ConfigureAwait(false);
         return new MembershipTableData(
-            [.. table.Rows.Select(static row => Tuple.Create(EntryOf(row), TagOf(row.Revision)))], new TableVersion(table.Version, TagOf(table.Revision)));
+            [.. table.Rows.Select(static row => Tuple.Create(EntryOf(row), ETagOf(row.Revision)))], new TableVersion(table.Version, ETagOf(table.Revision)));
     }
 
     private async Task<bool> WriteAsync(Row row, long? revision, TableVersion version, CancellationToken cancellationToken)
     {
-        var write = new TableCommand.Write(row, revision, version.Version, RevisionOf(version.VersionEtag));
+        var write = new MembershipCommand.Write(row, revision, version.Version, RevisionOf(version.VersionEtag));
         var reply = await group.ExecuteAsync(write, cancellationToken).ConfigureAwait(false);
-        return reply == TableReply.Full
+        return reply == MembershipReply.Full
             ? throw new InvalidOperationException(
-                $"The membership table is full: it has reached its limit of {TableMachine.Capacity} silos that are not "
+                $"The membership table is full: it has reached its limit of {MembershipMachine.Capacity} silos that are not "
                 + "marked as dead.")
-            : reply == TableReply.Done;
+            : reply == MembershipReply.Done;
     }
 }

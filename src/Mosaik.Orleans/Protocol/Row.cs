@@ -31,8 +31,8 @@ internal sealed record Suspicion(string Silo, long At);
 /// <param name="Revision">The table's ETag. It changes with the version and never repeats.</param>
 /// <param name="Rows">The rows, ordered by silo address.</param>
 [GenerateShape]
-internal sealed partial record Table(int Version, long Revision, Row[] Rows);
+internal sealed partial record MembershipSnapshot(int Version, long Revision, Row[] Rows);
 
 /// <summary>Queries the row of one silo, or all rows if <c>Silo</c> is null.</summary>
 [GenerateShape]
-internal sealed partial record TableQuery(string? Silo);
+internal sealed partial record MembershipQuery(string? Silo);

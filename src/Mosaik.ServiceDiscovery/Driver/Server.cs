@@ -11,32 +11,32 @@ namespace Mosaik.ServiceDiscovery.Driver;
 internal sealed class Server(PeerInfo peer, string description, bool isLocal) : IDisposable
 {
     private readonly ServiceOffer[] _offers = ServiceOffer.Read(description);
-    private readonly CancellationTokenSource _gone = new();
-    private volatile ServerWatch? _watch;
+    private readonly CancellationTokenSource _disposed = new();
+    private volatile ServerProbe? _probe;
 
     public PeerInfo Peer => peer;
 
-    public bool IsWatched => _watch is not null;
+    public bool IsProbed => _probe is not null;
 
     /// <summary>Whether the server responds, or null if that is not known yet.</summary>
-    public bool? IsAlive => isLocal ? true : _watch?.IsAlive;
+    public bool? IsAlive => isLocal ? true : _probe?.IsAlive;
 
     /// <summary>Whether a peer entry has the same announcement, start time and address.</summary>
-    public bool Is(PeerInfo? other, string? text) => text == description && other?.StartedAt == peer.StartedAt && other.Address.Equals(peer.Address);
+    public bool Matches(PeerInfo? other, string? text) => text == description && other?.StartedAt == peer.StartedAt && other.Address.Equals(peer.Address);
 
     public IEnumerable<Uri> UrlsOf(string service) =>
         _offers.Where(offer => offer.Name.Equals(service, StringComparison.OrdinalIgnoreCase)).SelectMany(static offer => offer.Urls);
 
     /// <summary>Runs a liveness probe on the thread pool, outside the caller's locks, until this instance is disposed.</summary>
-    public Task WatchAsync(ServerWatch watch, CancellationToken end)
+    public Task ProbeAsync(ServerProbe probe, CancellationToken stopping)
     {
-        _watch = watch;
+        _probe = probe;
         return TaskScheduler.Default.StartForApplication(async () =>
         {
-            using var either = CancellationTokenSource.CreateLinkedTokenSource(_gone.Token, end);
-            await watch.RunAsync(either.Token).ConfigureAwait(false);
+            using var linked = CancellationTokenSource.CreateLinkedTokenSource(_disposed.Token, stopping);
+            await probe.RunAsync(linked.Token).ConfigureAwait(false);
         });
     }
 
-    public void Dispose() => _gone.Cancel();
+    public void Dispose() => _disposed.Cancel();
 }

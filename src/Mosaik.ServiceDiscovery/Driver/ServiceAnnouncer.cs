@@ -13,7 +13,7 @@ namespace Mosaik.ServiceDiscovery.Driver;
 internal sealed class ServiceAnnouncer(IServiceProvider provider, IEnumerable<ServiceOffer> offers) : IHostedLifecycleService
 {
     /// <summary>How long the web server keeps running after the announcement is withdrawn, for requests that are in flight.</summary>
-    private static readonly TimeSpan Grace = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan GracePeriod = TimeSpan.FromMilliseconds(500);
 
     private ProtocolListener? _listener;
 
@@ -22,11 +22,11 @@ internal sealed class ServiceAnnouncer(IServiceProvider provider, IEnumerable<Se
     /// <summary>Announces after startup, because the web server does not know its ports earlier.</summary>
     public Task StartedAsync(CancellationToken cancellationToken)
     {
-        var text = ServiceOffer.Write(offers.Select(offer => offer.Urls.Count > 0 ? offer : offer with { Urls = ListeningFor(offer) }));
-        _listener = Network.Protocols.Listen(ServerWatch.Pulse, static async (link, stop) =>
+        var text = ServiceOffer.Write(offers.Select(offer => offer.Urls.Count > 0 ? offer : offer with { Urls = GetListeningUrls(offer) }));
+        _listener = Network.Protocols.Listen(ServerProbe.HeartbeatProtocol, static async (link, stop) =>
         {
-            await foreach (var question in link.ReadAllAsync(stop).ConfigureAwait(false))
-                await link.SendAsync(question, stop).ConfigureAwait(false);
+            await foreach (var heartbeat in link.ReadAllAsync(stop).ConfigureAwait(false))
+                await link.SendAsync(heartbeat, stop).ConfigureAwait(false);
         });
         Network.Discovery.Describe(ServiceOffer.Description, text);
         return Task.CompletedTask;
@@ -40,7 +40,7 @@ internal sealed class ServiceAnnouncer(IServiceProvider provider, IEnumerable<Se
         Network.Discovery.Describe(ServiceOffer.Description, null);
         await listener.DisposeAsync().ConfigureAwait(false);
         if (hasClients)
-            await new Signal().WaitAsync(Grace, CancellationToken.None).ConfigureAwait(false);
+            await new Signal().WaitAsync(GracePeriod, CancellationToken.None).ConfigureAwait(false);
     }
 
     public Task StartingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
@@ -51,7 +51,7 @@ internal sealed class ServiceAnnouncer(IServiceProvider provider, IEnumerable<Se
 
     public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    private Uri[] ListeningFor(ServiceOffer offer)
+    private Uri[] GetListeningUrls(ServiceOffer offer)
     {
         var addresses = provider.GetService<IServer>()?.Features.Get<IServerAddressesFeature>()?.Addresses ?? [];
         return addresses.Select(ServiceOffer.ReadUrl).OfType<Uri>().ToArray() is { Length: > 0 } urls ? urls : throw new MosaikConfigurationException(

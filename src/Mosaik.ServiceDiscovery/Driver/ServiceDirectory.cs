@@ -19,12 +19,12 @@ namespace Mosaik.ServiceDiscovery.Driver;
 internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsyncDisposable, IDisposable
 {
     /// <summary>How long after startup queries wait for the node to discover its first peer.</summary>
-    private static readonly TimeSpan FirstContact = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan JoinTimeout = TimeSpan.FromSeconds(3);
 
     private readonly Lock _lock = new();
     private readonly SortedDictionary<PeerId, Server> _servers = [];
     private readonly List<Task> _tasks = [];
-    private readonly CancellationTokenSource _end = new();
+    private readonly CancellationTokenSource _stopping = new();
     private readonly Network _network;
     private readonly ILogger _logger;
     private readonly long _startedAt = TimeProvider.System.GetTimestamp();
@@ -35,9 +35,9 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
     {
         _network = provider.GetService<Network>() ?? throw NoNode();
         _logger = loggers.CreateLogger("Mosaik.ServiceDiscovery");
-        var following = FollowAsync();
+        var watching = WatchCatalogAsync();
         lock (_lock)
-            _tasks.Add(following);
+            _tasks.Add(watching);
     }
 
     public static InvalidOperationException NoNode() => new(
@@ -49,7 +49,7 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
         return true;
     }
 
-    public void Dispose() => _end.Cancel();
+    public void Dispose() => _stopping.Cancel();
 
     public async ValueTask DisposeAsync()
     {
@@ -60,11 +60,11 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
         await Task.WhenAll(tasks).ConfigureAwait(false);
     }
 
-    private async Task FollowAsync()
+    private async Task WatchCatalogAsync()
     {
         try
         {
-            await foreach (var update in _network.Discovery.WatchCatalogAsync(_end.Token).ConfigureAwait(false))
+            await foreach (var update in _network.Discovery.WatchCatalogAsync(_stopping.Token).ConfigureAwait(false))
                 Apply(update);
         }
         catch (Exception e) when (e is OperationCanceledException or NetworkClosedException)
@@ -75,7 +75,7 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
 
     private void Apply(CatalogUpdate update)
     {
-        var ended = new List<Server>();
+        var removed = new List<Server>();
         bool hasChanged;
         lock (_lock)
         {
@@ -85,17 +85,17 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
             {
                 var peer = update.Catalog.Get(id);
                 var text = peer?.Description(ServiceOffer.Description);
-                if (_servers.TryGetValue(id, out var known) ? known.Is(peer, text) : text is null)
+                if (_servers.TryGetValue(id, out var known) ? known.Matches(peer, text) : text is null)
                     continue;
                 hasChanged = true;
                 if (_servers.Remove(id, out var before))
-                    ended.Add(before);
+                    removed.Add(before);
                 if (peer is not null && text is not null)
                     _servers[id] = new Server(peer, text, id == _network.Local.Id);
             }
         }
 
-        foreach (var server in ended)
+        foreach (var server in removed)
             server.Dispose();
         if (hasChanged)
             OnChanged();
@@ -116,10 +116,10 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
         {
             var (servers, isStarting, change) = Find(name);
             var alive = Array.FindAll(servers, static s => s.IsAlive == true);
-            var patience = isStarting && servers.Length == 0 ? FirstContact - TimeProvider.System.GetElapsedTime(_startedAt)
-                : alive.Length == 0 && servers.Any(static s => s.IsAlive is null) ? ServerWatch.Patience
+            var timeout = isStarting && servers.Length == 0 ? JoinTimeout - TimeProvider.System.GetElapsedTime(_startedAt)
+                : alive.Length == 0 && servers.Any(static s => s.IsAlive is null) ? ServerProbe.ResponseTimeout
                 : TimeSpan.Zero;
-            if (patience <= TimeSpan.Zero)
+            if (timeout <= TimeSpan.Zero)
             {
                 // If no server responds, this process may be the one that is stalled, so return all servers instead of none.
                 foreach (var url in UrlsOf(alive.Length > 0 ? alive : servers, name, query.IncludedSchemes))
@@ -130,7 +130,7 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
 
             var wake = new Signal();
             await using (change.Register(wake.Set).ConfigureAwait(false))
-                await wake.WaitAsync(patience, cancellationToken).ConfigureAwait(false);
+                await wake.WaitAsync(timeout, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -139,12 +139,12 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
     {
         lock (_lock)
         {
-            _end.Token.ThrowIfCancellationRequested();
+            _stopping.Token.ThrowIfCancellationRequested();
             Server[] servers = [.. _servers.Values.Where(server => server.UrlsOf(name).Any())];
-            foreach (var server in servers.Where(static server => server.IsAlive is null && !server.IsWatched))
+            foreach (var server in servers.Where(static server => server.IsAlive is null && !server.IsProbed))
             {
                 _tasks.RemoveAll(static task => task.IsCompletedSuccessfully);
-                _tasks.Add(server.WatchAsync(new ServerWatch(_network, server.Peer.Id, OnChanged, _logger), _end.Token));
+                _tasks.Add(server.ProbeAsync(new ServerProbe(_network, server.Peer.Id, OnChanged, _logger), _stopping.Token));
             }
 
             return (servers, _isStarting, _change.Token);
@@ -154,13 +154,13 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
     /// <summary>Returns one URL per server, so that the load is even. Uses the first scheme that any server offers.</summary>
     private Uri[] UrlsOf(Server[] servers, string name, IReadOnlyList<string> schemes)
     {
-        var offered = servers.Select(server => server.UrlsOf(name).Select(PlaceOf(server.Peer).Locate).OfType<Uri>().ToArray()).ToArray();
+        var offered = servers.Select(server => server.UrlsOf(name).Select(LocationOf(server.Peer).Resolve).OfType<Uri>().ToArray()).ToArray();
         return (schemes.Count > 0 ? schemes : ["https", "http"])
             .Select(scheme => offered.Select(urls => Array.Find(urls, url => url.Scheme == scheme)).OfType<Uri>().ToArray())
             .FirstOrDefault(static urls => urls.Length > 0) ?? [];
     }
 
-    private ServerPlace PlaceOf(PeerInfo peer)
+    private ServerLocation LocationOf(PeerInfo peer)
     {
         var addresses = peer.Address.EndPoints.Select(static at => at.Address).ToList();
         var reached = (_network.Local.PathTo(peer.Id) as TransportAddress.Ip)?.Address;
@@ -168,8 +168,8 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
         // Container bridges have the same address on many hosts. A peer is on this host only if the address in use is local, or else all of
         // its addresses are.
         var own = _network.Local.Address.EndPoints.Select(static at => at.Address).ToHashSet();
-        var isHere = reached is null ? addresses.Count > 0 && addresses.TrueForAll(IsOwn) : IsOwn(reached);
-        return new ServerPlace(reached is null ? addresses : [reached, .. addresses], isHere || peer.Id == _network.Local.Id);
+        var isSameHost = reached is null ? addresses.Count > 0 && addresses.TrueForAll(IsOwn) : IsOwn(reached);
+        return new ServerLocation(reached is null ? addresses : [reached, .. addresses], isSameHost || peer.Id == _network.Local.Id);
 
         bool IsOwn(IPAddress address) => IPAddress.IsLoopback(address) || own.Contains(address);
     }

@@ -121,7 +121,7 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     {
         ArgumentNullException.ThrowIfNull(make);
         var expiry = ExpiryOf(lifetime, slidingLifetime);
-        return Find(key) is { } bytes ? new(_values.Decode(bytes)) : MakeAsync(key, make, expiry, cancellationToken);
+        return Find(key) is { } bytes ? new(_values.Decode(bytes)) : FetchOrComputeAsync(key, make, expiry, cancellationToken);
     }
 
     /// <summary>
@@ -235,14 +235,14 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     /// <summary>A lower bound of the serialized size, with which oversized input is refused before it is copied.</summary>
     private static int MinBytesOf<T>(T part) => part switch { string text => text.Length, byte[] bytes => bytes.Length, _ => 0 };
 
-    private static TimeSpan Bounded(TimeSpan time, string name) =>
+    private static TimeSpan ClampLifetime(TimeSpan time, string name) =>
         time == Timeout.InfiniteTimeSpan || time > CacheSettings.Forever ? CacheSettings.Forever
         : time > TimeSpan.Zero ? time
         : throw new ArgumentOutOfRangeException(name, time, "The lifetime must be positive or infinite.");
 
     private Expiry ExpiryOf(TimeSpan? lifetime, TimeSpan? slidingLifetime) => new(
-        Bounded(lifetime ?? _lifetime, nameof(lifetime)),
-        slidingLifetime is { } sliding ? Bounded(sliding, nameof(slidingLifetime)) : TimeSpan.Zero);
+        ClampLifetime(lifetime ?? _lifetime, nameof(lifetime)),
+        slidingLifetime is { } sliding ? ClampLifetime(sliding, nameof(slidingLifetime)) : TimeSpan.Zero);
 
     [SkipLocalsInit]
     private byte[]? Find(TKey key)
@@ -272,11 +272,11 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
             : default;
     }
 
-    private async ValueTask<TValue> MakeAsync(
+    private async ValueTask<TValue> FetchOrComputeAsync(
         TKey key, Func<TKey, CancellationToken, ValueTask<TValue>> make, Expiry expiry, CancellationToken cancellationToken)
     {
         var bytes = EncodeKey(key);
-        var value = await _driver.FetchOrMakeAsync(
+        var value = await _driver.FetchOrComputeAsync(
             bytes,
             async () => EncodeValue(key, bytes, await make(key, cancellationToken).ConfigureAwait(false)),
             expiry,

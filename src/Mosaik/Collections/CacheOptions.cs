@@ -12,7 +12,7 @@ namespace Mosaik.Collections;
 /// </summary>
 public sealed record CacheOptions
 {
-    private const int LeastBytes = 4096;
+    private const int MinBytes = 4096;
 
     /// <summary>
     /// The memory limit for this node's entries in bytes, counting the serialized keys and values plus 224 bytes per
@@ -78,7 +78,7 @@ public sealed record CacheOptions
     /// <exception cref="MosaikConfigurationException">An option is invalid. <c>Property</c> has its name.</exception>
     public void Validate()
     {
-        OptionCheck.AtLeast(MaxBytes, LeastBytes);
+        OptionCheck.AtLeast(MaxBytes, MinBytes);
         OptionCheck.Require(Lifetime > TimeSpan.Zero || Lifetime == Timeout.InfiniteTimeSpan, nameof(Lifetime),
             "must be positive or infinite");
         OptionCheck.PositiveUpTo(1, ResponseTimeout);
@@ -90,8 +90,8 @@ public sealed record CacheOptions
     internal CacheSettings ToSettings() => new()
     {
         MaxBytes = MaxBytes,
-        AnswerBeats = CacheSettings.BeatsOf(ResponseTimeout),
-        MakeBeats = CacheSettings.BeatsOf(FactoryTimeout),
-        ForgetWithin = InvalidationSpread,
+        ResponseTicks = CacheSettings.ToTimerTicks(ResponseTimeout),
+        FactoryTicks = CacheSettings.ToTimerTicks(FactoryTimeout),
+        InvalidationSpread = InvalidationSpread,
     };
 }

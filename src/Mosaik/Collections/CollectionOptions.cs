@@ -39,9 +39,9 @@ public sealed record CollectionOptions
     /// otherwise.
     /// </summary>
     [AffectsGroupId]
-    public Safety Safety { get; init => (field, NamesSafety) = (value, new(true)); } = Safety.Available;
+    public Safety Safety { get; init => (field, HasExplicitSafety) = (value, new(true)); } = Safety.Available;
 
-    internal Uncompared<bool> NamesSafety { get; private init; }
+    internal Uncompared<bool> HasExplicitSafety { get; private init; }
 
     /// <summary>
     /// How willing this node is to become leader while it has a writer open. Readers become leader only when no writer

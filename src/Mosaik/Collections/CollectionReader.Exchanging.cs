@@ -41,18 +41,18 @@ public abstract partial class CollectionReader
         CancellationToken cancellationToken)
     {
         ValueExchange<TValue>? exchange = null;
-        return RepeatAsync(Attempt(_ =>
+        return RetryAsync(Attempt(_ =>
         {
             exchange = new ValueExchange<TValue>(ValuesOf<TValue>(), expected, replacement);
             exchange.TryTarget(read());
             return encode(exchange.Expected, exchange.Replacement);
         }));
 
-        ValueTask<ReplyAt<bool>> Attempt(Func<TArguments, byte[]> prepare) => AskAsync(Encode(prepare, arguments), arguments, cancellationToken);
+        ValueTask<ReplyAt<bool>> Attempt(Func<TArguments, byte[]> prepare) => ExecuteWithReplyAsync(Encode(prepare, arguments), arguments, cancellationToken);
 
         // After a failed comparison, this node has applied everything before the attempt. If it now holds the expected value in a different
         // encoding, the cause was a stale replica or a write to properties that this release does not know, so retry.
-        async ValueTask<ReplyAt<bool>> RepeatAsync(ValueTask<ReplyAt<bool>> first)
+        async ValueTask<ReplyAt<bool>> RetryAsync(ValueTask<ReplyAt<bool>> first)
         {
             var outcome = await first.ConfigureAwait(false);
             while (!outcome.Reply && exchange!.TryTarget(read())) // set by the first attempt

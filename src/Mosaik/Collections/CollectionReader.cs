@@ -70,9 +70,9 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     private protected CollectionInstance Instance => _handle.Instance;
 
     /// <summary>Whether a write that was applied on both sides of a partition appears twice after the merge.</summary>
-    private protected virtual bool WritesAddUp => false;
+    private protected virtual bool HasCumulativeWrites => false;
 
-    private RetrySettings Retry => new(_handle.Options.WriteTimeout, RetryPolicy.IfNotExecuted, IsCumulative: WritesAddUp);
+    private RetrySettings Retry => new(_handle.Options.WriteTimeout, RetryPolicy.IfNotExecuted, IsCumulative: HasCumulativeWrites);
 
     internal CollectionState State => Instance.Read();
 
@@ -144,14 +144,14 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         ExecuteAsync(Encode(encode, values, arguments), arguments, cancellationToken);
 
     /// <summary>Submits a conditional write and returns whether it took effect.</summary>
-    private protected ValueTask<bool> TryAsync<TArguments>(
+    private protected ValueTask<bool> SubmitConditionalAsync<TArguments>(
         Func<TArguments, byte[]> encode, TArguments arguments, CancellationToken cancellationToken) =>
-        OutcomeOf(AskAsync(Encode(encode, arguments), arguments, cancellationToken));
+        OutcomeOf(ExecuteWithReplyAsync(Encode(encode, arguments), arguments, cancellationToken));
 
     /// <summary>Submits a conditional write that contains values.</summary>
-    private protected ValueTask<bool> TryAsync<TArguments, TValue>(
+    private protected ValueTask<bool> SubmitConditionalAsync<TArguments, TValue>(
         Func<TArguments, ValueCodec<TValue>, byte[]> encode, ValueCodec<TValue> values, TArguments arguments, CancellationToken cancellationToken) =>
-        OutcomeOf(AskAsync(Encode(encode, values, arguments), arguments, cancellationToken));
+        OutcomeOf(ExecuteWithReplyAsync(Encode(encode, values, arguments), arguments, cancellationToken));
 
     /// <summary>Submits a batch as one write. An empty batch is not submitted.</summary>
     private protected ValueTask<Revision> SubmitManyAsync<T>(
@@ -168,7 +168,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         SubmitManyAsync(list => encode(list, values), items, cancellationToken);
 
     /// <summary>Yields the current state, and then the latest state after each change, paired with the previously yielded state.</summary>
-    private protected async IAsyncEnumerable<(CollectionState? Before, CollectionState After)> StatesAsync(
+    private protected async IAsyncEnumerable<(CollectionState? Before, CollectionState After)> WatchStatesAsync(
         [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         CollectionState? before = null;
@@ -178,7 +178,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
             Instance.ThrowIfFailed();
             var isMigrating = Instance.IsMigrating; // read before the state, which may be an incomplete copy
             var after = Instance.State;
-            if (isMigrating || Instance.ReadObstacle is not null)
+            if (isMigrating || Instance.BlockingSuspension is not null)
             {
                 // A watch pauses during a suspension or migration, and continues afterwards.
                 await GroupCondition.On(Instance.Group.When.Status, s => s.Suspension is null && !Instance.IsMigrating)
@@ -208,10 +208,10 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
             ? AfterMigrationAsync(command, arguments, Instance.Group.ExecuteEncodedAsync, cancellationToken)
             : Instance.Group.ExecuteEncodedAsync(command, command, Retry, cancellationToken));
 
-    private ValueTask<ReplyAt<bool>> AskAsync<TArguments>(byte[] command, TArguments arguments, CancellationToken cancellationToken) =>
+    private ValueTask<ReplyAt<bool>> ExecuteWithReplyAsync<TArguments>(byte[] command, TArguments arguments, CancellationToken cancellationToken) =>
         ObserveAsync(arguments, Instance.IsMigrating
-            ? AfterMigrationAsync(command, arguments, Instance.Group.AskEncodedAsync, cancellationToken)
-            : Instance.Group.AskEncodedAsync(command, command, Retry, cancellationToken));
+            ? AfterMigrationAsync(command, arguments, Instance.Group.ExecuteEncodedWithReplyAsync, cancellationToken)
+            : Instance.Group.ExecuteEncodedWithReplyAsync(command, command, Retry, cancellationToken));
 
     private ValueTask<T> AfterMigrationAsync<TArguments, T>(
         byte[] command, TArguments arguments, Func<byte[], byte[], RetrySettings, CancellationToken, ValueTask<T>> submit, CancellationToken cancellationToken) =>
@@ -244,7 +244,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         }
         catch (MosaikException e) when (e is GroupOfflineException or GroupTerminatedException)
         {
-            throw Failed(arguments, e);
+            throw TranslateError(arguments, e);
         }
     }
 
@@ -257,11 +257,11 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         }
         catch (MosaikException e) when (e is GroupOfflineException or GroupTerminatedException)
         {
-            throw Failed(arguments, e);
+            throw TranslateError(arguments, e);
         }
     }
 
-    private MosaikException Failed<TArguments>(TArguments arguments, MosaikException cause) =>
+    private MosaikException TranslateError<TArguments>(TArguments arguments, MosaikException cause) =>
         cause is GroupOfflineException offline
             ? new CollectionOfflineException<TArguments>(StoreId, arguments, offline)
             : new CollectionClosedException(StoreId, (GroupTerminatedException)cause); // the only other type caught

@@ -1,6 +1,6 @@
 using Mosaik.Collections.Driver;
 using Mosaik.Groups;
-using Mosaik.Groups.Driver.Telling;
+using Mosaik.Groups.Driver.Reporting;
 
 namespace Mosaik.Collections;
 

@@ -11,7 +11,7 @@ namespace Mosaik.Collections;
 /// </content>
 public sealed partial class Map<TKey, TValue>
 {
-    private const int RemovalsAtOnce = 4096;
+    private const int MaxConcurrentRemovals = 4096;
 
     private readonly KeyUpdates<TKey> _updates;
 
@@ -49,8 +49,8 @@ public sealed partial class Map<TKey, TValue>
         ArgumentNullException.ThrowIfNull(update);
 
         // EncodeValue turns null into a removal.
-        var made = await _updates.UpdateAsync(key, old => EncodeValue(key, update(ValueOf(key, old))!, old), cancellationToken).ConfigureAwait(false);
-        return ValueOf(key, made)!; // null only if the callback returned null
+        var newValue = await _updates.UpdateAsync(key, old => EncodeValue(key, update(ValueOf(key, old))!, old), cancellationToken).ConfigureAwait(false);
+        return ValueOf(key, newValue)!; // null only if the callback returned null
     }
 
     /// <summary>
@@ -71,7 +71,7 @@ public sealed partial class Map<TKey, TValue>
     public ValueTask<TValue> GetOrAddAsync(TKey key, Func<TKey, TValue> make, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(make);
-        return TryGetValue(key, out var value) ? new(value) : AddUnlessThereAsync(key, make(key), cancellationToken);
+        return TryGetValue(key, out var value) ? new(value) : AddIfAbsentAsync(key, make(key), cancellationToken);
     }
 
     /// <inheritdoc cref="GetOrAddAsync(TKey, Func{TKey, TValue}, CancellationToken)"/>
@@ -81,7 +81,7 @@ public sealed partial class Map<TKey, TValue>
         ArgumentNullException.ThrowIfNull(make);
         return TryGetValue(key, out var value)
             ? value
-            : await AddUnlessThereAsync(key, await make(key, cancellationToken).ConfigureAwait(false), cancellationToken).ConfigureAwait(false);
+            : await AddIfAbsentAsync(key, await make(key, cancellationToken).ConfigureAwait(false), cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>
@@ -103,10 +103,10 @@ public sealed partial class Map<TKey, TValue>
     {
         ArgumentNullException.ThrowIfNull(entries);
         var removed = 0;
-        foreach (var some in entries.Chunk(RemovalsAtOnce))
+        foreach (var batch in entries.Chunk(MaxConcurrentRemovals))
         {
             cancellationToken.ThrowIfCancellationRequested();
-            removed += (await Task.WhenAll(some.Select(RemoveIfEqualAsync)).ConfigureAwait(false)).Count(static isDone => isDone);
+            removed += (await Task.WhenAll(batch.Select(RemoveIfEqualAsync)).ConfigureAwait(false)).Count(static isRemoved => isRemoved);
         }
 
         return removed;
@@ -118,9 +118,9 @@ public sealed partial class Map<TKey, TValue>
 
     private TValue? ValueOf(TKey key, byte[]? bytes) => bytes is null ? default : Codec.Decode(bytes, key);
 
-    private async ValueTask<TValue> AddUnlessThereAsync(TKey key, TValue made, CancellationToken cancellationToken)
+    private async ValueTask<TValue> AddIfAbsentAsync(TKey key, TValue newValue, CancellationToken cancellationToken)
     {
-        if ((Optional<TValue>)made is not { HasValue: true } value)
+        if ((Optional<TValue>)newValue is not { HasValue: true } value)
             throw new InvalidOperationException("The value factory returned null, which a map cannot store.");
         while (!await TryCompareExchangeAsync(key, default, value, cancellationToken).ConfigureAwait(false))
         {
@@ -128,7 +128,7 @@ public sealed partial class Map<TKey, TValue>
                 return other;
         }
 
-        return made;
+        return newValue;
     }
 
     private byte[]? EncodeValue(TKey key, TValue value, byte[]? old)
@@ -146,8 +146,8 @@ public sealed partial class Map<TKey, TValue>
     }
 
     /// <summary>Returns the stored bytes, because decoding and re-encoding a value may produce different bytes.</summary>
-    private byte[]? EncodedValueOf(TKey key) => Stored.TryFind(Instance.State.Items, key, out var item) ? item.Part(1).ToArray() : null;
+    private byte[]? EncodedValueOf(TKey key) => StoredItems.TryFind(Instance.State.Items, key, out var item) ? item.Part(1).ToArray() : null;
 
     private ValueTask<bool> ExchangeEncodedAsync(TKey key, byte[]? expected, byte[]? replacement) =>
-        TryAsync(k => MapCommands<TKey, TValue>.Exchange(k, expected, replacement, Codec), key, CancellationToken.None);
+        SubmitConditionalAsync(k => MapCommands<TKey, TValue>.Exchange(k, expected, replacement, Codec), key, CancellationToken.None);
 }

@@ -67,7 +67,7 @@ public sealed partial class Map<TKey, TValue> : MapReader<TKey, TValue>
     /// <returns>True if this call removed the key.</returns>
     /// <inheritdoc cref="TryCompareExchangeAsync" path="/exception"/>
     public ValueTask<bool> TryRemoveAsync(TKey key, CancellationToken cancellationToken = default) =>
-        TryAsync(MapCommands<TKey, TValue>.RemoveOne, key, cancellationToken);
+        SubmitConditionalAsync(MapCommands<TKey, TValue>.RemoveOne, key, cancellationToken);
 
     /// <summary>Removes several keys in one atomic write.</summary>
     /// <param name="keys">The keys to remove.</param>

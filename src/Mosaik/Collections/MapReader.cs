@@ -52,7 +52,7 @@ public class MapReader<TKey, TValue> : CollectionReader, IReadOnlyDictionary<TKe
         if (key is null)
             throw new ArgumentNullException(nameof(key));
         var state = await CurrentStateAsync(cancellationToken).ConfigureAwait(false);
-        return Stored.TryFind(state.Items, key, out var item) ? new Optional<TValue>(Codec.Decode(item.Part(1), key)) : default;
+        return StoredItems.TryFind(state.Items, key, out var item) ? new Optional<TValue>(Codec.Decode(item.Part(1), key)) : default;
     }
 
     /// <summary>
@@ -64,7 +64,7 @@ public class MapReader<TKey, TValue> : CollectionReader, IReadOnlyDictionary<TKe
     public async IAsyncEnumerable<MapUpdate<TKey, TValue>> WatchAsync(
         [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
-        await foreach (var (before, after) in StatesAsync(cancellationToken).ConfigureAwait(false))
+        await foreach (var (before, after) in WatchStatesAsync(cancellationToken).ConfigureAwait(false))
         {
             yield return new MapUpdate<TKey, TValue>(
                 before is null ? null : ViewOf(before), ViewOf(after));

@@ -65,7 +65,7 @@ public sealed partial class NetworkCollections
                     + "was first opened on this node");
             }
 
-            driver.Handles++;
+            driver.HandleCount++;
             return new Cache<TKey, TValue>(this, driver, options.Lifetime);
         }
     }
@@ -75,7 +75,7 @@ public sealed partial class NetworkCollections
     {
         lock (_lock)
         {
-            if (--driver.Handles > 0)
+            if (--driver.HandleCount > 0)
                 return default;
             _caches.Remove(driver.Channel);
             return driver.DisposeAsync(); // started under the lock, so that the channel is free for the next open

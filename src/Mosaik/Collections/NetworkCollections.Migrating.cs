@@ -15,7 +15,7 @@ public sealed partial class NetworkCollections
     /// <param name="options">The target's options.</param>
     /// <param name="plan">How the target is written.</param>
     /// <param name="isWriter">Whether this node can lead the target.</param>
-    private MigrationParts OpenMigration(
+    private MigrationHandles OpenMigration(
         CollectionMigration migration, StoreId store, GroupId baseId, CollectionOptions options, MigrationPlan plan, bool isWriter)
     {
         OptionCheck.Require(
@@ -42,7 +42,7 @@ public sealed partial class NetworkCollections
                 Format = DatumFormat.Postcard,
                 AffectsReadiness = false,
             };
-            return new MigrationParts(source, isWriter ? Register<string>(name, recordOptions) : RegisterReader<string>(name, recordOptions));
+            return new MigrationHandles(source, isWriter ? Register<string>(name, recordOptions) : RegisterReader<string>(name, recordOptions));
         }
         catch
         {

@@ -168,7 +168,7 @@ public sealed partial class NetworkCollections
         var values = ValuesOf<T>(store, options?.Format);
         return Open(
             CollectionKind.Vec, store, options, isWriter, static () => new VecCore(), [typeof(T)], values, [],
-            MigrationPlan.Of<T>(element => VecCommands<T>.Back(element, values), VecCommands<T>.ClearAll));
+            MigrationPlan.Of<T>(element => VecCommands<T>.Append(element, values), VecCommands<T>.ClearAll));
     }
 
     private Driver.CollectionHandle OpenSet<T>(StoreId store, CollectionOptions? options, bool isWriter)
@@ -187,7 +187,7 @@ public sealed partial class NetworkCollections
         var values = ValuesOf<T>(store, options?.Format);
         return Open(
             kind, store, options, isWriter, () => new RegisterCore(values.ComparedForm), [typeof(T)], values, [],
-            MigrationPlan.Of<T>(value => RegisterCommands<T>.Put(value, values), RegisterCommands<T>.Empty));
+            MigrationPlan.Of<T>(value => RegisterCommands<T>.Put(value, values), RegisterCommands<T>.ClearValue));
     }
 
     private Driver.CollectionHandle OpenOnce<T>(StoreId store, CollectionOptions? options, bool isWriter)

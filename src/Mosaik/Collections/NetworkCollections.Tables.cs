@@ -22,7 +22,7 @@ public sealed partial class NetworkCollections
         where TKey : notnull
     {
         OptionCheck.Require(
-            (options is { NamesSafety.Value: true } ? options.Safety : _context.DefaultSafety)?.Digest is not null, nameof(options.Safety),
+            (options is { HasExplicitSafety.Value: true } ? options.Safety : _context.DefaultSafety)?.Digest is not null, nameof(options.Safety),
             $"must be Majority or Strict for the table {store:N}, because transactions need a quorum. Set NetworkOptions.Replicas (Mosaik:Replicas) "
             + "to the number of replicas, or to 1 for a single process");
         RequireKey<TKey>(nameof(TKey));
@@ -39,7 +39,7 @@ public sealed partial class NetworkCollections
         var codec = new RowCodec<TKey, TValue>(store, ValuesOf<TValue>(store, options?.Format ?? (_context.DefaultFormat.IsPostcard ? DatumFormat.Json() : null)));
         var plan = MigrationPlan.Of<KeyValuePair<TKey, TValue>>(
             row => new TableCommand.Copy(codec.Set(codec.SortKeyOf(row.Key), row.Key, row.Value, default)).Encode(), static _ => new TableCommand.Clear().Encode());
-        return new(Open(CollectionKind.Table, store, options, isWriter: true, rules: null, [typeof(TKey), typeof(TValue)], codec.Values, [KeyRole<TKey>("key")], plan));
+        return new(Open(CollectionKind.Table, store, options, isWriter: true, createCore: null, [typeof(TKey), typeof(TValue)], codec.Values, [KeyRole<TKey>("key")], plan));
     }
 
     /// <summary>Removes the ephemeral rows of this node from all tables, at the start of a graceful shutdown.</summary>

@@ -54,34 +54,34 @@ public sealed partial class NetworkCollections
     internal async ValueTask ReleaseAsync(CollectionHandle handle)
     {
         var instance = handle.Instance;
-        if (instance is { Handles: 1, TableDriver: { } table })
+        if (instance is { HandleCount: 1, TableDriver: { } table })
             await table.ReleaseRowsAsync().ConfigureAwait(false);
         ValueTask leaving;
         lock (_lock)
         {
-            instance.Count(handle.Wish, -1);
+            instance.UpdateHandleCount(handle.Preference, -1);
             instance.Group.Loop.Wake(); // its preference may have changed
-            if (instance.Handles > 0)
+            if (instance.HandleCount > 0)
                 return;
             if (_open.TryGetValue(instance.Group.ConfiguredId, out var current) && current == instance)
                 _open.Remove(instance.Group.ConfiguredId);
 
             // Leaving starts under the lock, so that a later open joins a new group instead of the one that is stopping.
             leaving = instance.Group.DisposeAsync();
-            instance.Notice.Dispose();
+            instance.Warnings.Dispose();
         }
 
         await leaving.ConfigureAwait(false);
         await (instance.TableDriver?.Completion ?? Task.CompletedTask).ConfigureAwait(false);
-        await instance.Merger.WhenEndedAsync().ConfigureAwait(false);
+        await instance.Merger.WhenStoppedAsync().ConfigureAwait(false);
         if (instance.Migrator is { } migrator)
             await migrator.DisposeAsync().ConfigureAwait(false);
     }
 
     /// <summary>Returns a function that applies a command to an empty collection, and counts its items.</summary>
-    private static Func<byte[], int> ScratchOf(Func<CollectionCore>? rules)
+    private static Func<byte[], int> CreateScratchCollection(Func<CollectionCore>? createCore)
     {
-        var (core, table) = (rules?.Invoke(), rules is null ? new TableCore(TableLimits.Default) : null);
+        var (core, table) = (createCore?.Invoke(), createCore is null ? new TableCore(TableLimits.Default) : null);
         return command =>
         {
             core?.Apply(command);
@@ -92,10 +92,10 @@ public sealed partial class NetworkCollections
 
     // createCore is null for a table, which has its own state machine.
     private CollectionHandle Open(
-        CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter, Func<CollectionCore>? rules,
+        CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter, Func<CollectionCore>? createCore,
         Type[] types, ValueCodec? values, (string, LayoutUse, PostcardConverter)[] keys, MigrationPlan plan, ulong? capacity = null)
     {
-        if (options is not { NamesSafety.Value: true })
+        if (options is not { HasExplicitSafety.Value: true })
             options = (options ?? new CollectionOptions()) with { Safety = _context.DefaultSafety };
         options.Validate();
         var names = options.TypeNames ?? NamesOf(types, values);
@@ -105,11 +105,11 @@ public sealed partial class NetworkCollections
         var sync = kind.SyncSignatureOf(names, capacity, options.Sync);
         var key = CollectionKind.KeyOf(store, options.Secret);
         var isMajority = options.Safety?.Digest is not null;
-        LeadershipPreference? wish = isWriter && !options.Preference.IsObserver ? options.Preference : null;
+        LeadershipPreference? preference = isWriter && !options.Preference.IsObserver ? options.Preference : null;
         var group = new GroupOptions
         {
             Safety = options.Safety!, // checked with the other options of the group
-            Role = isMajority ? wish is null ? GroupRole.Learner : GroupRole.Voter : null,
+            Role = isMajority ? preference is null ? GroupRole.Learner : GroupRole.Voter : null,
             Tickets = options.Tickets,
             AgreesOnTime = kind.AgreesOnTime,
             QuorumHoldTime = options.QuorumHoldTime,
@@ -127,20 +127,20 @@ public sealed partial class NetworkCollections
         };
         group.Validate();
         var id = GroupIdentity.IdOf(key, group.Consensus, kind.GroupSignatureOf(signature), sync, group.Tickets, group.Safety);
-        var unused = options.Migration is not { } declared ? null : OpenMigration(
+        var migrationHandles = options.Migration is not { } declared ? null : OpenMigration(
             declared, store, GroupIdentity.IdOf(key, group.Consensus, kind.GroupSignatureOf(signature), sync, group.Tickets, Safety.Available),
-            options, plan, wish is not null);
+            options, plan, preference is not null);
         try
         {
             lock (_lock)
-                return new CollectionHandle(this, Share(), options, wish);
+                return new CollectionHandle(this, GetOrCreateInstance(), options, preference);
         }
         finally
         {
-            CloseUnused(unused);
+            CloseUnused(migrationHandles);
         }
 
-        CollectionInstance Share()
+        CollectionInstance GetOrCreateInstance()
         {
             if (!_open.TryGetValue(id, out var instance) || instance.Group.State == GroupState.Terminated)
             {
@@ -148,21 +148,21 @@ public sealed partial class NetworkCollections
                 {
                     Values = values,
                     Table = new(() => TableOf(keys, values, names)),
-                    Gate = unused is null ? null : new MigrationGate(store, _context),
+                    Gate = migrationHandles is null ? null : new MigrationGate(store, _context),
                     Metrics = new CollectionMetrics(_context.Meter, _logger, _context.NetworkId, id, kind.Name, store.Name),
                 };
                 instance.Merger = new Merger(instance, _context, _logger);
                 instance.Barrier = new ReadBarrier(instance, _context);
-                instance.Count(wish, 1);
-                IStateMachine<byte[], Unit, Unit, bool> machine = rules is null
+                instance.UpdateHandleCount(preference, 1);
+                IStateMachine<byte[], Unit, Unit, bool> machine = createCore is null
                     ? new TableMachine(signature, instance.TableDriver = new TableDriver(instance, _context, _logger))
-                    : MachineOf(instance, rules, signature, sync, capacity);
+                    : CreateMachine(instance, createCore, signature, sync, capacity);
                 instance.Group = _groups.Join(key, machine, group with { Layouts = LayoutsOf(keys, values) });
-                instance.Notice = new OfflineNotice(instance, _logger, _context);
+                instance.Warnings = new OfflineWarnings(instance, _logger, _context);
                 instance.Merger.Start();
                 instance.TableDriver?.Start();
-                if (unused is not null && options.Migration is { } migration)
-                    (instance.Migrator, unused) = (new Migrator(instance, unused, new MigrationCopier(instance, migration, plan, () => ScratchOf(rules)), _context, _logger), null);
+                if (migrationHandles is not null && options.Migration is { } migration)
+                    (instance.Migrator, migrationHandles) = (new Migrator(instance, migrationHandles, new MigrationCopier(instance, migration, plan, () => CreateScratchCollection(createCore)), _context, _logger), null);
                 _open[id] = instance;
                 CollectionsLog.Opened(_logger, kind.Name, store, string.Join(", ", names), id);
             }
@@ -176,12 +176,12 @@ public sealed partial class NetworkCollections
             else
             {
                 OptionCheck.Require(
-                    unused is null || instance.Migrator is not null, nameof(options.Migration), $"must be set on the first handle of {store:N} that this node opens");
-                if (unused is not null && instance.Migrator?.TryAdopt(unused) is true)
-                    unused = null;
+                    migrationHandles is null || instance.Migrator is not null, nameof(options.Migration), $"must be set on the first handle of {store:N} that this node opens");
+                if (migrationHandles is not null && instance.Migrator?.TryUpgradeToWriter(migrationHandles) is true)
+                    migrationHandles = null;
                 if (options.Sync != instance.Options.Sync || !Equals(values?.Format, instance.Values?.Format))
                     CollectionsLog.OpenedAgain(_logger, store);
-                instance.Count(wish, 1);
+                instance.UpdateHandleCount(preference, 1);
                 instance.Group.Loop.Wake(); // its preference may have changed
                 if (group.Role == GroupRole.Voter)
                     instance.Group.BecomeVoter(); // an earlier handle may have joined as a learner
@@ -191,18 +191,18 @@ public sealed partial class NetworkCollections
         }
     }
 
-    private CollectionMachine MachineOf(
-        CollectionInstance instance, Func<CollectionCore> rules, UniqueId signature, UniqueId sync, ulong? capacity)
+    private CollectionMachine CreateMachine(
+        CollectionInstance instance, Func<CollectionCore> createCore, UniqueId signature, UniqueId sync, ulong? capacity)
     {
         const int ReplayGuard = 10;
         var options = instance.Options.Sync;
-        var replica = new Replica(rules(), _context.LocalId, _context.TimeProvider.GetUtcNow, ReplayGuard * options.SnapshotTtl)
+        var replica = new Replica(createCore(), _context.LocalId, _context.TimeProvider.GetUtcNow, ReplayGuard * options.SnapshotTtl)
         {
             History = instance.Options is { Safety.Digest: null, IsPlain: false }
-                ? new History(rules, _context.LocalId, options, instance.Merger.Run) { Observer = instance.Options.Observer }
+                ? new History(createCore, _context.LocalId, options, instance.Merger.Run) { Observer = instance.Options.Observer }
                 : null,
             Publish = instance.Publish,
-            Watch = instance.Metrics,
+            Observer = instance.Metrics,
         };
 
         // All members must evict the same entry from a full queue, and Rust members would choose a different one.
@@ -214,21 +214,21 @@ public sealed partial class NetworkCollections
     /// <summary>
     /// Throws the serializer's own error for an unsupported type. A static initializer would later wrap it in a less useful exception.
     /// </summary>
-    private static void RequireSendable<T>() => PostcardSerializer.Default.GetConverter<T>();
+    private static void RequireSerializable<T>() => PostcardSerializer.Default.GetConverter<T>();
 
     private void RequireKey<T>(string name)
     {
-        RequireSendable<T>();
-        if (KeyRules.WhyNot<T>() is { } reason)
+        RequireSerializable<T>();
+        if (KeyRules.FindProblem<T>() is { } reason)
             throw new MosaikConfigurationException(name, $"cannot be {typeof(T).Name}: {reason}. Keys are compared by "
                 + "their serialized bytes");
-        if (KeyRules.MutablePart<T>() is { } part)
+        if (KeyRules.FindMutableMember<T>() is { } part)
             CollectionsLog.MutableKey(_logger, typeof(T).Name, part);
     }
 
     private PriorityForm PrioritiesOf<TPriority, TKey>(StoreId store, PriorityOrder order)
     {
-        RequireSendable<TPriority>();
+        RequireSerializable<TPriority>();
         var name = typeof(TPriority).Name;
         if (order == PriorityOrder.ByComparer)
         {
@@ -250,9 +250,9 @@ public sealed partial class NetworkCollections
             throw new MosaikConfigurationException("TPriority", $"cannot be ordered: {e.Message.TrimEnd('.')}");
         }
 
-        if (order == PriorityOrder.Unspecified && KeyRules.ComparablePart<TPriority>() is { } priority)
+        if (order == PriorityOrder.Unspecified && KeyRules.FindComparableType<TPriority>() is { } priority)
             CollectionsLog.PriorityComparerUnused(_logger, store, priority.Name);
-        if (order == PriorityOrder.Unspecified && KeyRules.ComparablePart<TKey>() is { } key)
+        if (order == PriorityOrder.Unspecified && KeyRules.FindComparableType<TKey>() is { } key)
             CollectionsLog.KeyComparerUnused(_logger, store, key.Name);
         return PriorityForm<TPriority>.Instance;
     }

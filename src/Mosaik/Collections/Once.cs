@@ -32,5 +32,5 @@ public sealed class Once<T> : OnceReader<T>
     /// <returns>True if this call wrote the value.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.TryCompareExchangeAsync" path="/exception"/>
     public ValueTask<bool> TryWriteAsync(T value, CancellationToken cancellationToken = default) =>
-        TryAsync(OnceCommands<T>.Put, Codec, value, cancellationToken);
+        SubmitConditionalAsync(OnceCommands<T>.Put, Codec, value, cancellationToken);
 }

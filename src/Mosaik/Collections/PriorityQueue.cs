@@ -52,7 +52,7 @@ public sealed class PriorityQueue<TPriority, TKey, TValue> : PriorityQueueReader
     /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> UpdatePriorityAsync(TKey key, TPriority priority, CancellationToken cancellationToken = default) =>
-        SubmitAsync(QueueCommands<TPriority, TKey, TValue>.Move, (key, priority), cancellationToken);
+        SubmitAsync(QueueCommands<TPriority, TKey, TValue>.SetPriority, (key, priority), cancellationToken);
 
     /// <summary>Changes the value of a key if the key exists.</summary>
     /// <param name="key">The key.</param>
@@ -61,7 +61,7 @@ public sealed class PriorityQueue<TPriority, TKey, TValue> : PriorityQueueReader
     /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> UpdateValueAsync(TKey key, TValue value, CancellationToken cancellationToken = default) =>
-        SubmitAsync(QueueCommands<TPriority, TKey, TValue>.Change, Codec, (key, value), cancellationToken);
+        SubmitAsync(QueueCommands<TPriority, TKey, TValue>.SetValue, Codec, (key, value), cancellationToken);
 
     /// <summary>
     /// Replaces the value of a key, or removes its entry, if the value equals the expected value (compare-and-swap).
@@ -108,7 +108,7 @@ public sealed class PriorityQueue<TPriority, TKey, TValue> : PriorityQueueReader
     /// <returns>True if this call removed the key.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.TryCompareExchangeAsync" path="/exception"/>
     public ValueTask<bool> TryRemoveAsync(TKey key, CancellationToken cancellationToken = default) =>
-        TryAsync(QueueCommands<TPriority, TKey, TValue>.RemoveOne, key, cancellationToken);
+        SubmitConditionalAsync(QueueCommands<TPriority, TKey, TValue>.RemoveOne, key, cancellationToken);
 
     /// <summary>Removes several keys in one atomic write.</summary>
     /// <param name="keys">The keys to remove.</param>
@@ -133,7 +133,7 @@ public sealed class PriorityQueue<TPriority, TKey, TValue> : PriorityQueueReader
     private ValueTask<ReplyAt<bool>> ExchangeAsync(TKey key, TValue expected, Optional<TValue> replacement, CancellationToken cancellationToken) =>
         ExchangeAsync(
             (key, expected, replacement), new Optional<TValue>(expected), replacement,
-            () => Stored.TryFind(Instance.State.Items, key, out var item) ? item.Part(2).ToArray() : null,
+            () => StoredItems.TryFind(Instance.State.Items, key, out var item) ? item.Part(2).ToArray() : null,
             (old, bytes) => QueueCommands<TPriority, TKey, TValue>.Exchange(
                 key, old ?? throw new InvalidDataException("The expected value must not be null."), bytes, Codec),
             cancellationToken);

@@ -49,9 +49,9 @@ public class PriorityQueueReader<TPriority, TKey, TValue> : CollectionReader, IR
     /// <returns>True if the key exists.</returns>
     public bool TryGetValue(TKey key, [MaybeNullWhen(false)] out TValue value)
     {
-        var isThere = Snapshot().TryGet(key, out var entry);
+        var isFound = Snapshot().TryGet(key, out var entry);
         value = entry.Value;
-        return isThere;
+        return isFound;
     }
 
     /// <summary>Reads the current entry of a key: the result reflects every write that was acknowledged before the call, on any node.</summary>
@@ -67,7 +67,7 @@ public class PriorityQueueReader<TPriority, TKey, TValue> : CollectionReader, IR
         if (key is null)
             throw new ArgumentNullException(nameof(key));
         var state = await CurrentStateAsync(cancellationToken).ConfigureAwait(false);
-        return Stored.TryFind(state.Items, key, out var item)
+        return StoredItems.TryFind(state.Items, key, out var item)
             ? new Optional<PriorityEntry<TPriority, TKey, TValue>>(new(PriorityOf(item), key, Codec.Decode(item.Part(2), key)))
             : default;
     }
@@ -78,9 +78,9 @@ public class PriorityQueueReader<TPriority, TKey, TValue> : CollectionReader, IR
     /// <returns>True if the key exists.</returns>
     public bool TryGetPriority(TKey key, [MaybeNullWhen(false)] out TPriority priority)
     {
-        var isThere = Stored.TryFind(State.Items, key, out var item);
-        priority = isThere ? PriorityOf(item!) : default; // it was found
-        return isThere;
+        var isFound = StoredItems.TryFind(State.Items, key, out var item);
+        priority = isFound ? PriorityOf(item!) : default; // it was found
+        return isFound;
     }
 
     /// <inheritdoc cref="PriorityQueueSnapshot{TPriority, TKey, TValue}.TryPeekMin"/>
@@ -99,7 +99,7 @@ public class PriorityQueueReader<TPriority, TKey, TValue> : CollectionReader, IR
     public async IAsyncEnumerable<PriorityQueueUpdate<TPriority, TKey, TValue>> WatchAsync(
         [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
-        await foreach (var (before, after) in StatesAsync(cancellationToken).ConfigureAwait(false))
+        await foreach (var (before, after) in WatchStatesAsync(cancellationToken).ConfigureAwait(false))
         {
             yield return new PriorityQueueUpdate<TPriority, TKey, TValue>(
                 before is null ? null : ViewOf(before),

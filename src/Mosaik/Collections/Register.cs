@@ -57,7 +57,7 @@ public sealed class Register<T> : RegisterReader<T>
     /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> ClearAsync(CancellationToken cancellationToken = default) =>
-        SubmitAsync(RegisterCommands<T>.Empty, default(Unit), cancellationToken);
+        SubmitAsync(RegisterCommands<T>.ClearValue, default(Unit), cancellationToken);
 
     private ValueTask<ReplyAt<bool>> ExchangeAsync(Optional<T> expected, Optional<T> replacement, CancellationToken cancellationToken) =>
         ExchangeAsync(

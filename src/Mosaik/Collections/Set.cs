@@ -32,7 +32,7 @@ public sealed class Set<T> : SetReader<T>
     /// <returns>True if this call added the element.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.TryCompareExchangeAsync" path="/exception"/>
     public ValueTask<bool> TryAddAsync(T element, CancellationToken cancellationToken = default) =>
-        TryAsync(SetCommands<T>.AddOne, element, cancellationToken);
+        SubmitConditionalAsync(SetCommands<T>.AddOne, element, cancellationToken);
 
     /// <summary>Adds several elements in one atomic write.</summary>
     /// <param name="elements">The elements to add.</param>
@@ -59,7 +59,7 @@ public sealed class Set<T> : SetReader<T>
     /// <returns>True if this call removed the element.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.TryCompareExchangeAsync" path="/exception"/>
     public ValueTask<bool> TryRemoveAsync(T element, CancellationToken cancellationToken = default) =>
-        TryAsync(SetCommands<T>.RemoveOne, element, cancellationToken);
+        SubmitConditionalAsync(SetCommands<T>.RemoveOne, element, cancellationToken);
 
     /// <summary>Removes several elements in one atomic write.</summary>
     /// <param name="elements">The elements to remove.</param>

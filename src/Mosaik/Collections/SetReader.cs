@@ -61,7 +61,7 @@ public class SetReader<T> : CollectionReader, IReadOnlySet<T>
     /// <inheritdoc cref="MapReader{TKey, TValue}.WatchAsync"/>
     public async IAsyncEnumerable<SetUpdate<T>> WatchAsync([EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
-        await foreach (var (before, after) in StatesAsync(cancellationToken).ConfigureAwait(false))
+        await foreach (var (before, after) in WatchStatesAsync(cancellationToken).ConfigureAwait(false))
         {
             yield return new SetUpdate<T>(
                 before is null ? null : ViewOf(before), ViewOf(after));

@@ -30,9 +30,9 @@ public abstract class ValueReader<T> : CollectionReader
     /// <returns>True if there is a value.</returns>
     public bool TryRead([MaybeNullWhen(false)] out T value)
     {
-        var now = Value;
-        value = now.Value;
-        return now.HasValue;
+        var current = Value;
+        value = current.Value;
+        return current.HasValue;
     }
 
     /// <summary>Reads the current value: the result reflects every write that was acknowledged before the call, on any node.</summary>
@@ -49,7 +49,7 @@ public abstract class ValueReader<T> : CollectionReader
     /// <inheritdoc cref="MapReader{TKey, TValue}.WatchAsync"/>
     public async IAsyncEnumerable<RegisterUpdate<T>> WatchAsync([EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
-        await foreach (var (before, after) in StatesAsync(cancellationToken).ConfigureAwait(false))
+        await foreach (var (before, after) in WatchStatesAsync(cancellationToken).ConfigureAwait(false))
         {
             yield return new RegisterUpdate<T>(
                 before is null, new Revision(after.Revision), before is null ? default : ValueOf(before), ValueOf(after));
@@ -60,5 +60,5 @@ public abstract class ValueReader<T> : CollectionReader
     public IAsyncEnumerable<ValueDivergence<T>> DivergencesAsync(CancellationToken cancellationToken = default) =>
         Instance.Merger.Reports.ReadAsync((report, missed) => new ValueDivergence<T>(report, missed, Codec), cancellationToken);
 
-    private protected Optional<T> ValueOf(CollectionState state) => Stored.SingleValue(state.Items.Count > 0 ? state.Items[0] : null, Codec);
+    private protected Optional<T> ValueOf(CollectionState state) => StoredItems.SingleValue(state.Items.Count > 0 ? state.Items[0] : null, Codec);
 }

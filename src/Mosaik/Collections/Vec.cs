@@ -20,7 +20,7 @@ public sealed class Vec<T> : VecReader<T>
     {
     }
 
-    private protected override bool WritesAddUp => true;
+    private protected override bool HasCumulativeWrites => true;
 
     /// <summary>Appends an element to the end of the list.</summary>
     /// <param name="element">The element.</param>
@@ -28,7 +28,7 @@ public sealed class Vec<T> : VecReader<T>
     /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> PushBackAsync(T element, CancellationToken cancellationToken = default) =>
-        SubmitAsync(VecCommands<T>.Back, Codec, element, cancellationToken);
+        SubmitAsync(VecCommands<T>.Append, Codec, element, cancellationToken);
 
     /// <summary>Appends several elements to the end of the list in one atomic write.</summary>
     /// <param name="elements">The elements to append.</param>
@@ -36,7 +36,7 @@ public sealed class Vec<T> : VecReader<T>
     /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> PushBackManyAsync(IEnumerable<T> elements, CancellationToken cancellationToken = default) =>
-        SubmitManyAsync(VecCommands<T>.AllBack, Codec, elements, cancellationToken);
+        SubmitManyAsync(VecCommands<T>.AppendAll, Codec, elements, cancellationToken);
 
     /// <summary>Inserts an element at the start of the list.</summary>
     /// <param name="element">The element.</param>
@@ -44,7 +44,7 @@ public sealed class Vec<T> : VecReader<T>
     /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> PushFrontAsync(T element, CancellationToken cancellationToken = default) =>
-        SubmitAsync(VecCommands<T>.Front, Codec, element, cancellationToken);
+        SubmitAsync(VecCommands<T>.Prepend, Codec, element, cancellationToken);
 
     /// <summary>Inserts an element at an index and shifts the later elements toward the end.</summary>
     /// <param name="index">The zero-based index, which may equal the length of the list.</param>
@@ -55,7 +55,7 @@ public sealed class Vec<T> : VecReader<T>
     public ValueTask<Revision> InsertAsync(long index, T element, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(index);
-        return SubmitAsync(VecCommands<T>.Put, Codec, (index, element), cancellationToken);
+        return SubmitAsync(VecCommands<T>.InsertAt, Codec, (index, element), cancellationToken);
     }
 
     /// <summary>Removes the last element.</summary>
@@ -93,7 +93,7 @@ public sealed class Vec<T> : VecReader<T>
     {
         ArgumentOutOfRangeException.ThrowIfNegative(index);
         ArgumentOutOfRangeException.ThrowIfNegative(other);
-        return SubmitAsync(VecCommands<T>.Exchange, (index, other), cancellationToken);
+        return SubmitAsync(VecCommands<T>.SwapElements, (index, other), cancellationToken);
     }
 
     /// <summary>Shortens the list to a maximum length by removing elements from the end.</summary>
@@ -104,7 +104,7 @@ public sealed class Vec<T> : VecReader<T>
     public ValueTask<Revision> TruncateAsync(long length, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(length);
-        return SubmitAsync(VecCommands<T>.Shorten, length, cancellationToken);
+        return SubmitAsync(VecCommands<T>.TruncateTo, length, cancellationToken);
     }
 
     /// <inheritdoc cref="Map{TKey, TValue}.ClearAsync"/>

@@ -67,7 +67,7 @@ public class VecReader<T> : CollectionReader, IReadOnlyList<T>
     /// <inheritdoc cref="MapReader{TKey, TValue}.WatchAsync"/>
     public async IAsyncEnumerable<VecUpdate<T>> WatchAsync([EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
-        await foreach (var (before, after) in StatesAsync(cancellationToken).ConfigureAwait(false))
+        await foreach (var (before, after) in WatchStatesAsync(cancellationToken).ConfigureAwait(false))
         {
             yield return new VecUpdate<T>(
                 before is null ? null : ViewOf(before), ViewOf(after));

@@ -20,13 +20,13 @@ internal sealed record ContactFault(ContactFaultKind Kind, string Target)
     public TimeSpan LastAt { get; init; }
 
     /// <summary>Whether the two nodes do not have the same network key.</summary>
-    public bool IsAboutKey => Kind is >= ContactFaultKind.DifferentKey and <= ContactFaultKind.CallerRefused;
+    public bool IsKeyFault => Kind is >= ContactFaultKind.DifferentKey and <= ContactFaultKind.CallerRefused;
 
     /// <summary>Whether another process uses this node's identity.</summary>
-    public bool IsAboutIdentity => Kind is ContactFaultKind.IdentityCopied or ContactFaultKind.IdentityTaken;
+    public bool IsIdentityFault => Kind is ContactFaultKind.IdentityCopied or ContactFaultKind.IdentityTaken;
 
     /// <summary>Whether a configured peer cannot be found.</summary>
-    public bool IsAboutPeerSetting => Kind is ContactFaultKind.NameNotResolved or ContactFaultKind.NoAnswer;
+    public bool IsSeedFault => Kind is ContactFaultKind.NameNotResolved or ContactFaultKind.NoAnswer;
 
     private string InParentheses => Detail.Length > 0 ? $" ({Detail})" : "";
 

@@ -44,10 +44,10 @@ internal sealed class ContactFaults(Func<TimeSpan> uptime)
     }
 
     /// <summary>Removes the faults that a successful attempt has disproved.</summary>
-    public void Clear(Predicate<ContactFault> isOver)
+    public void Clear(Predicate<ContactFault> isResolved)
     {
         lock (_lock)
-            _faults.RemoveAll(isOver);
+            _faults.RemoveAll(isResolved);
     }
 
     private void Expire(TimeSpan now) => _faults.RemoveAll(fault => now - fault.LastAt > Lifetime);

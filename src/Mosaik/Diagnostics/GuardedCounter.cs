@@ -25,14 +25,14 @@ internal readonly struct GuardedCounter
     /// <summary>
     /// Publishes series with the value 0. A series that first appears with the value 1 shows no increase, so an alert would miss the event.
     /// </summary>
-    public static void Begin(in TagList tags, params ReadOnlySpan<GuardedCounter> counters)
+    public static void Initialize(in TagList tags, params ReadOnlySpan<GuardedCounter> counters)
     {
         foreach (var counter in counters)
             counter.Add(0, tags);
     }
 
     /// <summary>Publishes a series with the value 0 for each value of an additional label.</summary>
-    public void Begin(in TagList tags, string label, params ReadOnlySpan<string> values)
+    public void Initialize(in TagList tags, string label, params ReadOnlySpan<string> values)
     {
         foreach (var value in values)
         {

@@ -27,8 +27,8 @@ internal sealed class NetworkMetrics
         _refused = meter.CreateCounter<long>(
             "mosaik.network.connections.refused", null, "Connections refused or closed because of a limit or "
                 + "a protocol violation.");
-        GuardedCounter.Begin(_tags, _opened, _egress, _ingress);
-        _refused.Begin(
+        GuardedCounter.Initialize(_tags, _opened, _egress, _ingress);
+        _refused.Initialize(
             _tags, "reason", "too many connections", "no place in time", "unexpected protocol", "unexpected stream", "oversized frame",
             "undecodable message");
     }

@@ -23,7 +23,7 @@ internal static class Tracing
     public static Activity? Begin(
         string name, ActivityKind kind, ActivityContext parent = default, IEnumerable<KeyValuePair<string, object?>>? tags = null, ActivityLink[]? links = null)
     {
-        using var callers = CallersSpan.Keep();
+        using var scope = CurrentSpanScope.Capture();
         try
         {
             return MosaikDiagnostics.ActivitySource.StartActivity(name, kind, parent, tags, links);
@@ -37,7 +37,7 @@ internal static class Tracing
     /// <summary>Records a completed span with the given times. Without a parent, the span starts a new trace.</summary>
     public static void Add(string name, ActivityContext parent, DateTimeOffset from, DateTimeOffset to, TagList tags = default)
     {
-        using var callers = CallersSpan.Keep();
+        using var scope = CurrentSpanScope.Capture();
         try
         {
             Activity.Current = null; // otherwise it would become the implicit parent
@@ -55,7 +55,7 @@ internal static class Tracing
     {
         if (span is null)
             return;
-        using var callers = CallersSpan.Keep();
+        using var scope = CurrentSpanScope.Capture();
         try
         {
             if (error is not null)
@@ -110,9 +110,9 @@ internal static class Tracing
     /// Restores the caller's current span on disposal. It restores the execution context because a stopped span cannot be assigned to
     /// <see cref="Activity.Current"/>, and a loop that a web request started has such a span.
     /// </summary>
-    private readonly ref struct CallersSpan(ExecutionContext? context, Activity? span)
+    private readonly ref struct CurrentSpanScope(ExecutionContext? context, Activity? span)
     {
-        public static CallersSpan Keep() => new(ExecutionContext.Capture(), Activity.Current);
+        public static CurrentSpanScope Capture() => new(ExecutionContext.Capture(), Activity.Current);
 
         public void Dispose()
         {

@@ -33,7 +33,7 @@ public partial class Group<TCommand, TQuery, TResult>
     internal async ValueTask<Layout?> GetPeerLayoutAsync()
     {
         List<Layout> layouts = [];
-        await Loop.AskAsync(() => (layouts = [.. _driver.PeerLayouts]).Count > 0).ConfigureAwait(false);
+        await Loop.InvokeAsync(() => (layouts = [.. _driver.PeerLayouts]).Count > 0).ConfigureAwait(false);
         return layouts.Aggregate(layouts.FirstOrDefault(), static (all, next) => all?.FindConflict(next) is null ? all?.Remember(next) : null);
     }
 
@@ -66,7 +66,7 @@ public partial class Group<TCommand, TQuery, TResult>
         while (_groups.Context.Now < deadline)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            await Loop.AskAsync(() => (obstacle = _driver.RequestLevel(level)) is null).ConfigureAwait(false);
+            await Loop.InvokeAsync(() => (obstacle = _driver.RequestLevel(level)) is null).ConfigureAwait(false);
 
             // A node that is still catching up may find the level active, although an older member is connected to it.
             if (obstacle is { NeedsUpgrade: true } && IsOnline)

@@ -62,8 +62,8 @@ public partial class Group<TCommand, TQuery, TResult>
     /// <inheritdoc cref="ExecuteAsync(TCommand, CancellationToken)" path="/returns|/exception"/>
     public ValueTask<LogIndex> ExecuteAsync(TCommand command, CallOptions options, CancellationToken cancellationToken = default)
     {
-        var call = Submit(new ReadOnlySpan<TCommand>(in command), SubmitMode.Execute, RetrySettings.Of(options), once: null, cancellationToken);
-        return Traced(call, FirstAsync(command, call, cancellationToken));
+        var call = Submit(new ReadOnlySpan<TCommand>(in command), SubmitMode.Execute, RetrySettings.Of(options), deduplicated: null, cancellationToken);
+        return Traced(call, AwaitIndexAsync(command, call, cancellationToken));
     }
 
     /// <summary>Executes commands as one contiguous batch, and retries the batch if there is no leader or the leader changes.</summary>
@@ -74,7 +74,7 @@ public partial class Group<TCommand, TQuery, TResult>
     public ValueTask<LogRange> ExecuteManyAsync(IEnumerable<TCommand> commands, CallOptions options, CancellationToken cancellationToken = default)
     {
         var array = ToArray(commands);
-        var call = Submit(array, SubmitMode.Execute, RetrySettings.Of(options), once: null, cancellationToken);
+        var call = Submit(array, SubmitMode.Execute, RetrySettings.Of(options), deduplicated: null, cancellationToken);
         return Traced(call, ObserveAsync(array, call, cancellationToken));
     }
 
@@ -113,7 +113,7 @@ public partial class Group<TCommand, TQuery, TResult>
         TCommand command, UniqueId? id, CallOptions options, CancellationToken cancellationToken)
     {
         var retry = RetrySettings.Of(options) with { Policy = RetryPolicy.Idempotent };
-        var calls = _instance.Machine.Once ?? throw new InvalidOperationException(
+        var calls = _instance.Machine.Deduplication ?? throw new InvalidOperationException(
             $"Calls are deduplicated only if all members set GroupOptions.{nameof(GroupOptions.RepeatableCalls)} to true.");
         var once = calls.Enter(id ?? UniqueId.Random(_groups.Context.Random));
         try
@@ -128,7 +128,7 @@ public partial class Group<TCommand, TQuery, TResult>
                 ThrowIfDisposed();
             return result is { IsDone: true, Assigned: { } range }
                 ? (range.Start, null)
-                : throw Failed([command], call.MayBeForgotten ? result with { Failure = new(OfflineOutcome.Unknown, OfflineReason.Overwritten) } : result);
+                : throw Failed([command], call.IdMayBeEvicted ? result with { Failure = new(OfflineOutcome.Unknown, OfflineReason.Overwritten) } : result);
         }
         finally
         {

@@ -1,4 +1,4 @@
-using Mosaik.Groups.Driver.Telling;
+using Mosaik.Groups.Driver.Reporting;
 
 namespace Mosaik.Groups;
 
@@ -17,7 +17,7 @@ public partial class Group<TCommand, TQuery, TResult>
     /// reachable, 2 are needed". It is null if enough voters are reachable. With <see cref="Safety.Available"/> it is
     /// null unless the group is suspended.
     /// </summary>
-    public string? MissingVoters => AttendanceText.Of(Status.Core);
+    public string? MissingVoters => MissingVotersText.Of(Status.Core);
 
     /// <summary>
     /// Gets whether this node has come online and finished joining. With <see cref="Safety.Majority(int)"/>, that means

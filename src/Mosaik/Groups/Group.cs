@@ -4,7 +4,7 @@ using System.Runtime.CompilerServices;
 using Mosaik.Diagnostics;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Calls;
-using Mosaik.Groups.Driver.Telling;
+using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Primitives;
@@ -113,11 +113,11 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// <summary>The state machine's signature, which is part of the group id.</summary>
     internal UniqueId Signature => _instance.Machine.Signature;
 
-    /// <inheritdoc cref="GroupEnding.Failure"/>
+    /// <inheritdoc cref="GroupShutdown.Failure"/>
     internal Exception? Failure => _driver.Failure;
 
     /// <summary>Whether this node has been online in the group, now or before.</summary>
-    internal bool HasBeenOnline => Status.Arrivals > 0;
+    internal bool HasBeenOnline => Status.TimesOnline > 0;
 
     /// <summary>
     /// Gets whether the group has not been bootstrapped because too few replicas have opened it, as in the first rollout of a release that
@@ -144,7 +144,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     internal ValueTask<LogIndex> ExecuteEncodedAsync(TCommand command, byte[] encoded, RetrySettings retry, CancellationToken cancellationToken)
     {
         var call = Submit(new CommandCall([encoded], encoded.Length, SubmitMode.Execute, Scheduler), retry, cancellationToken);
-        return Traced(call, FirstAsync(command, call, cancellationToken));
+        return Traced(call, AwaitIndexAsync(command, call, cancellationToken));
     }
 
     private protected TaskScheduler Scheduler => _groups.Context.Scheduler;
@@ -287,20 +287,20 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     private ValueTask<LogIndex> ObserveFirstAsync(TCommand command, SubmitMode mode, CancellationToken cancellationToken)
     {
         var call = Submit(new ReadOnlySpan<TCommand>(in command), mode, cancellationToken: cancellationToken);
-        return Traced(call, FirstAsync(command, call, cancellationToken));
+        return Traced(call, AwaitIndexAsync(command, call, cancellationToken));
     }
 
     /// <summary>Ends the call's span with its result.</summary>
     private protected static ValueTask<T> Traced<T>(CommandCall call, ValueTask<T> result) => call.Trace?.ObserveAsync(result) ?? result;
 
     private protected CommandCall Submit(
-        ReadOnlySpan<TCommand> commands, SubmitMode mode, RetrySettings retry = default, DeduplicatedCall? once = null, CancellationToken cancellationToken = default)
+        ReadOnlySpan<TCommand> commands, SubmitMode mode, RetrySettings retry = default, DeduplicatedCall? deduplicated = null, CancellationToken cancellationToken = default)
     {
         ThrowIfDisposed();
-        var (encoded, total) = CommandEncoder.Encode(_instance.Machine.Commands, commands, Options, once?.Id);
-        var call = CallOf(encoded, total, mode);
+        var (encoded, total) = CommandEncoder.Encode(_instance.Machine.Commands, commands, Options, deduplicated?.Id);
+        var call = CreateCall(encoded, total, mode);
         if (retry.Timeout != TimeSpan.Zero)
-            call.RetryWith(retry, _groups.Context.Now, once, cancellationToken);
+            call.RetryWith(retry, _groups.Context.Now, deduplicated, cancellationToken);
         call.Retry?.Veto = VetoOf(commands.ToArray());
         if (FindPendingUpgrade(commands) is not { } pending)
             return Submit(call);
@@ -312,7 +312,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         where TCall : CommandCall
     {
         ThrowIfDisposed();
-        call.RetryWith(retry, _groups.Context.Now, once: null, cancellationToken);
+        call.RetryWith(retry, _groups.Context.Now, deduplicated: null, cancellationToken);
         return Submit(call);
     }
 
@@ -333,11 +333,11 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         return call;
     }
 
-    private protected virtual CommandCall CallOf(ReadOnlyMemory<byte>[] encoded, long bytes, SubmitMode mode) =>
+    private protected virtual CommandCall CreateCall(ReadOnlyMemory<byte>[] encoded, long bytes, SubmitMode mode) =>
         new(encoded, bytes, mode, Scheduler);
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private async ValueTask<LogIndex> FirstAsync(TCommand command, CommandCall call, CancellationToken cancellationToken)
+    private async ValueTask<LogIndex> AwaitIndexAsync(TCommand command, CommandCall call, CancellationToken cancellationToken)
     {
         var result = await call.Result.WaitAsync(cancellationToken).ConfigureAwait(false);
         return result is { IsDone: true, Assigned: { } range } ? range.Start : throw Failed([command], result);
@@ -370,10 +370,10 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         if (retry is { } settings)
             call.RetryWith(settings, _groups.Context.Now, cancellationToken);
         _driver.Calls.Add(call);
-        return AnswerAsync(query, call, cancellationToken);
+        return AwaitQueryResultAsync(query, call, cancellationToken);
     }
 
-    private async ValueTask<QueryResultAt<TResult>> AnswerAsync(
+    private async ValueTask<QueryResultAt<TResult>> AwaitQueryResultAsync(
         TQuery query, StrongQueryCall call, CancellationToken cancellationToken)
     {
         var answer = await call.Result.WaitAsync(cancellationToken).ConfigureAwait(false);

@@ -1,5 +1,5 @@
 using System.Runtime.CompilerServices;
-using Mosaik.Groups.Driver.Telling;
+using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups;
@@ -76,20 +76,20 @@ public readonly record struct GroupCondition : IEquatable<GroupCondition>
     /// <summary>Creates a condition on an observed value.</summary>
     /// <param name="value">The value.</param>
     /// <param name="predicate">Tests whether the condition is met.</param>
-    /// <param name="whyNever">Returns the exception for waiters if the condition can no longer be met, and otherwise null.</param>
-    internal static GroupCondition On<T>(ObservedValue<T> value, Func<T, bool> predicate, Func<T, Exception?>? whyNever = null)
+    /// <param name="getFailure">Returns the exception for waiters if the condition can no longer be met, and otherwise null.</param>
+    internal static GroupCondition On<T>(ObservedValue<T> value, Func<T, bool> predicate, Func<T, Exception?>? getFailure = null)
         where T : class => new(
         () => predicate(value.Current),
         async (inverted, token) =>
-            await value.WaitAsync(v => predicate(v) != inverted || (!inverted && Misses(whyNever, v)), token).ConfigureAwait(false),
+            await value.WaitAsync(v => predicate(v) != inverted || (!inverted && ThrowIfUnreachable(getFailure, v)), token).ConfigureAwait(false),
         inverted: false,
         value.Time);
 
     /// <summary>Throws if an unmet condition can no longer be met, and otherwise returns false.</summary>
-    internal static bool Misses<T>(Func<T, Exception?>? whyNever, T value) => whyNever?.Invoke(value) is { } error ? throw error : false;
+    internal static bool ThrowIfUnreachable<T>(Func<T, Exception?>? getFailure, T value) => getFailure?.Invoke(value) is { } error ? throw error : false;
 
     /// <summary>Creates a condition that is met whenever a counter has increased since the last wait.</summary>
-    internal static GroupCondition EachTime<T>(ObservedValue<T> value, Func<T, long> count, bool isMetNow, Func<T, Exception?> whyNever)
+    internal static GroupCondition EachTime<T>(ObservedValue<T> value, Func<T, long> count, bool isMetNow, Func<T, Exception?> getFailure)
         where T : class
     {
         var seen = count(value.Current) - (isMetNow ? 1 : 0);
@@ -98,7 +98,7 @@ public readonly record struct GroupCondition : IEquatable<GroupCondition>
             async (inverted, token) =>
             {
                 var met = await value.WaitAsync(
-                    v => (count(v) > Volatile.Read(ref seen)) != inverted || (!inverted && Misses(whyNever, v)), token).ConfigureAwait(false);
+                    v => (count(v) > Volatile.Read(ref seen)) != inverted || (!inverted && ThrowIfUnreachable(getFailure, v)), token).ConfigureAwait(false);
                 if (!inverted)
                     Volatile.Write(ref seen, count(met));
             },

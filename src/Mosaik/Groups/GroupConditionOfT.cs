@@ -1,5 +1,5 @@
 using System.Runtime.CompilerServices;
-using Mosaik.Groups.Driver.Telling;
+using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups;
@@ -69,12 +69,12 @@ public readonly record struct GroupCondition<TValue> : IEquatable<GroupCondition
     /// <param name="value">The value.</param>
     /// <param name="predicate">Tests whether the condition is met.</param>
     /// <param name="select">Selects the result of the wait.</param>
-    /// <param name="whyNever">Returns the exception for waiters if the condition can no longer be met, and otherwise null.</param>
+    /// <param name="getFailure">Returns the exception for waiters if the condition can no longer be met, and otherwise null.</param>
     internal static GroupCondition<TValue> On<T>(
-        ObservedValue<T> value, Func<T, bool> predicate, Func<T, TValue> select, Func<T, Exception?>? whyNever = null)
+        ObservedValue<T> value, Func<T, bool> predicate, Func<T, TValue> select, Func<T, Exception?>? getFailure = null)
         where T : class => new(
         () => predicate(value.Current),
         async token => select(
-            await value.WaitAsync(v => predicate(v) || GroupCondition.Misses(whyNever, v), token).ConfigureAwait(false)),
+            await value.WaitAsync(v => predicate(v) || GroupCondition.ThrowIfUnreachable(getFailure, v), token).ConfigureAwait(false)),
         value.Time);
 }

@@ -25,10 +25,10 @@ public sealed record GroupOptions
     /// otherwise.
     /// </summary>
     [AffectsGroupId]
-    public Safety Safety { get; init => (field, NamesSafety) = (value, new(true)); } = Safety.Available;
+    public Safety Safety { get; init => (field, HasExplicitSafety) = (value, new(true)); } = Safety.Available;
 
     /// <summary>Whether <see cref="Safety"/> was set explicitly.</summary>
-    internal Uncompared<bool> NamesSafety { get; private init; }
+    internal Uncompared<bool> HasExplicitSafety { get; private init; }
 
     /// <summary>
     /// Whether this node may vote under <see cref="Safety.Majority(int)"/>. Null (the default) means
@@ -253,7 +253,7 @@ public sealed record GroupOptions
 
     private void ValidateRole()
     {
-        if (Safety.RosterSize > 0)
+        if (Safety.VoterCount > 0)
             OptionCheck.Require(Role is null or GroupRole.Voter or GroupRole.Learner, nameof(Role), "must be Voter or Learner");
         else
             OptionCheck.Require(Role is null, nameof(Role), "must not be set with Safety.Available");

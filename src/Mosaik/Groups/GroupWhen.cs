@@ -1,4 +1,4 @@
-using Mosaik.Groups.Driver.Telling;
+using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups;
@@ -66,7 +66,7 @@ public sealed class GroupWhen
     /// </summary>
     /// <returns>The condition.</returns>
     public GroupCondition CameOnline() => GroupCondition.EachTime(
-        _status, static s => s.Arrivals, _status.Current.IsOnline, WhyNever);
+        _status, static s => s.TimesOnline, _status.Current.IsOnline, GetDivergenceError);
 
     /// <summary>Returns a condition that is met while this node is not online in the group.</summary>
     /// <returns>The condition.</returns>
@@ -90,17 +90,17 @@ public sealed class GroupWhen
     /// <summary>Returns a watcher for changes of the commit index after this call.</summary>
     /// <returns>The watcher.</returns>
     public PositionWatcher Committed() => new(
-        _status, static s => s.Committed.Index, static s => s.CommittedMoves, static s => s.CommittedReverts, WhyNever);
+        _status, static s => s.Committed.Index, static s => s.CommitChanges, static s => s.CommittedReverts, GetDivergenceError);
 
     /// <summary>Returns a watcher for changes of the last index of this node's log after this call.</summary>
     /// <returns>The watcher.</returns>
-    public PositionWatcher Log() => new(_status, static s => s.Log.Index, static s => s.LogMoves, static s => s.LogReverts, WhyNever);
+    public PositionWatcher Log() => new(_status, static s => s.Log.Index, static s => s.LogChanges, static s => s.LogReverts, GetDivergenceError);
 
     private GroupCondition On(Func<GroupStatus, bool> predicate) => GroupCondition.On(_status, predicate);
 
-    private GroupCondition OnMember(Func<GroupStatus, bool> predicate) => GroupCondition.On(_status, predicate, WhyNever);
+    private GroupCondition OnMember(Func<GroupStatus, bool> predicate) => GroupCondition.On(_status, predicate, GetDivergenceError);
 
     /// <summary>Returns the exception for waiters if this node has diverged, and otherwise null.</summary>
-    private GroupDivergedException? WhyNever(GroupStatus status) =>
+    private GroupDivergedException? GetDivergenceError(GroupStatus status) =>
         status.State == GroupState.Diverged ? new GroupDivergedException(_group, status.Core.DivergedAt ?? status.Committed) : null;
 }

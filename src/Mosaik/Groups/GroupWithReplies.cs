@@ -71,7 +71,7 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
     /// <inheritdoc cref="Group{TCommand, TQuery, TResult}.ExecuteAsync(TCommand, CallOptions, CancellationToken)" path="/summary|/param|/exception"/>
     public new ValueTask<ReplyAt<TReply>> ExecuteAsync(TCommand command, CallOptions options, CancellationToken cancellationToken = default)
     {
-        var call = Submit(new ReadOnlySpan<TCommand>(in command), SubmitMode.Execute, RetrySettings.Of(options), once: null, cancellationToken);
+        var call = Submit(new ReadOnlySpan<TCommand>(in command), SubmitMode.Execute, RetrySettings.Of(options), deduplicated: null, cancellationToken);
         return Traced(call, FirstReplyAsync(command, (ReplyCall<TReply>)call, cancellationToken));
     }
 
@@ -81,7 +81,7 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
         IEnumerable<TCommand> commands, CallOptions options, CancellationToken cancellationToken = default)
     {
         var array = ToArray(commands);
-        var call = (ReplyCall<TReply>)Submit(array, SubmitMode.Execute, RetrySettings.Of(options), once: null, cancellationToken);
+        var call = (ReplyCall<TReply>)Submit(array, SubmitMode.Execute, RetrySettings.Of(options), deduplicated: null, cancellationToken);
         return Traced(call, RepliesAsync(array, call, cancellationToken));
     }
 
@@ -98,14 +98,14 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
     }
 
     /// <summary>Like <see cref="Group{TCommand, TQuery, TResult}.ExecuteEncodedAsync"/>, but returns the state machine's reply.</summary>
-    internal ValueTask<ReplyAt<TReply>> AskEncodedAsync(TCommand command, byte[] encoded, RetrySettings retry, CancellationToken cancellationToken)
+    internal ValueTask<ReplyAt<TReply>> ExecuteEncodedWithReplyAsync(TCommand command, byte[] encoded, RetrySettings retry, CancellationToken cancellationToken)
     {
         var call = Submit(new ReplyCall<TReply>([encoded], encoded.Length, Scheduler), retry, cancellationToken);
         return Traced(call, FirstReplyAsync(command, call, cancellationToken));
     }
 
-    private protected override CommandCall CallOf(ReadOnlyMemory<byte>[] encoded, long bytes, SubmitMode mode) =>
-        mode == SubmitMode.Execute ? new ReplyCall<TReply>(encoded, bytes, Scheduler) : base.CallOf(encoded, bytes, mode);
+    private protected override CommandCall CreateCall(ReadOnlyMemory<byte>[] encoded, long bytes, SubmitMode mode) =>
+        mode == SubmitMode.Execute ? new ReplyCall<TReply>(encoded, bytes, Scheduler) : base.CreateCall(encoded, bytes, mode);
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<ReplyAt<TReply>> FirstReplyAsync(

@@ -3,7 +3,7 @@ using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Driver.Layouts;
-using Mosaik.Groups.Driver.Telling;
+using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Definitions;
@@ -88,7 +88,7 @@ public sealed class NetworkGroups
         GroupKey key, IStateMachine<TCommand, TQuery, TResult> machine, GroupOptions? options = null)
     {
         ArgumentNullException.ThrowIfNull(machine);
-        return new(this, Enter(key, machine, new GroupMachine<TCommand, TQuery, TResult>(machine, null, FormatOf(options)), options));
+        return new(this, Acquire(key, machine, new GroupMachine<TCommand, TQuery, TResult>(machine, null, FormatOf(options)), options));
     }
 
     /// <summary>
@@ -113,7 +113,7 @@ public sealed class NetworkGroups
         ArgumentNullException.ThrowIfNull(machineFactory);
         var machine = machineFactory() ?? throw new ArgumentException(
             "The state machine factory returned null.", nameof(machineFactory));
-        return new(this, Enter(key, machine, new GroupMachine<TCommand, TQuery, TResult>(machine, machineFactory, FormatOf(options)), options));
+        return new(this, Acquire(key, machine, new GroupMachine<TCommand, TQuery, TResult>(machine, machineFactory, FormatOf(options)), options));
     }
 
     /// <summary>Joins a group with a state machine that replies to commands.</summary>
@@ -126,7 +126,7 @@ public sealed class NetworkGroups
         GroupKey key, IStateMachine<TCommand, TQuery, TResult, TReply> machine, GroupOptions? options = null)
     {
         ArgumentNullException.ThrowIfNull(machine);
-        return new(this, Enter(key, machine, new ReplyingMachine<TCommand, TQuery, TResult, TReply>(machine, null, FormatOf(options)), options));
+        return new(this, Acquire(key, machine, new ReplyingMachine<TCommand, TQuery, TResult, TReply>(machine, null, FormatOf(options)), options));
     }
 
     /// <summary>Joins a group with a factory for a state machine that replies to commands.</summary>
@@ -142,7 +142,7 @@ public sealed class NetworkGroups
         var machine = machineFactory() ?? throw new ArgumentException(
             "The state machine factory returned null.", nameof(machineFactory));
         return new(
-            this, Enter(key, machine, new ReplyingMachine<TCommand, TQuery, TResult, TReply>(machine, machineFactory, FormatOf(options)), options));
+            this, Acquire(key, machine, new ReplyingMachine<TCommand, TQuery, TResult, TReply>(machine, machineFactory, FormatOf(options)), options));
     }
 
     /// <summary>Joins a group without state, for leader election only.</summary>
@@ -188,10 +188,10 @@ public sealed class NetworkGroups
     }
 
     /// <summary>Hands this node's votes over before the node stops, for a host that allows more time than the node's shutdown timeout.</summary>
-    internal async Task HandOverVotesAsync(TimeSpan patience)
+    internal async Task HandOverVotesAsync(TimeSpan timeout)
     {
         await BeforeLeaving().ConfigureAwait(false);
-        await Task.WhenAll(Drivers.Select(driver => driver.HandOverVoteAsync(patience))).ConfigureAwait(false);
+        await Task.WhenAll(Drivers.Select(driver => driver.HandOverVoteAsync(timeout))).ConfigureAwait(false);
     }
 
     /// <summary>The last writes of a graceful shutdown. They are idempotent, and precede the vote handover, which rejects new calls.</summary>
@@ -239,7 +239,7 @@ public sealed class NetworkGroups
         options.Label ?? (adapter.Format.IsPostcard ? adapter.MachineType.Name : $"{adapter.MachineType.Name} ({adapter.Format})");
 
     /// <summary>Adds a handle to a group, and joins the group if necessary.</summary>
-    private GroupInstance<TCommand, TQuery, TResult> Enter<TCommand, TQuery, TResult>(
+    private GroupInstance<TCommand, TQuery, TResult> Acquire<TCommand, TQuery, TResult>(
         GroupKey key,
         IStateMachine<TCommand, TQuery, TResult> machine,
         GroupMachine<TCommand, TQuery, TResult> adapter,
@@ -273,7 +273,7 @@ public sealed class NetworkGroups
         if (options.AgreesOnTime)
             signature = signature.Derive(AgreedClock.Signature);
         GroupId BaseIdWith(string? machineName) => GroupIdentity.IdOf(
-            key, options.Consensus, signature, TransferStore.SignatureOf(machine, MachineFormat.Renamed(sync, machineName)), options.Tickets, Safety.Available);
+            key, options.Consensus, signature, TransferStore.SignatureOf(machine, MachineFormat.WithMachineName(sync, machineName)), options.Tickets, Safety.Available);
         var family = FamilyOf(key, BaseIdWith(""), machine.Signature, options);
         var definition = new GroupDefinition(BaseIdWith(adapter.Format.WireName), family, options.Safety, GroupFile.DescriptionOf(LabelOf(adapter, options)))
         {
@@ -284,8 +284,8 @@ public sealed class NetworkGroups
             if (_stopped)
                 throw new NetworkClosedException();
             if (_groups.TryGetValue(definition.Id, out var existing))
-                return Again(existing, adapter, options);
-            var instance = Listed(definition, options, listing => Create(key, listing, machine, adapter, options, sync));
+                return AcquireExisting(existing, adapter, options);
+            var instance = RegisterAndCreate(definition, options, listing => Create(key, listing, machine, adapter, options, sync));
             _groups[definition.Id] = instance;
             instance.Handles = 1;
             instance.Readiness = new GroupReadiness(Context, instance);
@@ -299,10 +299,10 @@ public sealed class NetworkGroups
     private DatumFormat FormatOf(GroupOptions? options) => options?.Format ?? Context.DefaultFormat;
 
     /// <summary>Applies the node's default safety mode unless the options specify one. An observer then joins as a learner.</summary>
-    private GroupOptions WithSafety(GroupOptions options, Func<LeadershipPreference> preference) => options.NamesSafety.Value ? options : options with
+    private GroupOptions WithSafety(GroupOptions options, Func<LeadershipPreference> preference) => options.HasExplicitSafety.Value ? options : options with
     {
         Safety = Context.DefaultSafety,
-        Role = options.Role ?? (Context.DefaultSafety.RosterSize > 0 && preference().IsObserver ? GroupRole.Learner : null),
+        Role = options.Role ?? (Context.DefaultSafety.VoterCount > 0 && preference().IsObserver ? GroupRole.Learner : null),
     };
 
     /// <summary>Validates and adjusts the options that depend on this node's id and data directory.</summary>
@@ -321,7 +321,7 @@ public sealed class NetworkGroups
     }
 
     /// <summary>Adds a group to the peer entry and then creates it, so that a group that does not fit is rejected before it exists.</summary>
-    private T Listed<T>(GroupDefinition definition, GroupOptions options, Func<GroupListing, T> create)
+    private T RegisterAndCreate<T>(GroupDefinition definition, GroupOptions options, Func<GroupListing, T> create)
         where T : GroupInstance
     {
         var first = DefinitionDriver.FirstAnnouncement(definition, options, isStored: options.IsStored != false && Context.Data is not null);
@@ -339,7 +339,7 @@ public sealed class NetworkGroups
         }
     }
 
-    private GroupInstance<TCommand, TQuery, TResult> Again<TCommand, TQuery, TResult>(
+    private GroupInstance<TCommand, TQuery, TResult> AcquireExisting<TCommand, TQuery, TResult>(
         GroupInstance existing, GroupMachine<TCommand, TQuery, TResult> adapter, GroupOptions options)
     {
         var machineType = adapter.MachineType;
@@ -378,7 +378,7 @@ public sealed class NetworkGroups
             Identity = options is { IsHosted: true, Name: { } hosted } && machine is not NoOp ? machine.Signature.Derive(hosted) : null,
         };
         context.Layouts = LayoutGuard.Create(context, options.Layouts ?? GroupLayouts.Of(adapter.Commands, adapter.Queries, adapter.Results));
-        adapter.Enter(context);
+        adapter.Attach(context);
         var scheme = sync is SnapshotSync snapshots
             ? new StateScheme(TransferStore.Of(machine, adapter, Context))
             {
@@ -386,13 +386,13 @@ public sealed class NetworkGroups
                 TailBytes = snapshots.RetainedBytes,
             }
             : (sync as ISyncSchemeSource)?.CreateScheme();
-        context.KeepsStateSync = scheme?.KeepsMessages ?? true;
-        adapter.Once = options.RepeatableCalls ? new DeduplicationTable(options.RememberedCalls, context.Loop) : null;
+        context.RetainsSyncMessages = scheme?.KeepsMessages ?? true;
+        adapter.Deduplication = options.RepeatableCalls ? new DeduplicationTable(options.RememberedCalls, context.Loop) : null;
         adapter.Time = options.AgreesOnTime ? new GroupTime(Context) : null;
-        adapter.Watch = context.ApplyWatch;
+        adapter.Watchdog = context.ApplyWatchdog;
         var log = options.LogStore ?? new InMemoryLogStore();
         var data = options.IsStored == false ? null : Context.Data;
-        var settings = SettingsOf(context, sync as LogReplaySync) with { IsDurable = data is not null && context.CountsVoters, MaxLevel = adapter.MaxLevel };
+        var settings = SettingsOf(context, sync as LogReplaySync) with { IsDurable = data is not null && context.RequiresQuorum, MaxLevel = adapter.MaxLevel };
         var driver = new GroupDriver(context, new CoreParts(settings, log, adapter, scheme), listing, data, OnFailed);
         adapter.Traces = driver.Traces;
         return new GroupInstance<TCommand, TQuery, TResult>(driver, listing, options, adapter);
@@ -405,13 +405,13 @@ public sealed class NetworkGroups
         {
             Self = context.LocalId,
             Incarnation = context.Incarnation,
-            Voters = options.Safety.RosterSize,
-            DesiredVoters = options.Safety.RosterSize,
+            Voters = options.Safety.VoterCount,
+            DesiredVoters = options.Safety.VoterCount,
             Zone = context.Node.Zone,
             Name = context.Node.SharedName,
             HoldsQuorum = options.QuorumHoldTime is not null,
-            MayFound = options.AllowBootstrap,
-            ReunionTimeout = options.RejoinTimeout,
+            AllowBootstrap = options.AllowBootstrap,
+            RejoinTimeout = options.RejoinTimeout,
             IsVoter = options.Role != GroupRole.Learner,
             HeartbeatInterval = consensus.HeartbeatInterval,
             MayQuiesce = true,

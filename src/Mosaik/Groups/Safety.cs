@@ -28,7 +28,7 @@ public abstract record Safety
     internal abstract UniqueId? Digest { get; }
 
     /// <summary>The number of voters, or 0 if the mode has no voter set.</summary>
-    internal virtual int RosterSize => 0;
+    internal virtual int VoterCount => 0;
 
     /// <summary>The mode as it is written in the configuration.</summary>
     internal abstract string Text { get; }
@@ -72,7 +72,7 @@ public abstract record Safety
     {
         ["Available"] => Available,
         ["Majority", var size] when int.TryParse(size, provider: null, out var voters) => Of(voters, 0),
-        ["Majority", var size, var most] when int.TryParse(size, provider: null, out var voters) && int.TryParse(most, provider: null, out var members) =>
+        ["Majority", var size, var maxMembers] when int.TryParse(size, provider: null, out var voters) && int.TryParse(maxMembers, provider: null, out var members) =>
             Of(voters, members),
         _ => null,
     };
@@ -132,7 +132,7 @@ public abstract record Safety
 
         internal override UniqueId? Digest { get; }
 
-        internal override int RosterSize => Size;
+        internal override int VoterCount => Size;
 
         internal override string Text => FormattableString.Invariant($"Majority:{Size}:{Members}").TrimEnd(':');
 
@@ -159,7 +159,7 @@ public abstract record Safety
 
         internal override UniqueId? Digest { get; }
 
-        internal override int RosterSize => Voters.Length;
+        internal override int VoterCount => Voters.Length;
 
         internal override string Text => "Strict:" + string.Join(',', Voters);
 

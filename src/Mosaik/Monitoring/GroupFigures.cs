@@ -54,5 +54,5 @@ public sealed record GroupFigures
     public string? MissingVoters { get; init; }
 
     /// <summary>Null if the group has neither voters nor a data directory, or the node does not report them.</summary>
-    internal KeepingFigures? Keeping { get; init; }
+    internal PersistenceStatus? Persistence { get; init; }
 }

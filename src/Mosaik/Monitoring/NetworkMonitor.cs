@@ -14,12 +14,12 @@ namespace Mosaik.Monitoring;
 /// </remarks>
 public sealed class NetworkMonitor
 {
-    private readonly FiguresSource _source;
-    private readonly FiguresClient _client;
+    private readonly StatusSource _source;
+    private readonly StatusClient _client;
 
-    internal NetworkMonitor(LocalNode node, FiguresSource source, Func<WatchSettings, Watcher> watch)
+    internal NetworkMonitor(LocalNode node, StatusSource source, Func<WatchSettings, Watcher> watch)
     {
-        (_source, _client, Watch) = (source, new FiguresClient(node), watch);
+        (_source, _client, Watch) = (source, new StatusClient(node), watch);
         Shared = new SharedWatcher(node, watch);
     }
 
@@ -43,8 +43,8 @@ public sealed class NetworkMonitor
     /// <exception cref="NetworkClosedException">This node is stopping.</exception>
     public async ValueTask<NodeFigures> AskAsync(EndpointAddress peer, CancellationToken cancellationToken = default)
     {
-        await foreach (var figures in WatchAsync(peer, TimeSpan.Zero, cancellationToken).ConfigureAwait(false))
-            return figures;
+        await foreach (var report in WatchAsync(peer, TimeSpan.Zero, cancellationToken).ConfigureAwait(false))
+            return report;
         throw new NetworkClosedException(); // unreachable: WatchAsync yields a report or throws
     }
 
@@ -64,10 +64,10 @@ public sealed class NetworkMonitor
     {
         var answers = await Task.WhenAll(_source.MembersOf(group).Select(TryAskAsync)).ConfigureAwait(false);
         var mesh = new SortedDictionary<PeerId, IReadOnlyList<PeerId>>();
-        foreach (var figures in answers.Append(Here))
+        foreach (var report in answers.Append(Here))
         {
-            if (figures is not null && figures.Bonds.TryGetValue(group, out var bonds))
-                mesh[figures.Peer] = bonds;
+            if (report is not null && report.Bonds.TryGetValue(group, out var bonds))
+                mesh[report.Peer] = bonds;
         }
 
         return mesh;
@@ -108,11 +108,11 @@ public sealed class NetworkMonitor
             var link = await _client.OpenAsync(peer, cancellationToken).ConfigureAwait(false);
             await using (link.ConfigureAwait(false))
             {
-                yield return await _client.AskAsync(link, default, cancellationToken).ConfigureAwait(false);
-                while (interval < FiguresClient.LongestSilence)
+                yield return await _client.RequestAsync(link, default, cancellationToken).ConfigureAwait(false);
+                while (interval < StatusClient.MaxIdleTime)
                 {
                     await _client.PauseAsync(interval, cancellationToken).ConfigureAwait(false);
-                    yield return await _client.AskAsync(link, default, cancellationToken).ConfigureAwait(false);
+                    yield return await _client.RequestAsync(link, default, cancellationToken).ConfigureAwait(false);
                 }
             }
 

@@ -12,7 +12,7 @@ public sealed partial class LocalNode
     public string Name { get; internal init; } = "";
 
     /// <summary>Its last events.</summary>
-    internal Chronicle Chronicle { get; } = new();
+    internal NodeEventLog Chronicle { get; } = new();
 
     /// <summary>The wrong keys, peer names and identities that currently keep it from working with other nodes.</summary>
     internal ContactFaults Faults { get; }
@@ -24,11 +24,11 @@ public sealed partial class LocalNode
     internal bool SaysGoodbye { get; set; }
 
     /// <summary>Something has happened now.</summary>
-    internal void Note(Happening item) => Chronicle.Add(item with { At = Now });
+    internal void Note(NodeEvent item) => Chronicle.Add(item with { At = Now });
 
     /// <summary>A peer is reached so now; the chronicle knows whether that is news.</summary>
     internal void NotePath(PeerId peer, TransportAddress path) =>
-        Note(new Happening(path is TransportAddress.Relay ? HappeningKind.Relayed : HappeningKind.Direct, peer) { Text = path.ToString() });
+        Note(new NodeEvent(path is TransportAddress.Relay ? NodeEventKind.Relayed : NodeEventKind.Direct, peer) { Text = path.ToString() });
 
     /// <summary>The peers with a connection for gossip, a stream or a group; ascending.</summary>
     internal IReadOnlyList<PeerId> Partners()
@@ -43,7 +43,7 @@ public sealed partial class LocalNode
 
     private void NoteOpened(ITransportConnection connection)
     {
-        Note(new Happening(HappeningKind.Back, connection.RemoteId));
+        Note(new NodeEvent(NodeEventKind.Back, connection.RemoteId));
         if (!IsForWork(connection))
             return;
         NotePath(connection.RemoteId, connection.RemoteAddress);
@@ -55,6 +55,6 @@ public sealed partial class LocalNode
         if (Guarded == Endpoint && connection.CloseInfo?.RemoteCode == CloseCode.WrongKey) // with a key, KeyedTransport reports it
             Faults.Report(new ContactFault(ContactFaultKind.KeyRequired, connection.RemoteAddress.ToString()) { Peer = connection.RemoteId });
         if (connection.CloseInfo?.Kind == TransportCloseKind.TimedOut && TryGetRtt(connection.RemoteId) is null)
-            Note(new Happening(HappeningKind.Silent, connection.RemoteId));
+            Note(new NodeEvent(NodeEventKind.Silent, connection.RemoteId));
     }
 }

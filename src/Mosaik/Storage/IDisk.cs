@@ -2,7 +2,7 @@ namespace Mosaik.Storage;
 
 /// <summary>A directory on a disk. The library accesses all durable files through this interface. Calls block.</summary>
 /// <remarks>
-/// File content is durable after <see cref="IDiskFile.Flush"/>, and directory entries are durable after <see cref="FlushNames"/>. Until
+/// File content is durable after <see cref="IDiskFile.Flush"/>, and directory entries are durable after <see cref="FlushDirectory"/>. Until
 /// then, a power failure may lose any combination of sectors and entries. Errors are thrown as <see cref="IOException"/>. After a failed
 /// flush, the content on disk is unknown, and a second flush may succeed without writing anything.
 /// </remarks>
@@ -44,5 +44,5 @@ internal interface IDisk
     void Delete(string name);
 
     /// <summary>Makes the creation, renaming and deletion of files durable (a directory fsync).</summary>
-    void FlushNames();
+    void FlushDirectory();
 }

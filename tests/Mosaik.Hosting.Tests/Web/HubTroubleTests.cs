@@ -108,7 +108,7 @@ public sealed class HubTroubleTests
         var never = new TaskCompletionSource<int>();
         client.Connection.On("wait", () => never.Task);
         var result = asker.Hub.Clients.Client(client.Id).InvokeAsync<int>("wait", default);
-        await BusyMachine.UntilAsync(() => asker.Manager.Backplane.Questions.OwnersOfPendingResults().Count == 1);
+        await BusyMachine.UntilAsync(() => asker.Manager.Backplane.Requests.OwnersOfPendingResults().Count == 1);
 
         owner.Socket!.IsCut = true;
         var error = await Assert.ThrowsAsync<IOException>(() => result.WaitAsync(BusyMachine.Patience));

@@ -20,7 +20,7 @@ public sealed class LimitRuleTests
             {
                 var (passed, permits) = (random.Next(4) == 0 ? random.Next(30) : 0, random.Next(limit.Permits + 1));
                 (now, level) = (now + passed, Math.Min(level + ((long)passed * limit.Parts), limit.Permits * limit.Period));
-                Assert.Equal(level / limit.Period, limit.Available(bucket, now));
+                Assert.Equal(level / limit.Period, limit.AvailablePermits(bucket, now));
                 var decision = AssertExact(limit, bucket, permits, now);
                 Assert.Equal(level >= Math.Max(permits, 1) * limit.Period, decision.Wait == 0);
                 (bucket, level) = (decision.Bucket, level - (decision.Wait == 0 ? permits * limit.Period : 0));
@@ -43,7 +43,7 @@ public sealed class LimitRuleTests
                 taken.RemoveAll(t => t.BackAt <= now);
                 origin = taken.Count == 0 ? now : origin;
                 var (permits, left) = (random.Next(Math.Min(limit.Permits, 4) + 1), limit.Permits - taken.Sum(static t => t.Count));
-                Assert.Equal(left, limit.Available(bucket, now));
+                Assert.Equal(left, limit.AvailablePermits(bucket, now));
                 var decision = AssertExact(limit, bucket, permits, now);
                 Assert.Equal(left >= Math.Max(permits, 1), decision.Wait == 0);
                 if (decision.Wait == 0 && permits > 0)

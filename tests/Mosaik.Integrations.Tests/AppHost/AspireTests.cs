@@ -18,7 +18,7 @@ public sealed class AspireTests
         var builder = Builder();
         var network = builder.AddMosaik("shop", replicas: 3);
         var web = builder.AddExecutable("web", "dotnet", ".").WithReference(network);
-        await using var contact = network.Resource.Contact;
+        await using var contact = network.Resource.SeedNode;
 
         var variables = await VariablesAsync(builder, web.Resource);
         Assert.Same(network.Resource.Key, variables["Mosaik__Key"]);

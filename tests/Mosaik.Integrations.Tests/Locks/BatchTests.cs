@@ -25,7 +25,7 @@ public sealed class BatchTests
             _table.Apply(new LockCommand(LockVerb.Release, 2, default, Lease, 1), 0);
         _table.Apply(barrier, 0);
         Commit();
-        Assert.Equal((claim, wasReleased ? ClaimNews.Held : ClaimNews.Taken), Assert.Single(_session.News));
+        Assert.Equal((claim, wasReleased ? ClaimEvent.Held : ClaimEvent.Unavailable), Assert.Single(_session.Events));
         Assert.Equal(wasReleased, claim.WasSent);
     }
 
@@ -41,7 +41,7 @@ public sealed class BatchTests
             Commit();
         _table.Apply(new LockCommand(LockVerb.Release, 2, default, Lease, 1), 0);
         Commit();
-        Assert.Equal([(first, ClaimNews.Released), (isWasted ? third : second, ClaimNews.Held)], _session.News);
+        Assert.Equal([(first, ClaimEvent.Released), (isWasted ? third : second, ClaimEvent.Held)], _session.Events);
     }
 
     [Theory, InlineData(true), InlineData(false)]

@@ -18,6 +18,6 @@ public sealed class LoadedTableTests
 
         others.Apply(command, grantedAt);
         own.Load([.. others.Save()]);
-        Assert.Equal(isLost, holder.News.Contains((claim, ClaimNews.Lost)));
+        Assert.Equal(isLost, holder.Events.Contains((claim, ClaimEvent.Lost)));
     }
 }

@@ -18,15 +18,15 @@ public sealed class LockCoreTests
     public void An_end_of_a_lease_that_a_later_sign_has_overtaken_does_nothing()
     {
         _table.Apply(new(LockVerb.Acquire, Other, TimeSpan.FromHours(5), Lease, 1, "job"), 0);
-        Assert.Equal(Lease, _session.NextCommand);
+        Assert.Equal(Lease, _session.NextCommandAt);
         _session.Now = Lease;
         var expire = Assert.Single(_session.TakeCommands());
         _table.Apply(new(LockVerb.Renew, Other, TimeSpan.FromHours(6), Lease), 0);
         _table.Apply(expire, 0);
-        Assert.Equal((1, 2 * Lease), (_table.Count, _session.NextCommand));
+        Assert.Equal((1, 2 * Lease), (_table.Count, _session.NextCommandAt));
         _session.Now = 2 * Lease;
         Send();
-        Assert.Equal((0, TimeSpan.MaxValue), (_table.Count, _session.NextCommand));
+        Assert.Equal((0, TimeSpan.MaxValue), (_table.Count, _session.NextCommandAt));
     }
 
     [Fact]
@@ -38,7 +38,7 @@ public sealed class LockCoreTests
         Send();
         _table.Apply(late, 0);
         Assert.Equal(1, _table.Count);
-        Assert.Equal([ClaimNews.Released], Send().Distinct());
+        Assert.Equal([ClaimEvent.Released], Send().Distinct());
         Assert.Equal((0, 0), (_table.Count, _session.Count));
     }
 
@@ -46,9 +46,9 @@ public sealed class LockCoreTests
     public void A_holder_that_stood_still_has_lost_its_lock_although_a_renewal_gets_through_and_keeps_others_out_until_it_lets_go()
     {
         var claim = _session.Open("job", waits: true, this);
-        Assert.Equal([ClaimNews.Held], Send());
+        Assert.Equal([ClaimEvent.Held], Send());
         _session.Now = Lease * 0.8;
-        Assert.Equal([ClaimNews.Lost], Send());
+        Assert.Equal([ClaimEvent.Lost], Send());
         Assert.Equal(1, _table.Count);
         _session.Close(claim);
         Send();
@@ -62,7 +62,7 @@ public sealed class LockCoreTests
         var commands = _session.TakeCommands();
         _session.Now = Lease * 0.7;
         Assert.Empty(Apply(commands));
-        Assert.Equal([ClaimNews.Held], Send());
+        Assert.Equal([ClaimEvent.Held], Send());
     }
 
     [Fact]
@@ -77,7 +77,7 @@ public sealed class LockCoreTests
         ahead.Apply(new(LockVerb.Acquire, 8, default, Lease, 1, "granted"), 0);
         _table.Load([.. ahead.Save()]);
         _session.Advance();
-        Assert.Equal([(lost, ClaimNews.Lost), (granted, ClaimNews.Held)], _session.News);
+        Assert.Equal([(lost, ClaimEvent.Lost), (granted, ClaimEvent.Held)], _session.Events);
         Assert.Equal(501, granted.FencingToken);
         _session.Close(granted);
         Send();
@@ -89,17 +89,17 @@ public sealed class LockCoreTests
     {
         for (var i = 0; i < 4; i++)
             _session.Open($"{i}", waits: true, this);
-        Assert.Equal([ClaimNews.Full, ClaimNews.Held, ClaimNews.Held, ClaimNews.Held], Send());
+        Assert.Equal([ClaimEvent.TableFull, ClaimEvent.Held, ClaimEvent.Held, ClaimEvent.Held], Send());
     }
 
-    private List<ClaimNews> Send() => Apply(_session.TakeCommands());
+    private List<ClaimEvent> Send() => Apply(_session.TakeCommands());
 
-    private List<ClaimNews> Apply(List<LockCommand> commands)
+    private List<ClaimEvent> Apply(List<LockCommand> commands)
     {
         commands.ForEach(command => _table.Apply(command, 0));
         _session.Advance();
-        List<ClaimNews> news = [.. _session.News.Select(static item => item.News)];
-        _session.News.Clear();
+        List<ClaimEvent> news = [.. _session.Events.Select(static item => item.News)];
+        _session.Events.Clear();
         return news;
     }
 }

@@ -72,7 +72,7 @@ public sealed class TicketModelTests
                 {
                     node.Session.Now = now;
                     node.Session.Advance();
-                    node.Claims.RemoveAll(static claim => claim.Phase == ClaimPhase.Gone);
+                    node.Claims.RemoveAll(static claim => claim.Phase == ClaimPhase.Removed);
                 }
 
                 var held = Array.ConvertAll(Tickets, ticket => nodes.Sum(node => node.Claims.Count(c => c.Phase == ClaimPhase.Held && c.Ticket == ticket)));

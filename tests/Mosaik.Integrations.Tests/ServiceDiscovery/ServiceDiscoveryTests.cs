@@ -97,8 +97,8 @@ public sealed class ServiceDiscoveryTests : IAsyncDisposable
     [InlineData("http://unix:/run/shop.sock", true, null), InlineData("file:///etc/hosts", true, null), InlineData("", true, null)]
     public void A_server_is_called_where_its_node_is_reached(string announced, bool isHere, string? called)
     {
-        var place = new ServerPlace([IPAddress.Parse("fd00::5"), IPAddress.Parse("10.0.0.5")], isHere);
-        Assert.Equal(called, ServiceOffer.Read($"stock {announced}").Single().Urls.Select(place.Locate).SingleOrDefault()?.ToString());
+        var place = new ServerLocation([IPAddress.Parse("fd00::5"), IPAddress.Parse("10.0.0.5")], isHere);
+        Assert.Equal(called, ServiceOffer.Read($"stock {announced}").Single().Urls.Select(place.Resolve).SingleOrDefault()?.ToString());
     }
 
     [Fact]

@@ -20,7 +20,7 @@ public sealed class MemberTableTests : IDisposable
 
     private readonly SimulatedWorld _world = new();
     private readonly List<Network> _nodes = [];
-    private readonly List<TableGroup> _groups = [];
+    private readonly List<MembershipGroup> _groups = [];
     private readonly List<MembershipTable> _tables = [];
 
     public void Dispose() => _world.Dispose();
@@ -143,7 +143,7 @@ public sealed class MemberTableTests : IDisposable
         silent.ProxyPort = 0;
         await InsertAsync(Entry(1), Entry(2, SiloStatus.Joining), silent);
         var client = await _world.StartAsync("shop", new NetworkOptions { Replicas = 3 });
-        var gateways = new GatewayList(new TableGroup(client, Cluster, new(), GroupRole.Learner), Options.Create(new GatewayOptions()));
+        var gateways = new GatewayList(new MembershipGroup(client, Cluster, new(), GroupRole.Learner), Options.Create(new GatewayOptions()));
         await _world.DelayAsync(TimeSpan.FromSeconds(5));
         var version = (await _tables[0].ReadAllAsync()).Version;
 
@@ -159,7 +159,7 @@ public sealed class MemberTableTests : IDisposable
     {
         await InsertAsync(Entry(1));
         var client = await _world.StartAsync("shop", new NetworkOptions { Replicas = 3 });
-        var gateways = new GatewayList(new TableGroup(client, Cluster, new(), GroupRole.Learner), Options.Create(new GatewayOptions()));
+        var gateways = new GatewayList(new MembershipGroup(client, Cluster, new(), GroupRole.Learner), Options.Create(new GatewayOptions()));
         await _world.DelayAsync(TimeSpan.FromSeconds(5));
         Assert.Equal(1001, Assert.Single(await gateways.GetGateways()).Port);
 
@@ -176,15 +176,15 @@ public sealed class MemberTableTests : IDisposable
     [Fact]
     public void A_full_table_gives_up_its_dead_and_comes_back_from_a_snapshot()
     {
-        var (machine, loaded) = (new TableMachine(capacity: 2), new TableMachine());
+        var (machine, loaded) = (new MembershipMachine(capacity: 2), new MembershipMachine());
         var replies = "abcd".Select((silo, i) =>
         {
             var row = new Row($"{silo}", (int)(silo == 'b' ? SiloStatus.Dead : SiloStatus.Active), 0, null, null, null, 0, 0, 0, 0, []);
-            return machine.Apply(new TableCommand.Write(row, RowRevision: null, Version: i + 1, TableRevision: i), default);
+            return machine.Apply(new MembershipCommand.Write(row, RowRevision: null, Version: i + 1, TableRevision: i), default);
         });
-        Assert.Equal([TableReply.Done, TableReply.Done, TableReply.Done, TableReply.Full], replies.ToList());
+        Assert.Equal([MembershipReply.Done, MembershipReply.Done, MembershipReply.Done, MembershipReply.Full], replies.ToList());
         loaded.Load([.. machine.Save()]);
-        var table = loaded.Query(new TableQuery(null));
+        var table = loaded.Query(new MembershipQuery(null));
         Assert.Equal((3, 3, "a 1, c 3"), (table.Version, table.Revision, string.Join(", ", table.Rows.Select(static row => $"{row.Silo} {row.Revision}"))));
     }
 
@@ -192,7 +192,7 @@ public sealed class MemberTableTests : IDisposable
     public void A_table_is_refused_where_a_split_would_make_two_clusters() => _world.Run(async () =>
     {
         var node = await _world.StartAsync("shop");
-        var error = Assert.Throws<MosaikConfigurationException>(() => new TableGroup(node, Cluster, new MosaikClusteringOptions(), GroupRole.Voter));
+        var error = Assert.Throws<MosaikConfigurationException>(() => new MembershipGroup(node, Cluster, new MosaikClusteringOptions(), GroupRole.Voter));
         Assert.Contains("Mosaik:Replicas", error.Message);
     });
 
@@ -224,7 +224,7 @@ public sealed class MemberTableTests : IDisposable
         while (_nodes.Count < 3)
         {
             _nodes.Add(await _world.StartAsync("shop", new NetworkOptions { Replicas = 3 }));
-            _groups.Add(new TableGroup(_nodes[^1], Cluster, new MosaikClusteringOptions(), GroupRole.Voter));
+            _groups.Add(new MembershipGroup(_nodes[^1], Cluster, new MosaikClusteringOptions(), GroupRole.Voter));
             _tables.Add(new MembershipTable(_groups[^1]));
         }
 

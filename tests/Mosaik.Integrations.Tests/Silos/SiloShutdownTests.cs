@@ -122,7 +122,7 @@ public sealed class SiloShutdownTests
                     await silos[0].Group.When.RosterComplete();
                 var node = await world.StartAsync("shop", new NetworkOptions { Replicas = 3, ShutdownTimeout = TimeSpan.FromSeconds(30) });
                 var cluster = new ClusterOptions { ServiceId = "shop", ClusterId = "blue" };
-                silos.Add(new Silo(node, new TableGroup(node, cluster, new MosaikClusteringOptions(), GroupRole.Voter), silos.Count, world.Time));
+                silos.Add(new Silo(node, new MembershipGroup(node, cluster, new MosaikClusteringOptions(), GroupRole.Voter), silos.Count, world.Time));
             }
 
             await Task.WhenAll(silos.Select(static silo => silo.WriteAsync(SiloStatus.Active)));
@@ -131,7 +131,7 @@ public sealed class SiloShutdownTests
         });
     }
 
-    private sealed record Silo(Network Node, TableGroup Group, int Port, TimeProvider Time)
+    private sealed record Silo(Network Node, MembershipGroup Group, int Port, TimeProvider Time)
     {
         public SiloAddress Address => SiloAddress.New(IPAddress.Loopback, Port, 77);
 

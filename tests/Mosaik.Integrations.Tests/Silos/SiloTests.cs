@@ -39,7 +39,7 @@ public sealed class SiloTests : IDisposable
         await Hosts.EndAsync(silos[0]);
         silos[0] = Silo(Hosts.AddressOf(silos[1]));
         await silos[0].StartAsync().WaitAsync(BusyMachine.Patience);
-        await silos[0].Services.GetRequiredService<TableGroup>().When.RosterComplete().WaitAsync(BusyMachine.Patience);
+        await silos[0].Services.GetRequiredService<MembershipGroup>().When.RosterComplete().WaitAsync(BusyMachine.Patience);
         await UntilAsync(silos[2], active: 3, dead: 1);
 
         // The slowest still has a majority to say that it is dead.
@@ -98,7 +98,7 @@ public sealed class SiloTests : IDisposable
         {
             var builder = Host.CreateEmptyApplicationBuilder(new() { Args = ["Orleans:Clustering:ProviderType=Mosaik", $"Orleans:Clustering:{key}={value}"] });
             use(builder);
-            Assert.Contains(builder.Services, static service => service.ServiceType == typeof(TableGroup));
+            Assert.Contains(builder.Services, static service => service.ServiceType == typeof(MembershipGroup));
             using var services = builder.Services.BuildServiceProvider();
             var options = services.GetRequiredService<IOptions<MosaikClusteringOptions>>();
             if (error is null)

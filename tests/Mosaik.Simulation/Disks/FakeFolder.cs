@@ -73,7 +73,7 @@ internal sealed class FakeFolder(FakeDisk disk, string path) : IDisk
     public void Delete(string name) => Change(names => names.Remove(name));
 
     /// <inheritdoc/>
-    public void FlushNames()
+    public void FlushDirectory()
     {
         disk.Step();
         _durable = new(_names, StringComparer.Ordinal);

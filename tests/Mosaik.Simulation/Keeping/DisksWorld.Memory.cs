@@ -131,7 +131,7 @@ internal sealed partial class DisksWorld
     // Counting copies misses this, because a voter that was just removed usually still receives the entry.
     private void CheckMinority(Process process)
     {
-        if (process.Core.VotersInForce.Count <= _voters / 2 && Array.Exists(_places, static place => !place.HasDisk)
+        if (process.Core.CurrentVoters.Count <= _voters / 2 && Array.Exists(_places, static place => !place.HasDisk)
             && process.Log.TryGet(process.Log.Last.Index, out var last) && last.Bytes.Span is [(byte)EntryKind.Command, ..])
             throw new InvariantViolationException("on a majority of the voter count", $"{process} has a write after a minority's voter set");
     }
@@ -139,7 +139,7 @@ internal sealed partial class DisksWorld
     private void CheckDisksKeepVotes(Process process)
     {
         if (_mustKeepDisks && process.Core.Role == RaftRole.Leader
-            && process.Core.VotersInForce.Any(voter => _places.Any(place => place.Peer == voter.PeerId && !place.HasDisk)))
+            && process.Core.CurrentVoters.Any(voter => _places.Any(place => place.Peer == voter.PeerId && !place.HasDisk)))
             throw new InvariantViolationException("votes stay with the disks", $"{process} has a voter without a disk");
     }
 }

@@ -61,7 +61,7 @@ internal sealed partial class DisksWorld
     /// <summary>The founder keeps a bare majority of its roster. The others may be enough to found another group.</summary>
     private void SplitRoster(Process founder)
     {
-        var kept = founder.Core.VotersInForce.Where(m => m != founder.Member).Take(Plan.Voters / 2).Append(founder.Member).ToArray();
+        var kept = founder.Core.CurrentVoters.Where(m => m != founder.Member).Take(Plan.Voters / 2).Append(founder.Member).ToArray();
         foreach (var place in _places)
             place.Side = kept.Any(m => m.PeerId == place.Peer) ? 0 : 1;
         foreach (var other in Running.Where(static p => p.Place.Side == 1).ToArray())
@@ -155,7 +155,7 @@ internal sealed partial class DisksWorld
             Loop.Faults.Count(FaultKind.Loss);
             string[] files = [.. place.Disk.Root.List().Where(static name => name.EndsWith(".log", StringComparison.Ordinal))];
             place.Disk.Root.Delete(files[_script.NextBelow(files.Length)]);
-            place.Disk.Root.FlushNames();
+            place.Disk.Root.FlushDirectory();
             place.IsDamaged = true;
             return;
         }

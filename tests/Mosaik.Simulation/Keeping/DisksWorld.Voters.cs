@@ -166,7 +166,7 @@ internal sealed partial class DisksWorld
             When(process, () => core.Departure == DeparturePhase.Final, 4, () => process.Give(() =>
             {
                 core.FinishLeaving(Loop.Now, process.Effects);
-                var hasSuccessor = core.HandOver(Loop.Now, process.Effects);
+                var hasSuccessor = core.TransferLeadership(Loop.Now, process.Effects);
                 When(process, () => !hasSuccessor || core.Status is { IsLeader: false, Leader: not null } or { QuorumStatus.LacksQuorum: true }, 1, Depart);
             }));
         });

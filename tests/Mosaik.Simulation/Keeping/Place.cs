@@ -60,7 +60,7 @@ internal sealed class Place(int index, RandomSource random)
             to.Flush();
         }
 
-        copy.Root.FlushNames();
+        copy.Root.FlushDirectory();
         return copy;
     }
 

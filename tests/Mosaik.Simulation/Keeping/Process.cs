@@ -36,7 +36,7 @@ internal sealed class Process : IStateStore
             IsDurable = plan.IsMajority && place.HasDisk,
             DesiredVoters = place.DesiredVoters,
             Zone = place.Zone,
-            MayFound = !opened.IsRenewed && !place.OnlyJoins,
+            AllowBootstrap = !opened.IsReplacement && !place.OnlyJoins,
             UsesPreVote = true,
             BootstrapDelay = TimeSpan.FromSeconds(1),
             ElectionTimeoutJitter = TimeSpan.FromSeconds(1),
@@ -134,7 +134,7 @@ internal sealed class Process : IStateStore
     }
 
     public override string ToString() => $"{Member} {Core.Role} t{Core.Term} {(Core.Online ? "online" : "offline")} last {Core.LogPosition} "
-        + $"stored {Core.Stored} committed {Core.Committed} roster {string.Join(' ', Core.VotersInForce)}{(_isHeld ? " held" : "")}";
+        + $"stored {Core.Stored} committed {Core.Committed} roster {string.Join(' ', Core.CurrentVoters)}{(_isHeld ? " held" : "")}";
 
     ISnapshotReader ISnapshotStore.Save() => new Saved(new Queue<string[]>(Machine.Save().Chunk(10)));
 

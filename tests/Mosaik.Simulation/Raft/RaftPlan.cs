@@ -157,7 +157,7 @@ internal sealed record RaftLimits(
         ForwardTimeout = ForwardTimeout,
         QueryTimeout = QueryTimeout,
         MaxEntryBytes = MaxEntryBytes,
-        ReplayAnswerBytes = ReplayAnswerBytes,
+        ReplayResponseBytes = ReplayAnswerBytes,
     };
 
     private static TimeSpan AnyDelay(SimulationRandom random)

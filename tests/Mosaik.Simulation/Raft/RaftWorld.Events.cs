@@ -44,7 +44,7 @@ internal sealed partial class RaftWorld
             return;
         foreach (var leader in _cluster.Leaders)
         {
-            if (leader.Core.VotersInForce.Count == leader.Core.Voters.Count || leader.Core.Voters.Count == 0 || _random.NextBelow(8) > 0)
+            if (leader.Core.CurrentVoters.Count == leader.Core.Voters.Count || leader.Core.Voters.Count == 0 || _random.NextBelow(8) > 0)
                 continue;
             _cluster.Isolate(leader.Name);
             Faults.Count(FaultKind.Partition);

@@ -48,7 +48,7 @@ internal sealed partial class RaftWorld
         if (leader.IsLeader)
             PassUnderLead(leader, _plan.Limits.Patience, () =>
             {
-                if (leader.Core.VotersInForce.Count <= leader.Core.Voters.Count)
+                if (leader.Core.CurrentVoters.Count <= leader.Core.Voters.Count)
                     return;
                 if (returns)
                     _cluster.Mesh();
@@ -77,7 +77,7 @@ internal sealed partial class RaftWorld
     // Whose successor is gone again has not said good-bye.
     private void LoseSuccessors(ClusterNode leader)
     {
-        var roster = leader.Core.VotersInForce;
+        var roster = leader.Core.CurrentVoters;
         foreach (var next in _cluster.Nodes.Where(n => !roster.Contains(n.Member) && roster.Any(m => m.PeerId == n.Peer)).ToArray())
             _cluster.Isolate(next.Name);
     }
@@ -186,7 +186,7 @@ internal sealed partial class RaftWorld
     // Whether of the processes that are left enough are of the node's roster.
     private bool CanBeElected(ClusterNode node)
     {
-        var roster = node.Core.VotersInForce;
+        var roster = node.Core.CurrentVoters;
         return roster.Count > 0 && roster.Count(m => _cluster.Nodes.Any(n => n.Member == m)) >= (roster.Count / 2) + 1;
     }
 }

@@ -39,7 +39,7 @@ internal sealed partial class RaftWorld
         LogEntry[] entries = [.. Enumerable.Repeat(first, 1 + _extra.NextBelow(3)), new LogEntry(Term.One, AnyFounding(leader))];
         node.Core.Receive(leader.Peer, Bytes(RaftFrames.AppendEntries(Term.One, leader.Peer, LogCursor.Zero, entries,
             entries.Sum(static e => (long)e.Bytes.Length), LogIndex.Zero, default)), node.Now, node.Effects);
-        if (node.Effects.Closes.Count != 1 || node.Core.VotersInForce.Count > 0)
+        if (node.Effects.Closes.Count != 1 || node.Core.CurrentVoters.Count > 0)
             throw new InvariantViolationException("REFUSE", $"a founding entry in the middle of a log is taken; {node}");
     }
 

@@ -24,7 +24,7 @@ internal sealed partial class RaftWorld
         var isAdding = false;
         PassUnderLead(leader, _plan.Limits.Patience + leader.Settings.HeartbeatInterval, () =>
         {
-            if (isAdding || leader.Core.VotersInForce.Count == leader.Core.Voters.Count)
+            if (isAdding || leader.Core.CurrentVoters.Count == leader.Core.Voters.Count)
                 return;
             isAdding = true;
             HandOver(leader, away);
@@ -68,19 +68,19 @@ internal sealed partial class RaftWorld
         Faults.Count(FaultKind.Restart);
         foreach (var other in _cluster.Nodes.ToArray())
             _cluster.Bond(lost.Name, other.Name);
-        for (var i = 0; i < 8 && leader.Core.VotersInForce.Count == leader.Core.Voters.Count; i++)
+        for (var i = 0; i < 8 && leader.Core.CurrentVoters.Count == leader.Core.Voters.Count; i++)
         {
             _cluster.Deliver(leader.Name, lost.Name);
             _cluster.Deliver(lost.Name, leader.Name);
         }
 
-        return leader.IsLeader && leader.Core.VotersInForce.Count > leader.Core.Voters.Count;
+        return leader.IsLeader && leader.Core.CurrentVoters.Count > leader.Core.Voters.Count;
     }
 
     // Everybody gets the change from the leader; who was added asks for the lead before the leader hears that they have it.
     private void HandOver(ClusterNode leader, ClusterNode away)
     {
-        var added = leader.Core.VotersInForce.First(m => !leader.Core.Voters.Contains(m));
+        var added = leader.Core.CurrentVoters.First(m => !leader.Core.Voters.Contains(m));
         var next = _cluster.Nodes.First(n => n.Member == added);
         _cluster.Mesh();
         for (var i = 0; i < 6; i++)
@@ -98,8 +98,8 @@ internal sealed partial class RaftWorld
             _cluster.Bond(leader.Name, next.Name);
     }
 
-    private static bool IsRemoved(ClusterNode node) => node.IsLeader && node.Core.VotersInForce.Count > 0
-        && !node.Core.VotersInForce.Contains(node.Member);
+    private static bool IsRemoved(ClusterNode node) => node.IsLeader && node.Core.CurrentVoters.Count > 0
+        && !node.Core.CurrentVoters.Contains(node.Member);
 
     // Some of the others answer, one after the other: fewer than a quorum confirm nothing, commit nothing and keep no lead.
     private void LeadRemoved(ClusterNode leader)

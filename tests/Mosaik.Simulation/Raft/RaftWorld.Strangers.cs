@@ -104,7 +104,7 @@ internal sealed partial class RaftWorld
     }
 
     private static string StateOf(ClusterNode node) =>
-        $"{node} follows {node.Core.Leader}, voted for {node.Core.VotedFor}, roster of {node.Core.VotersInForce.Count}, "
+        $"{node} follows {node.Core.Leader}, voted for {node.Core.VotedFor}, roster of {node.Core.CurrentVoters.Count}, "
         + $"committee of {node.Core.CommitteeSize}, {node.Core.PendingCount} calls, timer {node.Core.ElectionDeadline}";
 
     private (string What, byte[] Message) AnyWrong(ClusterNode node, ClusterNode from)

@@ -290,7 +290,7 @@ internal sealed partial class RaftWorld
     // whoever was added: nobody knows that it will not come back.
     private bool IsConfigCommitted(ClusterNode leader)
     {
-        var roster = leader.Core.VotersInForce;
+        var roster = leader.Core.CurrentVoters;
         var waits = !_plan.Limits.IsReplacing && roster.Any(m => !_cluster.Nodes.Any(n => n.Member == m || n.Peer == m.PeerId));
         if (!waits)
             return roster.Count == _plan.Voters && leader.Core.Voters.Count == _plan.Voters && leader.Core.IsVoterSetComplete;

@@ -204,7 +204,7 @@ internal sealed partial class RaftWorld
         var survivors = _cluster.Nodes.Where(n => n != lost).Select(n => n.Member).ToHashSet();
         foreach (var node in _cluster.Nodes)
         {
-            var roster = node.Core.VotersInForce;
+            var roster = node.Core.CurrentVoters;
             if (roster.Count == 0 && lost.Settings.IsVoter)
                 return false;
             if (roster.Count > 0 && roster.Count(survivors.Contains) < (roster.Count / 2) + 1)

@@ -90,7 +90,7 @@ public sealed partial class PrometheusTests
                 await Task.Delay(Timeout.Infinite, end);
             }
 
-            await exchange.AnswerAsync("200 OK", "text/plain", "here"u8.ToArray(), "", end);
+            await exchange.RespondAsync("200 OK", "text/plain", "here"u8.ToArray(), "", end);
         });
         using var client = new HttpClient();
         var staying = Enumerable.Range(0, HttpResponder.MaxConnections).Select(_ => new TcpClient()).ToArray();

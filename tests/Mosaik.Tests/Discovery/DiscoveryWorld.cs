@@ -58,7 +58,7 @@ internal sealed class DiscoveryWorld : IDisposable
         // Names of ids are process-wide, and worlds with one seed generate the same ids. A name must not show up in another test's log.
         if (options.Name is { } name && ReferenceEquals(options.SecretKey, generated))
             options = options with { SecretKey = SecretKey.Random(_random.Stream($"keys/{n}/{name}")) };
-        gossip ??= static n => n.MakeGossip();
+        gossip ??= static n => n.CreateGossip();
         var node = await Network.StartAsync(
             network ?? Id, options, n => [.. Network.Compose(n, gossip), .. more is null ? [] : (ISubsystem[])[more(n)]], default);
         _nodes.Add(node);

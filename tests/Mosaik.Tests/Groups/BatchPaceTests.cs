@@ -17,14 +17,14 @@ public sealed class BatchPaceTests : IDisposable
     [Fact]
     public void Commands_are_taken_when_nothing_is_under_way_or_after_a_millisecond()
     {
-        var pace = new BatchPace();
+        var pace = new BatchPacer();
         var at = TimeSpan.FromSeconds(5);
-        Assert.True(pace.IsOpen(LogIndex.Zero, at));
+        Assert.True(pace.CanStartBatch(LogIndex.Zero, at));
         pace.OnBatch(new LogIndex(7), at);
-        Assert.False(pace.IsOpen(new LogIndex(6), at));
-        Assert.True(pace.IsOpen(new LogIndex(7), at));
-        Assert.True(pace.IsOpen(new LogIndex(6), at + BatchPace.LongestHold));
-        Assert.Equal(at + BatchPace.LongestHold, pace.OpensAt);
+        Assert.False(pace.CanStartBatch(new LogIndex(6), at));
+        Assert.True(pace.CanStartBatch(new LogIndex(7), at));
+        Assert.True(pace.CanStartBatch(new LogIndex(6), at + BatchPacer.MaxDelay));
+        Assert.Equal(at + BatchPacer.MaxDelay, pace.NextBatchAt);
     }
 
     [Fact]
@@ -55,7 +55,7 @@ public sealed class BatchPaceTests : IDisposable
         queue.Take(taken, 10, isHeld: false);
         Assert.Equal(2, Assert.Single(taken).CommandCount); // and the third does not pass the second
         Assert.False(queue.HasWork(isHeld: false));
-        queue.Ended(2, 0);
+        queue.ReleaseCapacity(2, 0);
         queue.Take(taken, 10, isHeld: false);
         Assert.Equal(3, taken.Count);
     }
@@ -71,7 +71,7 @@ public sealed class BatchPaceTests : IDisposable
         const int callers = 500;
         start = _world.Now;
         await Task.WhenAll(Enumerable.Range(0, callers).Select(_ => groups[0].ExecuteAsync(GroupWorld.Increment(1)).AsTask()));
-        Assert.InRange(_world.Now - start, TimeSpan.Zero, 3 * (one + BatchPace.LongestHold));
+        Assert.InRange(_world.Now - start, TimeSpan.Zero, 3 * (one + BatchPacer.MaxDelay));
         Assert.Equal(501L, (await groups[0].QueryAsync(default)).Result);
     });
 
@@ -84,7 +84,7 @@ public sealed class BatchPaceTests : IDisposable
         var start = _world.Now;
         for (var i = 0; i < 10; i++)
             await groups[0].FeedAsync(GroupWorld.Increment(1));
-        Assert.InRange(_world.Now - start, TimeSpan.Zero, 11 * BatchPace.LongestHold);
+        Assert.InRange(_world.Now - start, TimeSpan.Zero, 11 * BatchPacer.MaxDelay);
         Assert.False(lost.IsCompleted);
     });
 
@@ -108,17 +108,17 @@ public sealed class BatchPaceTests : IDisposable
     public void Fed_commands_are_settled_in_order_by_commits_and_all_at_once_by_another_reign()
     {
         var (leader, other) = (SecretKey.FromSeed(new byte[32]).PeerId, (PeerId?)null);
-        var fed = new FedCommands();
-        Assert.Equal((0L, 0L), fed.TakeSettled(LogIndex.Zero, leader, Term.One));
+        var fed = new UncommittedFeeds();
+        Assert.Equal((0L, 0L), fed.RemoveCompleted(LogIndex.Zero, leader, Term.One));
         fed.Appended(new LogIndex(2), 2, 20);
         fed.Appended(new LogIndex(5), 3, 30);
-        Assert.Equal((0L, 0L), fed.TakeSettled(new LogIndex(1), leader, Term.One));
-        Assert.Equal((2L, 20L), fed.TakeSettled(new LogIndex(4), leader, Term.One));
+        Assert.Equal((0L, 0L), fed.RemoveCompleted(new LogIndex(1), leader, Term.One));
+        Assert.Equal((2L, 20L), fed.RemoveCompleted(new LogIndex(4), leader, Term.One));
         fed.Appended(new LogIndex(6), 1, 10);
-        Assert.Equal((4L, 40L), fed.TakeSettled(new LogIndex(4), leader, new Term(2)));
+        Assert.Equal((4L, 40L), fed.RemoveCompleted(new LogIndex(4), leader, new Term(2)));
         fed.Appended(new LogIndex(5), 1, 1);
-        Assert.Equal((1L, 1L), fed.TakeSettled(new LogIndex(4), other, new Term(2)));
-        Assert.Equal((0L, 0L), fed.TakeSettled(new LogIndex(9), other, new Term(2)));
+        Assert.Equal((1L, 1L), fed.RemoveCompleted(new LogIndex(4), other, new Term(2)));
+        Assert.Equal((0L, 0L), fed.RemoveCompleted(new LogIndex(9), other, new Term(2)));
     }
 
     private static Task<LogIndex>[] Feed(CounterGroup group, int count) =>

@@ -67,9 +67,9 @@ public sealed class BondHandshakeTests
         var extension = isExtended ? Available : null;
         Assert.Equal(expected, BondHandshake.EncodeStart(NetworkOf33, GroupOf44, ProofOf55, [], extension));
         Assert.True(BondHandshake.TryReadStart(expected, out var start));
-        Assert.Equal((NetworkOf33, GroupOf44, ProofOf55), (start.Network, start.Group, start.Rest.Proof));
-        Assert.Equal(extension, start.Rest.Extension);
-        Assert.Empty(start.Rest.Entries);
+        Assert.Equal((NetworkOf33, GroupOf44, ProofOf55), (start.Network, start.Group, start.Body.Proof));
+        Assert.Equal(extension, start.Body.Extension);
+        Assert.Empty(start.Body.Entries);
     }
 
     [Theory, InlineData("bond/handshake-end", false), InlineData("extension/handshake-end-ext", true)]

@@ -50,7 +50,7 @@ public sealed class BondTableCoreTests
         table.SetTarget(Large, true, true, Start);
         table.OnDialFailed(Large, Dial(table).Dial, isRefused: true, Start);
         Assert.Equal(DialPhase.Backoff, table.PhaseOf(Large));
-        table.OnMoved(Start);
+        table.OnAddressChanged(Start);
         Assert.Equal(Large, Dial(table).Peer);
     }
 

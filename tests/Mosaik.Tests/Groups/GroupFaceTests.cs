@@ -97,7 +97,7 @@ public sealed class GroupFaceTests : IDisposable
     public void Commands_that_block_are_named_in_the_log()
     {
         var (time, log) = (new FakeTimeProvider(), new ListLogger());
-        using var watch = new ApplyWatch(time, log.CreateLogger("groups"), default);
+        using var watch = new ApplyWatchdog(time, log.CreateLogger("groups"), default);
         watch.Begin(typeof(CounterCommand.Increment), 3);
         time.Advance(TimeSpan.FromSeconds(3));
         watch.End();

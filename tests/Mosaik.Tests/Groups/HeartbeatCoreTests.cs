@@ -27,9 +27,9 @@ public sealed class HeartbeatCoreTests
     {
         var (answered, unanswered) = (Core(), Core());
         var heard = Start + TimeSpan.FromSeconds(1);
-        Assert.Equal(HeartbeatCore.Action.None, answered.Tick(heard + TimeSpan.FromMilliseconds(499), heard, heard, isIdle: true, isLed: true));
-        Assert.Equal(HeartbeatCore.Action.Ping, answered.Tick(answered.NextTick, heard, heard, isIdle: true, isLed: true));
-        Assert.Equal(HeartbeatCore.Action.Ping, unanswered.Tick(heard, heard, Start, isIdle: true, isLed: true));
+        Assert.Equal(HeartbeatCore.Action.None, answered.Tick(heard + TimeSpan.FromMilliseconds(499), heard, heard, isIdle: true, hasRaftTraffic: true));
+        Assert.Equal(HeartbeatCore.Action.Ping, answered.Tick(answered.NextTick, heard, heard, isIdle: true, hasRaftTraffic: true));
+        Assert.Equal(HeartbeatCore.Action.Ping, unanswered.Tick(heard, heard, Start, isIdle: true, hasRaftTraffic: true));
     }
 
     [Fact]
@@ -39,7 +39,7 @@ public sealed class HeartbeatCoreTests
         {
             var core = Core(seed: seed);
             var now = Start;
-            while (core.Tick(now, Start, now, isIdle: true) != HeartbeatCore.Action.GiveUp)
+            while (core.Tick(now, Start, now, isIdle: true) != HeartbeatCore.Action.Disconnect)
                 now = core.NextTick;
             Assert.InRange((now - Start).TotalSeconds, 3.85, 5.5);
         }

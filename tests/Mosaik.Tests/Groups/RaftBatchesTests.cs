@@ -11,10 +11,10 @@ public sealed class RaftBatchesTests
     [Fact]
     public void A_batch_that_is_held_back_keeps_what_was_true_then()
     {
-        _batches.Filling.Events.Add(new RaftEvent.ElectionStarted(Term.One));
-        var held = _batches.HandOver(new RaftStatus { Term = Term.One });
-        _batches.Filling.Termination = "later";
-        var next = _batches.HandOver(new RaftStatus { Term = Term.One.Next });
+        _batches.Current.Events.Add(new RaftEvent.ElectionStarted(Term.One));
+        var held = _batches.Complete(new RaftStatus { Term = Term.One });
+        _batches.Current.Termination = "later";
+        var next = _batches.Complete(new RaftStatus { Term = Term.One.Next });
 
         Assert.Equal((Term.One, 1, null), (held.Status.Term, held.Events.Count, held.Termination));
         Assert.Equal((Term.One.Next, 0, "later"), (next.Status.Term, next.Events.Count, next.Termination));
@@ -23,14 +23,14 @@ public sealed class RaftBatchesTests
     [Fact]
     public void Batches_come_back_empty_and_are_filled_again()
     {
-        _batches.Filling.Events.Add(new RaftEvent.ElectionStarted(Term.One));
-        var first = _batches.HandOver(default);
+        _batches.Current.Events.Add(new RaftEvent.ElectionStarted(Term.One));
+        var first = _batches.Complete(default);
         _batches.Return(first);
-        var second = _batches.HandOver(default);
-        Assert.Same(first, _batches.Filling);
+        var second = _batches.Complete(default);
+        Assert.Same(first, _batches.Current);
         Assert.Empty(first.Events);
         _batches.Return(second);
-        _batches.HandOver(default);
-        Assert.Same(second, _batches.Filling);
+        _batches.Complete(default);
+        Assert.Same(second, _batches.Current);
     }
 }

@@ -10,6 +10,6 @@ public sealed class RehearsalTests
     public void Two_members_lead_and_both_commit(bool isMajority)
     {
         for (ulong seed = 0; seed < 50; seed++)
-            Assert.True(Rehearsal.Play(isMajority, new SeededRandom(seed)), $"seed {seed}");
+            Assert.True(RaftWarmup.Run(isMajority, new SeededRandom(seed)), $"seed {seed}");
     }
 }

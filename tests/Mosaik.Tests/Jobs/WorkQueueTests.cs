@@ -187,7 +187,7 @@ public sealed class WorkQueueTests : IDisposable
 
         Assert.Equal(
             ["The consumer group away of the work queue jobs has no worker.", "The consumer group default of the work queue jobs has a growing backlog."],
-            watcher.Picture.Verdict.Problems.Select(static problem => problem.What).Order(StringComparer.Ordinal));
+            watcher.Overview.Health.Problems.Select(static problem => problem.Summary).Order(StringComparer.Ordinal));
         await Assert.ThrowsAsync<InvalidOperationException>(() => queue.RemoveConsumerGroupAsync("default").AsTask());
         var bytes = queue.GetStatistics().Bytes;
         Assert.True(await queue.RemoveConsumerGroupAsync("away"));

@@ -8,34 +8,34 @@ namespace Mosaik.Tests.Monitoring;
 /// <summary>The decisions of <c>mosaik cluster</c>, and the messages that they are based on.</summary>
 public sealed class ClusterPlanTests
 {
-    private const MemberFacts Voter = MemberFacts.HasData | MemberFacts.CanVote;
+    private const MemberReportFlags Voter = MemberReportFlags.HasData | MemberReportFlags.CanVote;
 
     private static readonly GroupHistory Blue = new(UniqueId.From("blue"), UniqueId.From("blue"), 1, 1), Green = new(UniqueId.From("green"), UniqueId.From("green"), 2, 2);
     private static readonly GroupHistory Recovered = new(UniqueId.From("recovered"), UniqueId.From("blue"), 1, 3) { Superseded = [UniqueId.From("blue")] };
     private static readonly MemberReport A = Member("a", 2, 9), B = Member("b", 3, 5), C = Member("c", 3, 6);
-    private static readonly MemberReport Fenced = B with { History = Green, Rival = Blue.Id, Facts = Voter | MemberFacts.IsFenced };
+    private static readonly MemberReport Fenced = B with { History = Green, Rival = Blue.Id, Flags = Voter | MemberReportFlags.IsFenced };
 
     [Fact]
     public void The_survivor_has_the_highest_term_then_the_longest_log_then_a_disk()
     {
-        var stored = C with { Facts = Voter | MemberFacts.IsStored };
+        var stored = C with { Flags = Voter | MemberReportFlags.IsStored };
         Assert.Same(B, RecoveryPlan.Of([A, B]).Survivor);
-        Assert.Same(C, RecoveryPlan.Of([A, B with { Facts = stored.Facts }, C]).Survivor);
+        Assert.Same(C, RecoveryPlan.Of([A, B with { Flags = stored.Flags }, C]).Survivor);
         Assert.Same(stored, RecoveryPlan.Of([C, stored]).Survivor);
     }
 
     [Theory, InlineData(true), InlineData(false)]
     public void A_learner_or_suspended_member_is_not_promoted_but_its_longer_log_is_reported(bool isLearner)
     {
-        var ahead = C with { Facts = isLearner ? MemberFacts.HasData : Voter | MemberFacts.IsSuspended };
+        var ahead = C with { Flags = isLearner ? MemberReportFlags.HasData : Voter | MemberReportFlags.IsSuspended };
         Assert.Equal(new RecoveryPlan(RecoveryVerdict.Recover, A, ahead), RecoveryPlan.Of([A, ahead]));
-        Assert.Equal(RecoveryVerdict.NoSurvivor, RecoveryPlan.Of([A with { Facts = MemberFacts.CanVote }, ahead]).Verdict);
+        Assert.Equal(RecoveryVerdict.NoSurvivor, RecoveryPlan.Of([A with { Flags = MemberReportFlags.CanVote }, ahead]).Verdict);
     }
 
     [Fact]
     public void A_quorum_that_a_member_or_the_operator_reaches_prevents_a_recovery()
     {
-        Assert.Equal(RecoveryVerdict.HasQuorum, RecoveryPlan.Of([A with { Facts = Voter | MemberFacts.HasLeader }, C]).Verdict);
+        Assert.Equal(RecoveryVerdict.HasQuorum, RecoveryPlan.Of([A with { Flags = Voter | MemberReportFlags.HasLeader }, C]).Verdict);
         Assert.Equal(RecoveryVerdict.HasQuorum, RecoveryPlan.Of([A, C with { Shortfall = 0 }]).Verdict);
         var isolated = C with { Unreached = [new GroupMember(A.Node, A.Incarnation)] };
         Assert.Equal(RecoveryVerdict.Disconnected, RecoveryPlan.Of([A, isolated]).Verdict);

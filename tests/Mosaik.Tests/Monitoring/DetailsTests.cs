@@ -4,7 +4,7 @@ using Mosaik.Groups;
 using Mosaik.Monitoring;
 using Mosaik.Monitoring.Protocol;
 using Mosaik.Monitoring.Protocol.Details;
-using Mosaik.Monitoring.Protocol.Showing;
+using Mosaik.Monitoring.Protocol.Presentation;
 using Mosaik.Monitoring.Protocol.Watching;
 using Mosaik.Networking;
 using Mosaik.Primitives;
@@ -23,21 +23,21 @@ public sealed class DetailsTests
         Peer = Peer,
         Uptime = 9 * Second,
         Streams = [new StreamFigures { Id = "s", IsProducer = true }],
-        Groups = [new GroupFigures { Id = "g", Leader = Peer, Keeping = new KeepingFigures([Peer, Other], null) }],
+        Groups = [new GroupFigures { Id = "g", Leader = Peer, Persistence = new PersistenceStatus([Peer, Other], null) }],
     };
 
     private static readonly NodeDetails Details = new()
     {
-        ProcessorTime = Second,
+        CpuTime = Second,
         Memory = 5,
         Tags = [("ams", "ams")],
         Streams = [new StreamDetails("prices", [new ConsumerDetails(Other, 1, 2, 3 * Second, Second)])],
         Groups = [new GroupDetails("倉庫", 2, 1, 1, Second, 4, 2 * Second, 100)],
-        Contacts = [new Contact(Other, ContactState.Silent, Second) { Why = Silence.OtherKey, Name = "web-1", Rtt = Second }],
+        Probes = [new PeerProbeResult(Other, PeerProbeState.Unresponsive, Second) { Reason = OutageReason.OtherIdentity, Name = "web-1", Rtt = Second }],
         Events =
         [
-            new Happening(HappeningKind.IdentityFree) { Serial = 1 },
-            new Happening(HappeningKind.NewLeader, Other) { Serial = 2, At = Second, Other = Peer, Subject = UniqueId.From("g"), SubjectName = "g", PeerName = "p", Number = 3, Text = "t" },
+            new NodeEvent(NodeEventKind.IdentityFree) { Serial = 1 },
+            new NodeEvent(NodeEventKind.NewLeader, Other) { Serial = 2, At = Second, Other = Peer, Subject = UniqueId.From("g"), SubjectName = "g", PeerName = "p", Number = 3, Text = "t" },
         ],
         Configuration = new NodeConfiguration
         {
@@ -52,33 +52,33 @@ public sealed class DetailsTests
     [Fact]
     public void Details_follow_what_earlier_versions_read()
     {
-        var bytes = FiguresCodec.Encode(Plain with { Name = "orders-1", Details = Details });
-        Assert.True(bytes.AsSpan().StartsWith(FiguresCodec.Encode(Plain)));
-        Assert.True(FiguresCodec.TryDecode([.. bytes, 0xbf, 1], Peer, out var read));
+        var bytes = StatusCodec.Encode(Plain with { Name = "orders-1", Details = Details });
+        Assert.True(bytes.AsSpan().StartsWith(StatusCodec.Encode(Plain)));
+        Assert.True(StatusCodec.TryDecode([.. bytes, 0xbf, 1], Peer, out var read));
         var details = Assert.IsType<NodeDetails>(read.Details);
-        Assert.Equal(("orders-1", Second, 5, "prices"), (read.Name, details.ProcessorTime, details.Memory, details.Streams[0].Name));
+        Assert.Equal(("orders-1", Second, 5, "prices"), (read.Name, details.CpuTime, details.Memory, details.Streams[0].Name));
         Assert.Equal(Details.Tags, details.Tags);
         Assert.Equal(Details.Streams[0].Consumers, details.Streams[0].Consumers);
         Assert.Equal(Details.Groups, details.Groups);
-        Assert.Equal(Details.Contacts, details.Contacts);
+        Assert.Equal(Details.Probes, details.Probes);
         Assert.Equal(Details.Events, details.Events);
         Assert.Equal(Details.Configuration?.Groups, details.Configuration?.Groups);
         Assert.Equal(Details.Configuration?.Faults, details.Configuration?.Faults);
         Assert.Equal(Details.Configuration?.Suspended, details.Configuration?.Suspended);
         Assert.Equal(("west", 1), (details.Configuration?.Zone, details.Configuration?.Seeds));
-        Assert.True(bytes.AsSpan().StartsWith(FiguresCodec.Encode(Plain with { Name = "orders-1", Details = Details with { Configuration = null } })));
+        Assert.True(bytes.AsSpan().StartsWith(StatusCodec.Encode(Plain with { Name = "orders-1", Details = Details with { Configuration = null } })));
     }
 
     [Fact]
     public void A_question_is_the_network_and_no_more_than_earlier_versions_take()
     {
         NetworkId network = "n";
-        var question = new Question(QuestionDepth.Details, 7 * Second, ulong.MaxValue);
+        var question = new StatusRequest(StatusDepth.Details, 7 * Second, ulong.MaxValue);
         var bytes = question.Encode(network);
         Assert.InRange(bytes.Length, 33, 64);
         Assert.Equal(network.ToByteArray(), bytes[..32]);
-        Assert.Equal((question, default, default), (Question.Read(bytes.AsSpan(32)), Question.Read([]), Question.Read([1, 2, 3])));
-        Assert.Equal(120, Question.Read([0xd0, 2, 0xff, 0xff, 0x7f, 0]).ProbeFor.TotalSeconds);
+        Assert.Equal((question, default, default), (StatusRequest.Read(bytes.AsSpan(32)), StatusRequest.Read([]), StatusRequest.Read([1, 2, 3])));
+        Assert.Equal(120, StatusRequest.Read([0xd0, 2, 0xff, 0xff, 0x7f, 0]).ProbeFor.TotalSeconds);
     }
 
     [Theory]
@@ -86,9 +86,9 @@ public sealed class DetailsTests
     [InlineData("Größe <倉庫> 🍎", "Größe <倉庫> 🍎")]
     public void A_name_stays_text(string sent, string shown)
     {
-        Assert.True(FiguresCodec.TryDecode(FiguresCodec.Encode(Plain with { Name = sent }), Peer, out var read));
+        Assert.True(StatusCodec.TryDecode(StatusCodec.Encode(Plain with { Name = sent }), Peer, out var read));
         Assert.Equal(shown, read.Name);
-        Assert.True(FiguresCodec.TryDecode(FiguresCodec.Encode(Plain with { Name = string.Concat(Enumerable.Repeat("🍎", 40)) }), Peer, out read));
+        Assert.True(StatusCodec.TryDecode(StatusCodec.Encode(Plain with { Name = string.Concat(Enumerable.Repeat("🍎", 40)) }), Peer, out read));
         Assert.EndsWith("🍎...", read.Name, StringComparison.Ordinal);
     }
 
@@ -101,14 +101,14 @@ public sealed class DetailsTests
             var entries = new[] { await shop.StartAsync("a", configure: static o => o with { SecretKey = SecretKey.FromText("told") }), await shop.StartAsync("b", configure: static o => o with { SecretKey = SecretKey.FromText("other") }) }
                 .Select(static node => node.Discovery.Me.Entry).ToArray();
             var (core, now, taken) = (new WatchCore("shop", SecretKey.FromText("w").PeerId, "w", []), TimeSpan.Zero, 0);
-            foreach (var bytes in Mutator.Mutate(FiguresCodec.Encode(Plain with { Name = "a", Details = Details }), 20_000, seed: 8))
+            foreach (var bytes in Mutator.Mutate(StatusCodec.Encode(Plain with { Name = "a", Details = Details }), 20_000, seed: 8))
             {
-                if (!FiguresCodec.TryDecode(bytes, Peer, out var figures) || ++taken % 20 != 0)
+                if (!StatusCodec.TryDecode(bytes, Peer, out var figures) || ++taken % 20 != 0)
                     continue;
-                core.OnFigures(figures, now += Second);
-                var picture = core.Look([.. entries.Select(entry => new Sighting(entry, new Reach(Second).Heard(now), null, null))], now, shop.World.Time.GetUtcNow() + now);
-                Assert.DoesNotContain(string.Concat(picture.Events.Select(static item => item.Text + item.Why)) + picture.Verdict.Sentence, char.IsControl);
-                Assert.DoesNotContain('\n', new PageFeed([]).Next(picture) + PictureJson.Of(picture));
+                core.OnReport(figures, now += Second);
+                var picture = core.BuildOverview([.. entries.Select(entry => new PeerObservation(entry, new PollReachability(Second).WithResponse(now), null, null))], now, shop.World.Time.GetUtcNow() + now);
+                Assert.DoesNotContain(string.Concat(picture.Events.Select(static item => item.Text + item.Reason)) + picture.Health.Headline, char.IsControl);
+                Assert.DoesNotContain('\n', new DashboardFeed([]).Next(picture) + OverviewJson.Of(picture));
             }
 
             Assert.InRange(taken, 1000, 19_000);
@@ -118,16 +118,16 @@ public sealed class DetailsTests
     [Fact]
     public void The_chronicle_keeps_news_and_never_gives_all_trouble_for_comings_and_goings()
     {
-        var chronicle = new Chronicle();
-        foreach (var kind in new[] { HappeningKind.Back, HappeningKind.Direct, HappeningKind.Silent, HappeningKind.Silent, HappeningKind.Back, HappeningKind.Relayed, HappeningKind.Relayed, HappeningKind.Direct })
-            chronicle.Add(new Happening(kind, Peer));
-        chronicle.Add(new Happening(HappeningKind.Joined, Other));
-        chronicle.Add(new Happening(HappeningKind.Left, Other) { At = Second }); // a visitor
-        HappeningKind[] news = [HappeningKind.Silent, HappeningKind.Back, HappeningKind.Relayed, HappeningKind.Direct];
-        Assert.Equal([.. news, HappeningKind.Left], chronicle.After(0).Select(static item => item.Kind));
-        Assert.True(Chronicle.IsEndOfVisit(Assert.Single(chronicle.After(4))));
+        var chronicle = new NodeEventLog();
+        foreach (var kind in new[] { NodeEventKind.Back, NodeEventKind.Direct, NodeEventKind.Silent, NodeEventKind.Silent, NodeEventKind.Back, NodeEventKind.Relayed, NodeEventKind.Relayed, NodeEventKind.Direct })
+            chronicle.Add(new NodeEvent(kind, Peer));
+        chronicle.Add(new NodeEvent(NodeEventKind.Joined, Other));
+        chronicle.Add(new NodeEvent(NodeEventKind.Left, Other) { At = Second }); // a visitor
+        NodeEventKind[] news = [NodeEventKind.Silent, NodeEventKind.Back, NodeEventKind.Relayed, NodeEventKind.Direct];
+        Assert.Equal([.. news, NodeEventKind.Left], chronicle.After(0).Select(static item => item.Kind));
+        Assert.True(NodeEventLog.IsTransientDeparture(Assert.Single(chronicle.After(4))));
         for (var i = 0; i < 1000; i++)
-            chronicle.Add(new Happening(HappeningKind.NewLeader, Peer));
+            chronicle.Add(new NodeEvent(NodeEventKind.NewLeader, Peer));
         Assert.Equal(200, chronicle.After(0).Count);
         Assert.Equal(news, chronicle.After(0).Take(4).Select(static item => item.Kind));
     }
@@ -154,7 +154,7 @@ public sealed class DetailsTests
             Assert.Contains(log.Lines, line => line.Text.StartsWith($"Opened map salaries ({salaries.StoreId:S})", StringComparison.Ordinal));
             Assert.Equal(["Map", "ledger"], picture.Groups.Select(static group => group.Name).Order(StringComparer.Ordinal));
             Assert.Contains(picture.Events, static item => item.Text == "north became the leader of Map");
-            Assert.DoesNotContain("salaries", new PageFeed([]).Next(picture) + string.Concat(picture.Events.Select(static item => item.What)), StringComparison.Ordinal);
+            Assert.DoesNotContain("salaries", new DashboardFeed([]).Next(picture) + string.Concat(picture.Events.Select(static item => item.Data)), StringComparison.Ordinal);
             Assert.Equal("south", (await one.Monitor.AskAsync(two.Local.Id)).Name);
         });
     }
@@ -179,7 +179,7 @@ public sealed class DetailsTests
         samples.Add(At(seconds: 13, committed: 90), 7 * Second); // taken back, or counted anew
         Assert.Null(samples.RateOf(Committed));
 
-        static double? Committed(Sample sample) => sample.Figures.Groups[0].Committed.Value;
+        static double? Committed(Sample sample) => sample.Status.Groups[0].Committed.Value;
     }
 
     [Fact]
@@ -187,17 +187,17 @@ public sealed class DetailsTests
     {
         var (leader, member) = (new NodeSamples(), new NodeSamples());
         member.Add(At(1, committed: 100), 10 * Second);
-        Assert.Null(GroupPainter.LagOf(member, leader, "g"));
+        Assert.Null(GroupViewBuilder.LagOf(member, leader, "g"));
         leader.Add(At(1, committed: 105), 9 * Second);
         leader.Add(At(2, committed: 900), 11 * Second); // later: the member may have that too by now
-        Assert.Equal(5ul, GroupPainter.LagOf(member, leader, "g"));
+        Assert.Equal(5ul, GroupViewBuilder.LagOf(member, leader, "g"));
         member.Add(At(2, committed: 950), 12 * Second);
-        Assert.Equal(0ul, GroupPainter.LagOf(member, leader, "g"));
-        Assert.Null(GroupPainter.LagOf(member, leader, "another"));
+        Assert.Equal(0ul, GroupViewBuilder.LagOf(member, leader, "g"));
+        Assert.Null(GroupViewBuilder.LagOf(member, leader, "another"));
     }
 
     [Fact]
-    public void Sums_of_what_nodes_tell_do_not_overflow() => Assert.Equal(long.MaxValue, Painter.TotalOf([1, long.MaxValue, long.MaxValue]));
+    public void Sums_of_what_nodes_tell_do_not_overflow() => Assert.Equal(long.MaxValue, NodeViewBuilder.SaturatingSum([1, long.MaxValue, long.MaxValue]));
 
     private static NodeFigures At(int seconds, ulong committed) =>
         Plain with { Uptime = seconds * Second, Groups = [new GroupFigures { Id = "g", Committed = new LogIndex(committed) }] };

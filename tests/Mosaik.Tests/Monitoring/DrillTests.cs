@@ -1,8 +1,8 @@
 using Mosaik.Diagnostics;
 using Mosaik.Groups;
 using Mosaik.Monitoring;
+using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Details;
-using Mosaik.Monitoring.Protocol.Judging;
 using Mosaik.Monitoring.Protocol.Watching;
 using Mosaik.Primitives;
 
@@ -27,7 +27,7 @@ public sealed class DrillTests
         Voters = [Web[1], Web[2], Web[3]],
         Size = 3,
         Present = 3,
-        Needed = 2,
+        Quorum = 2,
         Committed = 7,
         IsStored = true,
     };
@@ -35,9 +35,9 @@ public sealed class DrillTests
     private static readonly GroupView WithoutThird = Stock with { Members = [Member(1), Member(2)], Present = 2 };
 
     /// <summary>A second group with the same name, on web-3 alone.</summary>
-    private static readonly GroupView Second = Stock with { Id = "second", Members = [Member(3)], Leader = null, Voters = [], Present = 0, Needed = 0, Committed = 0, AwaitsBootstrap = (1, 3) };
+    private static readonly GroupView Second = Stock with { Id = "second", Members = [Member(3)], Leader = null, Voters = [], Present = 0, Quorum = 0, Committed = 0, AwaitsBootstrap = (1, 3) };
 
-    private static readonly Picture Shop = new("shop", Now)
+    private static readonly NetworkOverview Shop = new("shop", Now)
     {
         SeenFrom = "laptop",
         Nodes = [Node(1), Node(2), Node(3)],
@@ -47,36 +47,36 @@ public sealed class DrillTests
 
     [Fact]
     public void A_killed_replica() => Expect(
-        Silent(Silence.PortClosed, 3), Level.Impaired, "web-3 does not answer.", "its port is closed, so the process has exited", Weak, "Restart web-3.");
+        Silent(OutageReason.PortClosed, 3), Level.Degraded, "web-3 does not answer.", "its port is closed, so the process has exited", Weak, "Restart web-3.");
 
     [Fact]
     public void A_paused_process() => Expect(
-        Silent(Silence.NoAnswer, 3), Level.Impaired, "web-3 does not answer.", "the process is paused or hung", Weak, "Check the process of web-3. Resume a process that is paused (SIGSTOP");
+        Silent(OutageReason.NoAnswer, 3), Level.Degraded, "web-3 does not answer.", "the process is paused or hung", Weak, "Check the process of web-3. Resume a process that is paused (SIGSTOP");
 
     [Fact]
     public void A_partition() => Expect(
-        Shop with { Groups = [Stock with { Present = 2 }], Paths = [new(Web[1], Web[2], ContactState.Direct), new(Web[1], Web[3], ContactState.Silent), new(Web[2], Web[3], ContactState.Silent)] },
-        Level.Impaired, "web-3 cannot reach web-1 and web-2.", "The nodes are running", "only on the side that has a quorum", "Allow UDP between web-3 and the other nodes");
+        Shop with { Groups = [Stock with { Present = 2 }], Paths = [new(Web[1], Web[2], PeerProbeState.Direct), new(Web[1], Web[3], PeerProbeState.Unresponsive), new(Web[2], Web[3], PeerProbeState.Unresponsive)] },
+        Level.Degraded, "web-3 cannot reach web-1 and web-2.", "The nodes are running", "only on the side that has a quorum", "Allow UDP between web-3 and the other nodes");
 
     [Fact]
     public void Two_of_three_voters_are_killed() => Expect(
-        Silent(Silence.PortClosed, 2, 3), Level.Broken, "stock has lost its quorum: 2 of 3 voters are unavailable.", "the processes have exited", "Local reads still work on web-1.",
+        Silent(OutageReason.PortClosed, 2, 3), Level.Unhealthy, "stock has lost its quorum: 2 of 3 voters are unavailable.", "the processes have exited", "Local reads still work on web-1.",
         "Restart web-2 and web-3 with their data directories");
 
     [Fact]
     public void A_slow_consumer() => Expect(
         Shop with { Streams = [new("prices", "prices") { Producers = [Web[1]], Rate = 2000, Consumers = [new(Web[3], 20, 1024, 5000, (Now.AddSeconds(-9), Now))] }] },
-        Level.Impaired, "web-3 is too slow for prices and misses messages.", "about 20 of 2,000 messages per second", "not redelivered", "Speed up the consumer on web-3");
+        Level.Degraded, "web-3 is too slow for prices and misses messages.", "about 20 of 2,000 messages per second", "not redelivered", "Speed up the consumer on web-3");
 
     [Fact]
     public void A_full_disk()
     {
-        var stopped = new Happening(HappeningKind.GroupEnded, Web[3]) { Subject = Stock.Id, Number = 1 + (int)StorageProblem.Full };
+        var stopped = new NodeEvent(NodeEventKind.GroupEnded, Web[3]) { Subject = Stock.Id, Number = 1 + (int)StorageProblem.Full };
         var picture = Shop with { Groups = [WithoutThird], Events = [new(1, Now, stopped, [Web[3]])] };
-        Expect(picture, Level.Impaired, "stock has stopped on web-3: its disk is full.", "cannot store", Weak, "Free up disk space on web-3, then restart it.");
+        Expect(picture, Level.Degraded, "stock has stopped on web-3: its disk is full.", "cannot store", Weak, "Free up disk space on web-3, then restart it.");
         Expect(
             picture with { Suspensions = [new(Web[3], "stock", new(Stock.Id, SuspensionCause.Rejoining, "the disk is full"))] },
-            Level.Impaired, "web-3 is waiting to rejoin stock.", "web-3 reports: the disk is full.", Weak, "free up space. It then rejoins without a restart.");
+            Level.Degraded, "web-3 is waiting to rejoin stock.", "web-3 reports: the disk is full.", Weak, "free up space. It then rejoins without a restart.");
     }
 
     [Theory]
@@ -87,8 +87,8 @@ public sealed class DrillTests
     {
         FaultView[] faults = [Fault(witness, Enum.Parse<ContactFaultKind>(kind), "10.0.0.3:7001", Web[3])];
         var afterLeaving = Shop with { Nodes = [Node(1), Node(2)], Groups = [WithoutThird] };
-        foreach (var picture in new[] { afterLeaving, Silent(Silence.NoAnswer, 3) })
-            Expect(picture with { Faults = faults }, Level.Impaired, sentence, "10.0.0.3:7001 fail the key check", Weak, "Set Mosaik:Key (NetworkOptions.Key) on web-3 to the key of the other nodes");
+        foreach (var picture in new[] { afterLeaving, Silent(OutageReason.NoAnswer, 3) })
+            Expect(picture with { Faults = faults }, Level.Degraded, sentence, "10.0.0.3:7001 fail the key check", Weak, "Set Mosaik:Key (NetworkOptions.Key) on web-3 to the key of the other nodes");
     }
 
     [Fact]
@@ -99,14 +99,14 @@ public sealed class DrillTests
             Groups = [Stock with { Members = [Member(3)], Leader = null, Present = 1 }],
             Faults = [Fault(3, ContactFaultKind.DifferentKey, "10.0.0.1:7001", Unknown)],
         },
-        Level.Broken, "web-3 does not have the same network key as 10.0.0.1:7001.", "fail the key check", "stock has no quorum", "Set the same Mosaik:Key");
+        Level.Unhealthy, "web-3 does not have the same network key as 10.0.0.1:7001.", "fail the key check", "stock has no quorum", "Set the same Mosaik:Key");
 
     [Theory]
     [InlineData(9, 0), InlineData(60, 1)]
     public void An_unknown_client_with_a_wrong_key_does_not_lower_the_level(int seconds, int notices)
     {
-        var verdict = Judge.Of(Shop with { Faults = [Fault(1, ContactFaultKind.CallerRefused, "10.9.9.9:4000", Unknown, seconds)] });
-        Assert.Equal((Healthy, notices), (verdict.Sentence, verdict.Notices.Count));
+        var verdict = HealthAnalyzer.Analyze(Shop with { Faults = [Fault(1, ContactFaultKind.CallerRefused, "10.9.9.9:4000", Unknown, seconds)] });
+        Assert.Equal((Healthy, notices), (verdict.Headline, verdict.Notices.Count));
     }
 
     [Fact]
@@ -114,21 +114,21 @@ public sealed class DrillTests
     {
         Expect(
             Shop with { Groups = [Stock with { Members = [Member(1), Member(2), Member(3) with { ConfiguredVoters = 5 }] }] },
-            Level.Impaired, "web-3 has a different Replicas setting.", "Replicas=3 on web-1 and web-2; Replicas=5 on web-3", "keeps its data and 3 voters",
+            Level.Degraded, "web-3 has a different Replicas setting.", "Replicas=3 on web-1 and web-2; Replicas=5 on web-3", "keeps its data and 3 voters",
             "let it finish. Otherwise set Mosaik:Replicas=3 on web-3");
         Expect(
             Shop with { Groups = [WithoutThird, Second with { Size = 5, AwaitsBootstrap = (1, 5) }] },
-            Level.Impaired, "web-3 has opened stock with a different Replicas setting.", "web-3 has Replicas=5; web-1 and web-2 have Replicas=3.", Weak, "Set Mosaik:Replicas=3 on web-3");
+            Level.Degraded, "web-3 has opened stock with a different Replicas setting.", "web-3 has Replicas=5; web-1 and web-2 have Replicas=3.", Weak, "Set Mosaik:Replicas=3 on web-3");
     }
 
     [Fact]
     public void No_replica_count()
     {
         const string what = "web-3 has opened stock with a different Replicas setting.", why = "web-3 has no Replicas setting", cure = "Set Mosaik:Replicas=3 on web-3";
-        Expect(Suspended(Stock.Type, 0), Level.Impaired, what, why, "Calls to stock fail on web-3.", cure);
+        Expect(Suspended(Stock.Type, 0), Level.Degraded, what, why, "Calls to stock fail on web-3.", cure);
         Expect(
             Shop with { Groups = [WithoutThird, Second with { Size = 0, AwaitsBootstrap = null, Leader = Web[3], Committed = 900 }] },
-            Level.Broken, what, why, "web-3 serves a separate copy of stock", cure);
+            Level.Unhealthy, what, why, "web-3 serves a separate copy of stock", cure);
     }
 
     [Theory]
@@ -138,14 +138,14 @@ public sealed class DrillTests
         foreach (var picture in new[] { Suspended(type, 3), Shop with { Groups = [WithoutThird, Second with { Type = type }] } })
         {
             Expect(
-                picture, Level.Impaired, "web-3 has opened stock with a different type.", $"stock is {type} on web-3, and Map<String, Int32> on web-1 and web-2.", Weak,
+                picture, Level.Degraded, "web-3 has opened stock with a different type.", $"stock is {type} on web-3, and Map<String, Int32> on web-1 and web-2.", Weak,
                 "Deploy a version that opens stock as Map<String, Int32> to web-3.");
         }
     }
 
     [Fact]
     public void A_node_with_two_definitions_of_a_name_has_them_on_purpose() =>
-        Assert.Equal(Healthy, Judge.Of(Shop with { Groups = [Stock, Second with { Type = "Set<String>", Size = 0, AwaitsBootstrap = null, Leader = Web[3] }] }).Sentence);
+        Assert.Equal(Healthy, HealthAnalyzer.Analyze(Shop with { Groups = [Stock, Second with { Type = "Set<String>", Size = 0, AwaitsBootstrap = null, Leader = Web[3] }] }).Headline);
 
     [Fact]
     public void A_peer_name_that_does_not_resolve()
@@ -154,71 +154,71 @@ public sealed class DrillTests
         FaultView[] faults = [.. Enumerable.Range(1, 3).Select(static n => Fault(n, ContactFaultKind.NameNotResolved, "dns:shop-node:7001"))];
         Expect(
             Shop with { Groups = [Second with { Members = Stock.Members }], Faults = faults, Clusters = [[Web[1]], [Web[2]], [Web[3]]] },
-            Level.Broken, "web-1, web-2 and web-3 do not know each other.", why, "stock cannot be bootstrapped.", cure);
+            Level.Unhealthy, "web-1, web-2 and web-3 do not know each other.", why, "stock cannot be bootstrapped.", cure);
         Expect(
             Shop with { Nodes = [Node(1)], Groups = [Second with { Members = [Member(1)] }], Faults = faults[..1] },
-            Level.Broken, "web-1 cannot resolve its configured peers.", why, "stock cannot be bootstrapped.", cure);
-        Expect(Shop with { Faults = faults[..1] }, Level.Impaired, "web-1 cannot resolve its configured peers.", why, "after a restart", cure);
-        Assert.Equal(Healthy, Judge.Of(Shop with { Nodes = [Node(1) with { Configuration = new() { Seeds = 2 } }, Node(2), Node(3)], Faults = faults[..1] }).Sentence);
+            Level.Unhealthy, "web-1 cannot resolve its configured peers.", why, "stock cannot be bootstrapped.", cure);
+        Expect(Shop with { Faults = faults[..1] }, Level.Degraded, "web-1 cannot resolve its configured peers.", why, "after a restart", cure);
+        Assert.Equal(Healthy, HealthAnalyzer.Analyze(Shop with { Nodes = [Node(1) with { Configuration = new() { Seeds = 2 } }, Node(2), Node(3)], Faults = faults[..1] }).Headline);
     }
 
     [Fact]
     public void A_cloned_volume() => Expect(
         Shop with { Nodes = [Node(1), Node(2)], Groups = [WithoutThird], Faults = [Fault(2, ContactFaultKind.IdentityCopied, "10.0.0.3:7001")] },
-        Level.Impaired, "web-2 and the process at 10.0.0.3:7001 have the same identity.", "a data directory was copied", Weak,
+        Level.Degraded, "web-2 and the process at 10.0.0.3:7001 have the same identity.", "a data directory was copied", Weak,
         "Stop the process at 10.0.0.3:7001, then start it with an empty data directory");
 
     [Fact]
     public void A_voter_that_answers_has_not_left()
     {
-        Expect(Shop with { Groups = [WithoutThird] }, Level.Impaired, "stock has 2 of 3 voters.", "web-3 is running, but has not opened stock.", Weak, "check that the deployed version opens stock");
-        Expect(Shop with { Nodes = [Node(1), Node(2)], Groups = [WithoutThird] }, Level.Impaired, "stock has 2 of 3 voters.", "web-3 has left the network.", Weak, "Start the missing replica");
+        Expect(Shop with { Groups = [WithoutThird] }, Level.Degraded, "stock has 2 of 3 voters.", "web-3 is running, but has not opened stock.", Weak, "check that the deployed version opens stock");
+        Expect(Shop with { Nodes = [Node(1), Node(2)], Groups = [WithoutThird] }, Level.Degraded, "stock has 2 of 3 voters.", "web-3 has left the network.", Weak, "Start the missing replica");
     }
 
     [Fact]
     public void A_group_that_a_roll_out_has_not_bootstrapped_yet_is_a_notice()
     {
-        var verdict = Judge.Of(Shop with { Groups = [Stock, Second with { Name = "orders", GivenName = "orders", Store = "orders", LeaderlessSince = Now.AddMinutes(-5) }] });
-        Assert.Equal((Healthy, "orders has not been bootstrapped yet."), (verdict.Sentence, Assert.Single(verdict.Notices).What));
-        Assert.Equal("Let the roll-out continue, or start 2 more replicas.", verdict.Notices[0].Cure);
+        var verdict = HealthAnalyzer.Analyze(Shop with { Groups = [Stock, Second with { Name = "orders", GivenName = "orders", Store = "orders", LeaderlessSince = Now.AddMinutes(-5) }] });
+        Assert.Equal((Healthy, "orders has not been bootstrapped yet."), (verdict.Headline, Assert.Single(verdict.Notices).Summary));
+        Assert.Equal("Let the roll-out continue, or start 2 more replicas.", verdict.Notices[0].Fix);
     }
 
     [Theory]
     [InlineData("abc-", 0, 0), InlineData("----", 0, 0), InlineData("aab-", 0, 1), InlineData("aaa-", 0, 1), InlineData("aabc", 1, 0)]
     public void A_zone_that_holds_a_quorum_is_a_problem_if_the_voters_could_be_spread(string zones, int problems, int notices)
     {
-        var verdict = Judge.Of(Shop with { Nodes = [.. zones.Select(static (zone, i) => Node(i + 1) with { Configuration = new() { Zone = $"{zone}".Trim('-') } })] });
+        var verdict = HealthAnalyzer.Analyze(Shop with { Nodes = [.. zones.Select(static (zone, i) => Node(i + 1) with { Configuration = new() { Zone = $"{zone}".Trim('-') } })] });
         Assert.Equal((problems, notices), (verdict.Problems.Count, verdict.Notices.Count));
-        Assert.All(verdict.Problems.Concat(verdict.Notices), static found => Assert.Equal("Zone a holds a quorum of the voters of stock.", found.What));
+        Assert.All(verdict.Problems.Concat(verdict.Notices), static found => Assert.Equal("Zone a holds a quorum of the voters of stock.", found.Summary));
     }
 
-    private static void Expect(Picture picture, Level level, string what, string why, string means, string cure)
+    private static void Expect(NetworkOverview picture, Level level, string what, string why, string means, string cure)
     {
-        var verdict = Judge.Of(picture);
+        var verdict = HealthAnalyzer.Analyze(picture);
         var problem = Assert.Single(verdict.Problems.Concat(verdict.Notices));
-        Assert.Equal((level, what), (problem.Level, problem.What));
-        Assert.Contains(why, problem.Why, StringComparison.Ordinal);
-        Assert.Contains(means, problem.Means, StringComparison.Ordinal);
-        Assert.Contains(cure, problem.Cure, StringComparison.Ordinal);
+        Assert.Equal((level, what), (problem.Level, problem.Summary));
+        Assert.Contains(why, problem.Cause, StringComparison.Ordinal);
+        Assert.Contains(means, problem.Impact, StringComparison.Ordinal);
+        Assert.Contains(cure, problem.Fix, StringComparison.Ordinal);
     }
 
     private static NodeView Node(int n) => new(Web[n], $"web-{n}", NodeState.Up) { Uptime = TimeSpan.FromHours(1), Address = $"10.0.0.{n}:7001", Configuration = new() { Seeds = 1 } };
 
     private static MemberView Member(int n) =>
-        new(Web[n], "follower") { Figures = new GroupFigures { Id = "stock", Role = GroupRole.Voter, Committed = new LogIndex(7) }, ConfiguredVoters = 3 };
+        new(Web[n], "follower") { Status = new GroupFigures { Id = "stock", Role = GroupRole.Voter, Committed = new LogIndex(7) }, ConfiguredVoters = 3 };
 
     private static FaultView Fault(int witness, ContactFaultKind kind, string target, PeerId? peer = null, int seconds = 10) =>
         new(Web[witness], new ContactFault(kind, target) { Peer = peer, LastAt = TimeSpan.FromSeconds(seconds) }, Now.AddSeconds(-seconds));
 
-    private static Picture Suspended(string type, int voters) => Shop with
+    private static NetworkOverview Suspended(string type, int voters) => Shop with
     {
         Groups = [WithoutThird],
         Suspensions = [new(Web[3], "stock", new("second", SuspensionCause.DefinitionConflict, "it differs") { Type = type, Store = Stock.Store, ConfiguredVoters = voters })],
     };
 
-    private static Picture Silent(Silence why, params int[] nodes) => Shop with
+    private static NetworkOverview Silent(OutageReason why, params int[] nodes) => Shop with
     {
-        Nodes = [.. Enumerable.Range(1, 3).Select(n => nodes.Contains(n) ? Node(n) with { State = NodeState.Silent, Silence = (Now, why) } : Node(n))],
+        Nodes = [.. Enumerable.Range(1, 3).Select(n => nodes.Contains(n) ? Node(n) with { State = NodeState.Unresponsive, Outage = (Now, why) } : Node(n))],
         Groups = [Stock with { Members = [.. Enumerable.Range(1, 3).Select(n => nodes.Contains(n) ? new MemberView(Web[n], "?") : Member(n))], Present = 3 - nodes.Length }],
     };
 }

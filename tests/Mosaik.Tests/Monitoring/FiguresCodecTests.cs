@@ -35,7 +35,7 @@ public sealed class FiguresCodecTests
     [Fact]
     public void What_is_written_is_read()
     {
-        Assert.True(FiguresCodec.TryDecode(FiguresCodec.Encode(Example), Peer, out var read));
+        Assert.True(StatusCodec.TryDecode(StatusCodec.Encode(Example), Peer, out var read));
         Assert.Equal((Example.Uptime, Example.Version, Example.Omitted), (read.Uptime, read.Version, read.Omitted));
         Assert.Equal(Example.Streams, read.Streams);
         Assert.Equal(Example.Groups, read.Groups);
@@ -45,13 +45,13 @@ public sealed class FiguresCodecTests
     public void Bonds_follow_the_other_figures_and_damaged_ones_stay_bounded()
     {
         var other = SecretKey.FromText("other").PeerId;
-        var bytes = FiguresCodec.Encode(Example with { Bonds = new Dictionary<GroupId, IReadOnlyList<PeerId>> { ["g"] = [Peer, other], ["c"] = [other] } });
-        Assert.True(bytes.AsSpan().StartsWith(FiguresCodec.Encode(Example)));
-        Assert.True(FiguresCodec.TryDecode(bytes, Peer, out var read));
+        var bytes = StatusCodec.Encode(Example with { Bonds = new Dictionary<GroupId, IReadOnlyList<PeerId>> { ["g"] = [Peer, other], ["c"] = [other] } });
+        Assert.True(bytes.AsSpan().StartsWith(StatusCodec.Encode(Example)));
+        Assert.True(StatusCodec.TryDecode(bytes, Peer, out var read));
         Assert.Equal([Peer, other, other], [.. read.Bonds["g"], .. read.Bonds["c"]]);
-        Assert.False(FiguresCodec.TryDecode([.. bytes[..^1], 2], Peer, out _));
+        Assert.False(StatusCodec.TryDecode([.. bytes[..^1], 2], Peer, out _));
         foreach (var damaged in Mutator.Mutate(bytes, 20_000, seed: 6))
-            Assert.True(!FiguresCodec.TryDecode(damaged, Peer, out read) || read.Bonds.Values.Sum(b => b.Count) <= damaged.Length);
+            Assert.True(!StatusCodec.TryDecode(damaged, Peer, out read) || read.Bonds.Values.Sum(b => b.Count) <= damaged.Length);
     }
 
     [Fact]
@@ -59,21 +59,21 @@ public sealed class FiguresCodecTests
     {
         GroupFigures[] groups =
         [
-            Example.Groups[0] with { Keeping = new KeepingFigures([Peer], new DiskTotals(4096, 3, TimeSpan.FromMicroseconds(900))) },
+            Example.Groups[0] with { Persistence = new PersistenceStatus([Peer], new DiskTotals(4096, 3, TimeSpan.FromMicroseconds(900))) },
             Example.Groups[1] with { MissingVoters = "2 of 3 voters have lost their memory, so the group cannot go on by itself" },
         ];
-        var bytes = FiguresCodec.Encode(Example with { Groups = groups });
-        Assert.True(bytes.AsSpan().StartsWith(FiguresCodec.Encode(Example)));
-        Assert.True(FiguresCodec.TryDecode(bytes, Peer, out var read));
+        var bytes = StatusCodec.Encode(Example with { Groups = groups });
+        Assert.True(bytes.AsSpan().StartsWith(StatusCodec.Encode(Example)));
+        Assert.True(StatusCodec.TryDecode(bytes, Peer, out var read));
         Assert.Equal(groups, read.Groups);
         foreach (var damaged in Mutator.Mutate(bytes, 20_000, seed: 7))
-            Assert.True(!FiguresCodec.TryDecode(damaged, Peer, out read) || read.Groups.All(g => g.MissingVoters?.Any(char.IsControl) != true));
+            Assert.True(!StatusCodec.TryDecode(damaged, Peer, out read) || read.Groups.All(g => g.MissingVoters?.Any(char.IsControl) != true));
     }
 
     [Fact]
     public void A_later_version_may_add_to_it()
     {
-        Assert.True(FiguresCodec.TryDecode([.. FiguresCodec.Encode(Example), 1, 2, 3], Peer, out var read));
+        Assert.True(StatusCodec.TryDecode([.. StatusCodec.Encode(Example), 1, 2, 3], Peer, out var read));
         Assert.Equal(Example.Groups, read.Groups);
     }
 
@@ -87,9 +87,9 @@ public sealed class FiguresCodecTests
             Streams = [.. Enumerable.Range(0, 5000).Select(i => new StreamFigures { Id = $"{i}", Datum = new string('x', 500) })],
             Groups = [.. Enumerable.Range(0, 5000).Select(i => new GroupFigures { Id = $"{i}", Machine = new string('x', 500), Store = "s", Leader = Peer })],
         };
-        var bytes = FiguresCodec.Encode(full);
+        var bytes = StatusCodec.Encode(full);
         Assert.InRange(bytes.Length, 1, 256 * 1024);
-        Assert.True(FiguresCodec.TryDecode(bytes, Peer, out var read));
+        Assert.True(StatusCodec.TryDecode(bytes, Peer, out var read));
         Assert.Equal(10_000, read.Streams.Count + read.Groups.Count + read.Omitted);
     }
 
@@ -99,19 +99,19 @@ public sealed class FiguresCodecTests
     [InlineData("Größe<Ä>", "Größe<Ä>")]
     public void A_name_is_nothing_but_a_name(string sent, string shown)
     {
-        var bytes = FiguresCodec.Encode(Example with { Streams = [new StreamFigures { Id = "a", Datum = sent }] });
-        Assert.True(FiguresCodec.TryDecode(bytes, Peer, out var read));
+        var bytes = StatusCodec.Encode(Example with { Streams = [new StreamFigures { Id = "a", Datum = sent }] });
+        Assert.True(StatusCodec.TryDecode(bytes, Peer, out var read));
         Assert.Equal(shown, read.Streams[0].Datum);
     }
 
     [Fact]
     public void Damaged_bytes_are_refused_or_read_as_something_bounded()
     {
-        var image = FiguresCodec.Encode(Example);
+        var image = StatusCodec.Encode(Example);
         var refused = 0;
         foreach (var bytes in Mutator.Mutate(image, 20_000, seed: 5))
         {
-            if (!FiguresCodec.TryDecode(bytes, Peer, out var read))
+            if (!StatusCodec.TryDecode(bytes, Peer, out var read))
                 refused++;
             else
                 Assert.InRange(read.Streams.Count + read.Groups.Count, 0, bytes.Length);
@@ -119,6 +119,6 @@ public sealed class FiguresCodecTests
 
         Assert.True(refused > 1000, $"only {refused} were refused");
         for (var length = 0; length < image.Length; length++)
-            Assert.False(FiguresCodec.TryDecode(image.AsSpan(0, length), Peer, out _));
+            Assert.False(StatusCodec.TryDecode(image.AsSpan(0, length), Peer, out _));
     }
 }

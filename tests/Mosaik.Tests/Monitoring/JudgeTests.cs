@@ -1,8 +1,8 @@
 using Mosaik.Diagnostics;
 using Mosaik.Groups;
 using Mosaik.Monitoring;
+using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Details;
-using Mosaik.Monitoring.Protocol.Judging;
 using Mosaik.Monitoring.Protocol.Watching;
 using Mosaik.Primitives;
 
@@ -22,10 +22,10 @@ public sealed class JudgeTests
         Voters = [Ids['a'], Ids['b'], Ids['c']],
         Size = 3,
         Present = 3,
-        Needed = 2,
+        Quorum = 2,
     };
 
-    private static readonly Picture Well = new("shop", Now)
+    private static readonly NetworkOverview Well = new("shop", Now)
     {
         SeenFrom = "laptop",
         Nodes = [.. "abcdef".Select(static name => new NodeView(Ids[name], $"{name}", NodeState.Up) { Uptime = TimeSpan.FromHours(1), Tags = [name < 'd' ? ("ams", "ams") : ("fra", "fra")] })],
@@ -46,16 +46,16 @@ public sealed class JudgeTests
     [InlineData("abcdef", 0, false, 1, "No node answers.", "is unknown", "Check the network connection of this host")]
     public void Silent_nodes_are_one_problem(string silent, int present, bool isStored, int level, string sentence, string means, string cure)
     {
-        var verdict = Judge.Of(WithSilent(silent) with { Groups = [Without(silent) with { Present = present, IsStored = isStored }] });
-        Assert.Equal(((Level)level, sentence, level > 0 ? 1 : 0), (verdict.Level, verdict.Sentence, verdict.Problems.Count));
-        Assert.All(verdict.Problems, problem => Assert.Contains(means, problem.Means, StringComparison.Ordinal));
-        Assert.All(verdict.Problems, problem => Assert.Contains(cure, problem.Cure, StringComparison.Ordinal));
+        var verdict = HealthAnalyzer.Analyze(WithSilent(silent) with { Groups = [Without(silent) with { Present = present, IsStored = isStored }] });
+        Assert.Equal(((Level)level, sentence, level > 0 ? 1 : 0), (verdict.Level, verdict.Headline, verdict.Problems.Count));
+        Assert.All(verdict.Problems, problem => Assert.Contains(means, problem.Impact, StringComparison.Ordinal));
+        Assert.All(verdict.Problems, problem => Assert.Contains(cure, problem.Fix, StringComparison.Ordinal));
     }
 
     [Theory]
     [InlineData("def", "d, e and f: requests time out, so the process is paused or hung, or its host is down or unreachable. They all have the tag fra, so the connection to fra may be down.")]
     [InlineData("Ef", "e: its port is closed, so the process has exited. f: requests time out, so the process is paused or hung, or its host is down or unreachable.")]
-    public void The_reason_of_each_silence_is_told(string silent, string why) => Assert.Equal(why, Judge.Of(WithSilent(silent)).Problems[0].Why);
+    public void The_reason_of_each_silence_is_told(string silent, string why) => Assert.Equal(why, HealthAnalyzer.Analyze(WithSilent(silent)).Problems[0].Cause);
 
     [Theory]
     [InlineData("ad", "ad", 0, "The network is healthy.")]
@@ -68,11 +68,11 @@ public sealed class JudgeTests
     [InlineData("ad be", "ab bd de", 1, "2 pairs of nodes cannot reach each other, for example a and d.")]
     public void Ways_that_fail_are_one_problem(string failing, string working, int level, string sentence)
     {
-        var paths = Ways(failing, ContactState.Silent).Concat(Ways(working, ContactState.Direct).Select(static way => way with { From = way.To, To = way.From }));
-        var verdict = Judge.Of(Well with { Paths = [.. paths], Groups = [] });
-        Assert.Equal(((Level)level, sentence, level > 0 ? 1 : 0), (verdict.Level, verdict.Sentence, verdict.Problems.Count));
+        var paths = Ways(failing, PeerProbeState.Unresponsive).Concat(Ways(working, PeerProbeState.Direct).Select(static way => way with { From = way.To, To = way.From }));
+        var verdict = HealthAnalyzer.Analyze(Well with { Paths = [.. paths], Groups = [] });
+        Assert.Equal(((Level)level, sentence, level > 0 ? 1 : 0), (verdict.Level, verdict.Headline, verdict.Problems.Count));
 
-        static IEnumerable<PathView> Ways(string pairs, ContactState state) =>
+        static IEnumerable<PathView> Ways(string pairs, PeerProbeState state) =>
             pairs.Split(' ', StringSplitOptions.RemoveEmptyEntries).Select(pair => new PathView(Ids[pair[0]], Ids[pair[1]], state));
     }
 
@@ -83,26 +83,26 @@ public sealed class JudgeTests
     [InlineData(4, 640, "The network is healthy.")]
     [InlineData(70, 200, "The network is healthy.")]
     public void A_consumer_is_too_slow_while_it_misses_items_or_falls_behind_again(int missedAgo, double taken, string sentence) =>
-        Assert.Equal(sentence, Judge.Of(Well with { Streams = [Prices(missedAgo, taken)] }).Sentence);
+        Assert.Equal(sentence, HealthAnalyzer.Analyze(Well with { Streams = [Prices(missedAgo, taken)] }).Headline);
 
     [Theory]
-    [InlineData(nameof(HappeningKind.TakenBack), 'a', 30, 1, "carts has lost writes.")]
-    [InlineData(nameof(HappeningKind.TakenBack), 'a', 70, 1, "The network is healthy.")]
-    [InlineData(nameof(HappeningKind.NewLeader), 'a', 500, 5, "The network is healthy.")]
-    [InlineData(nameof(HappeningKind.NewLeader), 'a', 500, 6, "carts changes its leader frequently.")]
-    [InlineData(nameof(HappeningKind.ClocksDiffer), 'x', 60, 2, "x cannot join because of clock skew.")]
-    [InlineData(nameof(HappeningKind.ClocksDiffer), 'd', 60, 1, "The network is healthy.")]
-    [InlineData(nameof(HappeningKind.OtherNetwork), 'x', 200, 1, "The network is healthy.")]
-    [InlineData(nameof(HappeningKind.IdentityShared), 'd', 900, 1, "d and the process at 10.0.0.9:7001 have the same identity.")]
-    [InlineData(nameof(HappeningKind.IdentityShared), 'd', 4000, 1, "The network is healthy.")]
-    [InlineData(nameof(HappeningKind.GroupEnded), 'd', 900, 1, "carts has stopped on d: its state machine threw an exception.")]
-    [InlineData(nameof(HappeningKind.GroupEnded), 'c', 900, 1, "The network is healthy.")]
-    [InlineData(nameof(HappeningKind.Undecodable), 'd', 100, 2, "b cannot deserialize messages of carts.")]
+    [InlineData(nameof(NodeEventKind.TakenBack), 'a', 30, 1, "carts has lost writes.")]
+    [InlineData(nameof(NodeEventKind.TakenBack), 'a', 70, 1, "The network is healthy.")]
+    [InlineData(nameof(NodeEventKind.NewLeader), 'a', 500, 5, "The network is healthy.")]
+    [InlineData(nameof(NodeEventKind.NewLeader), 'a', 500, 6, "carts changes its leader frequently.")]
+    [InlineData(nameof(NodeEventKind.ClocksDiffer), 'x', 60, 2, "x cannot join because of clock skew.")]
+    [InlineData(nameof(NodeEventKind.ClocksDiffer), 'd', 60, 1, "The network is healthy.")]
+    [InlineData(nameof(NodeEventKind.OtherNetwork), 'x', 200, 1, "The network is healthy.")]
+    [InlineData(nameof(NodeEventKind.IdentityShared), 'd', 900, 1, "d and the process at 10.0.0.9:7001 have the same identity.")]
+    [InlineData(nameof(NodeEventKind.IdentityShared), 'd', 4000, 1, "The network is healthy.")]
+    [InlineData(nameof(NodeEventKind.GroupEnded), 'd', 900, 1, "carts has stopped on d: its state machine threw an exception.")]
+    [InlineData(nameof(NodeEventKind.GroupEnded), 'c', 900, 1, "The network is healthy.")]
+    [InlineData(nameof(NodeEventKind.Undecodable), 'd', 100, 2, "b cannot deserialize messages of carts.")]
     public void An_event_is_a_problem_while_it_holds(string kind, char peer, int secondsAgo, int times, string sentence)
     {
-        var what = new Happening(Enum.Parse<HappeningKind>(kind), Ids[peer]) { Subject = Carts.Id, Other = Ids['c'], Text = "10.0.0.9:7001" };
-        var verdict = Judge.Of(Well with { Events = [.. Enumerable.Repeat(new EventView(1, Now.AddSeconds(-secondsAgo), what, [Ids['b']]), times)] });
-        Assert.Equal(sentence, verdict.Sentence);
+        var what = new NodeEvent(Enum.Parse<NodeEventKind>(kind), Ids[peer]) { Subject = Carts.Id, Other = Ids['c'], Text = "10.0.0.9:7001" };
+        var verdict = HealthAnalyzer.Analyze(Well with { Events = [.. Enumerable.Repeat(new EventView(1, Now.AddSeconds(-secondsAgo), what, [Ids['b']]), times)] });
+        Assert.Equal(sentence, verdict.Headline);
         Assert.InRange(verdict.Problems.Count, 0, 1);
     }
 
@@ -119,31 +119,31 @@ public sealed class JudgeTests
         var group = Carts with
         {
             Present = present,
-            Forgetful = forgetful,
+            WithoutState = forgetful,
             LeaderlessSince = Now - (leaderlessFor * TimeSpan.FromSeconds(1)),
             Members = [Member('a'), Member('b'), Member('c') with { Lag = 1000, StuckSince = Now - (stuckFor * TimeSpan.FromSeconds(1)) }],
         };
-        var verdict = Judge.Of(Well with { Groups = [group] });
-        Assert.Equal(sentence, verdict.Sentence);
+        var verdict = HealthAnalyzer.Analyze(Well with { Groups = [group] });
+        Assert.Equal(sentence, verdict.Headline);
         Assert.InRange(verdict.Problems.Count, 0, 1);
     }
 
     [Fact]
     public void A_dead_consumer_is_not_also_a_slow_one_and_of_two_causes_the_worse_comes_first()
     {
-        Assert.Single(Judge.Of(WithSilent("D") with { Streams = [Prices(1, 0)] }).Problems);
-        var both = Judge.Of(WithSilent("BC") with { Groups = [Without("BC") with { Present = 1 }], Streams = [Prices(1, 0)] });
-        Assert.Equal(["carts has lost its quorum: 2 of 3 voters are unavailable.", "d is too slow for prices and misses messages."], both.Problems.Select(static p => p.What));
-        Assert.Equal((Level.Broken, Level.Impaired, Level.Well), (both.LevelOf(Ids['b']), both.LevelOf(Ids['d']), both.LevelOf(Ids['a'])));
-        var dry = Judge.Of(WithSilent("E") with { Streams = [Prices(600, 0)] });
-        Assert.Equal((Level.Broken, "e does not answer.", "prices has no other producer."), (dry.Level, dry.Sentence, dry.Problems[0].Means));
+        Assert.Single(HealthAnalyzer.Analyze(WithSilent("D") with { Streams = [Prices(1, 0)] }).Problems);
+        var both = HealthAnalyzer.Analyze(WithSilent("BC") with { Groups = [Without("BC") with { Present = 1 }], Streams = [Prices(1, 0)] });
+        Assert.Equal(["carts has lost its quorum: 2 of 3 voters are unavailable.", "d is too slow for prices and misses messages."], both.Problems.Select(static p => p.Summary));
+        Assert.Equal((Level.Unhealthy, Level.Degraded, Level.Healthy), (both.LevelOf(Ids['b']), both.LevelOf(Ids['d']), both.LevelOf(Ids['a'])));
+        var dry = HealthAnalyzer.Analyze(WithSilent("E") with { Streams = [Prices(600, 0)] });
+        Assert.Equal((Level.Unhealthy, "e does not answer.", "prices has no other producer."), (dry.Level, dry.Headline, dry.Problems[0].Impact));
     }
 
     [Fact]
     public void Names_are_in_the_order_of_their_numbers() =>
-        Assert.Equal(["web", "web-1", "web-2", "web-10", "web-19", "web-100", "web-a"], new[] { "web-a", "web-100", "web-10", "web", "web-2", "web-19", "web-1" }.Order(Words.Order));
+        Assert.Equal(["web", "web-1", "web-2", "web-10", "web-19", "web-100", "web-a"], new[] { "web-a", "web-100", "web-10", "web", "web-2", "web-19", "web-1" }.Order(Phrases.NaturalOrder));
 
-    private static MemberView Member(char name) => new(Ids[name], "follower") { Figures = new GroupFigures { Id = "carts", Committed = new LogIndex(7) } };
+    private static MemberView Member(char name) => new(Ids[name], "follower") { Status = new GroupFigures { Id = "carts", Committed = new LogIndex(7) } };
 
     private static GroupView Without(string silent) =>
         Carts with { Members = [.. "abc".Select(name => silent.Contains(name, StringComparison.OrdinalIgnoreCase) ? new MemberView(Ids[name], "?") : Member(name))] };
@@ -156,14 +156,14 @@ public sealed class JudgeTests
     };
 
     /// <summary>Capitals have ended; of the others requests time out.</summary>
-    private static Picture WithSilent(string silent) => Well with
+    private static NetworkOverview WithSilent(string silent) => Well with
     {
         Nodes =
         [
             .. Well.Nodes.Select(node => !silent.Contains(node.Name, StringComparison.OrdinalIgnoreCase) ? node : node with
             {
-                State = NodeState.Silent,
-                Silence = (Now, silent.Contains(node.Name, StringComparison.Ordinal) ? Silence.NoAnswer : Silence.PortClosed),
+                State = NodeState.Unresponsive,
+                Outage = (Now, silent.Contains(node.Name, StringComparison.Ordinal) ? OutageReason.NoAnswer : OutageReason.PortClosed),
             }),
         ],
     };

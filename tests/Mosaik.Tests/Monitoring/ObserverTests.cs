@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Mosaik.Monitoring.Driver;
-using Mosaik.Monitoring.Protocol.Judging;
+using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Watching;
 using Mosaik.Tests.Discovery;
 
@@ -24,17 +24,17 @@ public sealed class ObserverTests : IDisposable
             node.Collections.Map<string, int>("stock");
         await SecondsAsync(12);
         await using var watcher = await WatchAsync(1, 2, 3);
-        var problem = Assert.Single(watcher.Picture.Verdict.Problems);
-        Assert.Equal((Level.Broken, "web-1, web-2 and web-3 do not know each other."), (problem.Level, problem.What));
-        Assert.StartsWith("The peer name dns:misspelt:7001 does not resolve on web-1, web-2 and web-3", problem.Why, StringComparison.Ordinal);
+        var problem = Assert.Single(watcher.Overview.Health.Problems);
+        Assert.Equal((Level.Unhealthy, "web-1, web-2 and web-3 do not know each other."), (problem.Level, problem.Summary));
+        Assert.StartsWith("The peer name dns:misspelt:7001 does not resolve on web-1, web-2 and web-3", problem.Cause, StringComparison.Ordinal);
         await SecondsAsync(60); // an unresolved name delays the bootstrap for that long
         Assert.All(nodes, static node => Assert.Empty(node.Discovery.Catalog.Peers));
-        Assert.Equal(problem.What, watcher.Picture.Verdict.Sentence);
+        Assert.Equal(problem.Summary, watcher.Overview.Health.Headline);
 
         await nodes[1].SyncWithAsync(nodes[0].Local.Address);
-        await UntilAsync(watcher, static picture => picture.Verdict.Sentence == "The nodes form 2 clusters that do not know each other: web-1 and web-2; web-3.");
+        await UntilAsync(watcher, static picture => picture.Health.Headline == "The nodes form 2 clusters that do not know each other: web-1 and web-2; web-3.");
         await nodes[2].SyncWithAsync(nodes[0].Local.Address);
-        await UntilAsync(watcher, static picture => picture.Verdict.Sentence == "web-1, web-2 and web-3 cannot resolve their configured peers.");
+        await UntilAsync(watcher, static picture => picture.Health.Headline == "web-1, web-2 and web-3 cannot resolve their configured peers.");
     });
 
     [Fact]
@@ -45,11 +45,11 @@ public sealed class ObserverTests : IDisposable
         var second = await StartAsync(2, "dns:10.1.0.1:7001", static options => options with { SharesStatus = false });
         await UntilAsync(watcher, static picture => picture.Nodes.Count == 2);
         await SecondsAsync(320);
-        Assert.Equal([NodeState.Mute, NodeState.Mute], watcher.Picture.Nodes.Select(static node => node.State));
+        Assert.Equal([NodeState.UpWithoutStatus, NodeState.UpWithoutStatus], watcher.Overview.Nodes.Select(static node => node.State));
         Assert.Equal([second.Local.Id], first.Discovery.Catalog.Peers.Select(static peer => peer.Id));
         await second.DisposeAsync();
         await SecondsAsync(8);
-        Assert.Equal((first.Local.Id, Level.Well), (Assert.Single(watcher.Picture.Nodes).Id, watcher.Picture.Verdict.Level));
+        Assert.Equal((first.Local.Id, Level.Healthy), (Assert.Single(watcher.Overview.Nodes).Id, watcher.Overview.Health.Level));
     });
 
     [Fact]
@@ -71,10 +71,10 @@ public sealed class ObserverTests : IDisposable
         await StartAsync(2, "dns:10.1.0.1:7001");
         var odd = await StartAsync(3, "dns:10.1.0.1:7001", options => options with { Key = key });
         await using var watcher = await WatchAsync(1, 2, 3);
-        Assert.Equal(sentence, Assert.Single(watcher.Picture.Verdict.Problems).What);
+        Assert.Equal(sentence, Assert.Single(watcher.Overview.Health.Problems).Summary);
         await odd.DisposeAsync();
         await StartAsync(3, "dns:10.1.0.1:7001");
-        await UntilAsync(watcher, static picture => picture is { Nodes.Count: 3, Verdict: { Problems: [], Notices: [] } });
+        await UntilAsync(watcher, static picture => picture is { Nodes.Count: 3, Health: { Problems: [], Notices: [] } });
     });
 
     [Fact]
@@ -86,13 +86,13 @@ public sealed class ObserverTests : IDisposable
         nodes[0].Collections.Map<string, int>("stock");
         await SecondsAsync(20);
         await using var watcher = await WatchAsync(1);
-        Assert.Equal((Level.Well, "stock has not been bootstrapped yet."), (watcher.Picture.Verdict.Level, Assert.Single(watcher.Picture.Verdict.Notices).What));
+        Assert.Equal((Level.Healthy, "stock has not been bootstrapped yet."), (watcher.Overview.Health.Level, Assert.Single(watcher.Overview.Health.Notices).Summary));
         nodes[1].Collections.Map<string, int>("stock");
         await nodes[2].Collections.Map<string, int>("stock").When.Online();
-        await UntilAsync(watcher, static picture => picture.Verdict is { Problems: [], Notices: [{ What: "Zone west holds a quorum of the voters of stock." }] });
+        await UntilAsync(watcher, static picture => picture.Health is { Problems: [], Notices: [{ Summary: "Zone west holds a quorum of the voters of stock." }] });
     });
 
-    private Task UntilAsync(Watcher watcher, Func<Picture, bool> condition) => _world.UntilAsync(() => condition(watcher.Picture), TimeSpan.FromSeconds(5), "the expected picture");
+    private Task UntilAsync(Watcher watcher, Func<NetworkOverview, bool> condition) => _world.UntilAsync(() => condition(watcher.Overview), TimeSpan.FromSeconds(5), "the expected picture");
 
     private Task SecondsAsync(int seconds) => _world.DelayAsync(TimeSpan.FromSeconds(seconds));
 

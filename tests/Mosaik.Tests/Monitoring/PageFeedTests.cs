@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text.Json.Nodes;
-using Mosaik.Monitoring.Protocol.Showing;
+using Mosaik.Monitoring.Protocol.Presentation;
 using Mosaik.Streams;
 using Mosaik.Testing;
 
@@ -36,7 +36,7 @@ public sealed class PageFeedTests
             await shop.DelayAsync(3);
             Assert.Equal(Nodes, (await shop.WatchAsync()).Nodes.Count);
 
-            var (feed, messages, document) = (new PageFeed(shop.Watcher.History), new List<string>(), new JsonObject());
+            var (feed, messages, document) = (new DashboardFeed(shop.Watcher.History), new List<string>(), new JsonObject());
             for (var i = 0; i <= 40; i++)
             {
                 if (i == 15)
@@ -47,7 +47,7 @@ public sealed class PageFeedTests
                 messages.Add(feed.Next(picture));
                 Merge(document, Parse(messages[^1]));
                 if (i > 0 && messages[^1] != "{}")
-                    Assert.Equal(Canonical(Parse(new PageFeed([]).Next(picture))), Canonical(document));
+                    Assert.Equal(Canonical(Parse(new DashboardFeed([]).Next(picture))), Canonical(document));
             }
 
             Assert.Equal("sensor-lon-1 does not answer.", (string?)document["sentence"]);

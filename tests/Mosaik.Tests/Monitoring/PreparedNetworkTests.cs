@@ -1,6 +1,6 @@
 using System.Globalization;
 using Mosaik.Monitoring.Driver;
-using Mosaik.Monitoring.Protocol.Judging;
+using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Watching;
 using Mosaik.Streams;
 
@@ -22,13 +22,13 @@ public sealed class PreparedNetworkTests
         await shop.DelayAsync(3);
         var picture = await shop.WatchAsync();
         var carts = Assert.Single(picture.Groups);
-        Assert.Equal(("carts", 3, 3, 2), (carts.Name, carts.Present, carts.Voters.Count, carts.Needed));
+        Assert.Equal(("carts", 3, 3, 2), (carts.Name, carts.Present, carts.Voters.Count, carts.Quorum));
         Assert.InRange(carts.WriteTime.GetValueOrDefault().TotalMilliseconds, 1, 20);
         Assert.Equal(["ams", "ams", "fra"], picture.Nodes.SelectMany(static node => node.Tags).Select(static tag => tag.Name).Order(StringComparer.Ordinal));
-        Assert.Equal(NodeState.Mute, picture.Nodes.Single(node => node.Id == shop["shy"].Local.Id).State);
+        Assert.Equal(NodeState.UpWithoutStatus, picture.Nodes.Single(node => node.Id == shop["shy"].Local.Id).State);
         Assert.Equal(6, picture.Paths.Count(path => path.To != shop["shy"].Local.Id && path.Rtt > TimeSpan.Zero));
         for (var i = 0; i < 60; i++)
-            Assert.Equal(Well, (await shop.Watcher.NextAsync(default)).Verdict.Sentence);
+            Assert.Equal(Well, (await shop.Watcher.NextAsync(default)).Health.Headline);
     });
 
     [Fact]
@@ -39,17 +39,17 @@ public sealed class PreparedNetworkTests
         var killedAt = shop.World.Time.GetUtcNow();
         shop.World.Crash(shop["orders-2"]);
         var problem = await shop.SaysAsync("orders-2 does not answer.");
-        Assert.Equal("carts still accepts writes with 2 of 3 voters, but cannot lose another one.", problem?.Means);
+        Assert.Equal("carts still accepts writes with 2 of 3 voters, but cannot lose another one.", problem?.Impact);
         Assert.InRange(problem?.Since ?? default, killedAt.AddSeconds(-1), killedAt.AddSeconds(1));
         var dead = shop.Picture.Nodes.Single(static node => node.Name == "orders-2");
-        Assert.Equal((NodeState.Silent, null, null, null), (dead.State, dead.Rtt, dead.Uptime, dead.Path));
+        Assert.Equal((NodeState.Unresponsive, null, null, null), (dead.State, dead.Rtt, dead.Uptime, dead.Path));
         await shop.DelayAsync(20);
         Assert.Single(shop.Picture.Events, static item => item.Text == "orders-2 stopped answering");
 
         // Who comes later learns name and time from those who were there.
         var late = await shop.WatchAsync(name: "late");
-        Assert.Equal("orders-2 does not answer.", late.Verdict.Sentence);
-        Assert.InRange(late.Verdict.Problems[0].Since ?? default, killedAt.AddSeconds(-20), killedAt.AddSeconds(6));
+        Assert.Equal("orders-2 does not answer.", late.Health.Headline);
+        Assert.InRange(late.Health.Problems[0].Since ?? default, killedAt.AddSeconds(-20), killedAt.AddSeconds(6));
 
         (await shop.RestartAsync("orders-2")).Collections.Map<string, int>("carts", WatchedShop.ThreeVoters);
         await shop.SaysAsync(Well);
@@ -62,7 +62,7 @@ public sealed class PreparedNetworkTests
         await shop.StartAsync("web-2");
         await shop.WatchAsync();
         shop.World.Crash(shop["web-2"]);
-        Assert.Equal("No group depends on it.", (await shop.SaysAsync("web-2 does not answer."))?.Means);
+        Assert.Equal("No group depends on it.", (await shop.SaysAsync("web-2 does not answer."))?.Impact);
         await shop.StartAsync("web-3");
         await shop.DelayAsync(5);
         await shop.SaysAsync("web-2 does not answer.", 0);
@@ -81,8 +81,8 @@ public sealed class PreparedNetworkTests
         await shop[leader].DisposeAsync();
         await shop.SaysAsync("carts has 2 of 3 voters.");
         await shop.DelayAsync(2);
-        Assert.Contains(shop.Picture.Events, item => (item.Text, item.Why) == ($"{leader} left", "It shut down gracefully."));
-        Assert.Equal($"The previous leader, {leader}, left.", shop.Picture.Events.First(static item => item.Text.EndsWith(" became the leader of carts", StringComparison.Ordinal)).Why);
+        Assert.Contains(shop.Picture.Events, item => (item.Text, item.Reason) == ($"{leader} left", "It shut down gracefully."));
+        Assert.Equal($"The previous leader, {leader}, left.", shop.Picture.Events.First(static item => item.Text.EndsWith(" became the leader of carts", StringComparison.Ordinal)).Reason);
     });
 
     [Fact]
@@ -108,11 +108,11 @@ public sealed class PreparedNetworkTests
         await shop.DelayAsync(1);
         Assert.True(await shop["laptop"].Discovery.InsertAsync(entry));
         for (var i = 0; i < 20; i++)
-            Assert.Equal(Well, (await shop.Watcher.NextAsync(default)).Verdict.Sentence);
+            Assert.Equal(Well, (await shop.Watcher.NextAsync(default)).Health.Headline);
         Assert.NotNull(shop["laptop"].Discovery.Catalog.Get(entry.Id));
         Assert.Equal(["web-1"], shop.Picture.Nodes.Select(static node => node.Name));
         Assert.Empty(shop.Picture.Events);
-        Assert.Contains(shop.Picture.Visits, static item => item.Text == "visitor left");
+        Assert.Contains(shop.Picture.TransientEvents, static item => item.Text == "visitor left");
     });
 
     [Fact]
@@ -125,10 +125,10 @@ public sealed class PreparedNetworkTests
         shop.Cut(["orders-1", "orders-3", "web-1"], ["orders-2", "web-2"]);
         var problem = await shop.SaysAsync("The network is partitioned: ams and fra cannot reach each other.");
         await shop.DelayAsync(45);
-        Assert.Equal(problem?.Since, Assert.Single(shop.Picture.Verdict.Problems).Since);
-        Assert.Equal("sessions accepts writes on each side; they are merged when the partition heals. carts accepts writes only on the side that has a quorum.", shop.Picture.Verdict.Problems[0].Means);
-        Assert.StartsWith("Allow UDP between ams and fra", problem?.Cure, StringComparison.Ordinal);
-        Assert.Equal(problem?.What, (await shop.WatchAsync(name: "late")).Verdict.Sentence);
+        Assert.Equal(problem?.Since, Assert.Single(shop.Picture.Health.Problems).Since);
+        Assert.Equal("sessions accepts writes on each side; they are merged when the partition heals. carts accepts writes only on the side that has a quorum.", shop.Picture.Health.Problems[0].Impact);
+        Assert.StartsWith("Allow UDP between ams and fra", problem?.Fix, StringComparison.Ordinal);
+        Assert.Equal(problem?.Summary, (await shop.WatchAsync(name: "late")).Health.Headline);
         shop.World.Heal();
         await shop.SaysAsync(Well, 10);
     });
@@ -165,8 +165,8 @@ public sealed class PreparedNetworkTests
         await shop.SaysAsync(sentence);
         await shop.DelayAsync(3);
         for (var i = 0; i < 20; i++)
-            Assert.Equal(sentence, (await shop.Watcher.NextAsync(default)).Verdict.Sentence);
-        Assert.Contains("LagPolicy.SlowProducer", shop.Picture.Verdict.Problems[0].Cure, StringComparison.Ordinal);
+            Assert.Equal(sentence, (await shop.Watcher.NextAsync(default)).Health.Headline);
+        Assert.Contains("LagPolicy.SlowProducer", shop.Picture.Health.Problems[0].Fix, StringComparison.Ordinal);
         Assert.Equal(["audit-1"], shop.Picture.Streams[0].Consumers.Where(static c => c.Missed > 0).Select(c => shop.Picture.NameOf(c.Node)));
         Assert.Single(shop.Picture.Events, static item => item.Text == "audit-1 missed messages of prices");
 
@@ -200,11 +200,11 @@ public sealed class PreparedNetworkTests
         shop.World.Crash(shop["orders-3"]);
         var problem = await shop.SaysAsync("carts has lost its quorum: 2 of 3 voters are unavailable.");
         Assert.Equal(
-            (Level.Broken, "Writes wait or fail. Local reads still work on orders-1. orders-2 and orders-3 had a data directory."),
-            (problem?.Level, problem?.Means));
-        Assert.EndsWith("A restarted voter needs its data directory.", problem?.Cure, StringComparison.Ordinal);
+            (Level.Unhealthy, "Writes wait or fail. Local reads still work on orders-1. orders-2 and orders-3 had a data directory."),
+            (problem?.Level, problem?.Impact));
+        Assert.EndsWith("A restarted voter needs its data directory.", problem?.Fix, StringComparison.Ordinal);
         await shop.DelayAsync(20);
-        Assert.Single(shop.Picture.Verdict.Problems);
+        Assert.Single(shop.Picture.Health.Problems);
         foreach (var name in new[] { "orders-2", "orders-3" })
             (await shop.RestartAsync(name)).Collections.Map<string, int>("carts", WatchedShop.ThreeVoters);
         await shop.SaysAsync(Well);
@@ -221,7 +221,7 @@ public sealed class PreparedNetworkTests
         foreach (var name in new[] { "orders-2", "orders-3" })
             (await shop.RestartAsync(name)).Collections.Map<string, int>("carts", WatchedShop.ThreeVoters);
         var problem = await shop.SaysAsync("carts has lost its quorum: 2 of 3 voters have restarted without their state.");
-        Assert.Contains("keep orders-1 running, and run 'mosaik cluster recover'", problem?.Cure, StringComparison.Ordinal);
+        Assert.Contains("keep orders-1 running, and run 'mosaik cluster recover'", problem?.Fix, StringComparison.Ordinal);
     });
 
     [Fact]
@@ -235,7 +235,7 @@ public sealed class PreparedNetworkTests
         for (var i = 0; i < 200 && maps[victim - 1].MissingVoters is null; i++)
             await maps[0].SetAsync(new string('x', 50_000) + i, i);
         var problem = await shop.SaysAsync($"{name} is waiting to rejoin carts.");
-        Assert.Contains("free up space", problem?.Cure, StringComparison.Ordinal);
+        Assert.Contains("free up space", problem?.Fix, StringComparison.Ordinal);
         shop.Disks[name].Capacity = long.MaxValue;
         await shop.SaysAsync(Well);
     });
@@ -246,7 +246,7 @@ public sealed class PreparedNetworkTests
         (await shop.StartAsync("web-1")).Collections.MapReader<string, int>("settings");
         await shop.DelayAsync(10);
         await shop.WatchAsync();
-        Assert.StartsWith("If only readers are running, start a writer.", (await shop.SaysAsync("settings has no leader and cannot accept writes.", 0))?.Cure, StringComparison.Ordinal);
+        Assert.StartsWith("If only readers are running, start a writer.", (await shop.SaysAsync("settings has no leader and cannot accept writes.", 0))?.Fix, StringComparison.Ordinal);
         await (await shop.StartAsync("admin")).Collections.Map<string, int>("settings").When.Online();
         await shop.SaysAsync(Well);
     });
@@ -258,7 +258,7 @@ public sealed class PreparedNetworkTests
         (await shop.StartAsync("audit-1")).Streams.Consume<string>("prices");
         await shop.WatchAsync();
         await prices.WriteAsync(100);
-        Assert.Equal("The messages from prices-1 do not match the consumer's type.", (await shop.SaysAsync("audit-1 cannot deserialize messages of prices."))?.Why);
+        Assert.Equal("The messages from prices-1 do not match the consumer's type.", (await shop.SaysAsync("audit-1 cannot deserialize messages of prices."))?.Cause);
         await shop["audit-1"].DisposeAsync();
         (await shop.RestartAsync("audit-1")).Streams.Consume<byte>("prices");
         await shop.SaysAsync(Well);
@@ -272,7 +272,7 @@ public sealed class PreparedNetworkTests
         var stranger = await shop.World.StartAsync("Shop");
         await Assert.ThrowsAsync<Mosaik.Discovery.DiscoveryException>(async () => await shop["web-1"].SyncWithAsync(stranger.Local.Address));
         var problem = await shop.SaysAsync($"{stranger.Local.Id:S} uses a different network name.");
-        Assert.StartsWith("It is a configured peer of web-1", problem?.Why, StringComparison.Ordinal);
+        Assert.StartsWith("It is a configured peer of web-1", problem?.Cause, StringComparison.Ordinal);
     });
 
     [Fact]
@@ -307,7 +307,7 @@ public sealed class PreparedNetworkTests
     {
         await shop.StartAsync("web-1");
         await shop.StartAsync("web-2");
-        var first = Assert.Single((await shop.WatchAsync(new WatchSettings { MaxAsked = 1 })).Nodes, static node => node.State == NodeState.Up);
+        var first = Assert.Single((await shop.WatchAsync(new WatchSettings { MaxPolledNodes = 1 })).Nodes, static node => node.State == NodeState.Up);
         await shop[first.Name].DisposeAsync();
         await shop.DelayAsync(8);
         Assert.Equal(NodeState.Up, Assert.Single(shop.Picture.Nodes).State);

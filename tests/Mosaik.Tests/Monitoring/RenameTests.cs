@@ -21,11 +21,11 @@ public sealed class RenameTests
                 _ => [old.Produce<Order>(), next.Produce<Purchase>()],
             };
             await shop.DelayAsync(5);
-            var notices = (await shop.WatchAsync()).Verdict.Notices;
+            var notices = (await shop.WatchAsync()).Health.Notices;
             if (expected is null)
                 Assert.Empty(notices);
             else
-                Assert.EndsWith($"may be one {expected} under two names.", Assert.Single(notices).What, StringComparison.Ordinal);
+                Assert.EndsWith($"may be one {expected} under two names.", Assert.Single(notices).Summary, StringComparison.Ordinal);
             GC.KeepAlive(handles);
         });
     }

@@ -3,7 +3,7 @@ using Mosaik.Collections;
 using Mosaik.Groups;
 using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Monitoring.Driver;
-using Mosaik.Monitoring.Protocol.Judging;
+using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Watching;
 using Mosaik.Primitives;
 using Mosaik.Simulation.Disks;
@@ -25,7 +25,7 @@ internal sealed class WatchedShop(ulong seed) : IDisposable
 
     public Watcher Watcher => _watcher ?? throw new InvalidOperationException("Nobody watches yet.");
 
-    public Picture Picture => Watcher.Picture;
+    public NetworkOverview Picture => Watcher.Overview;
 
     public Network this[string name] => _nodes[name].Node;
 
@@ -63,7 +63,7 @@ internal sealed class WatchedShop(ulong seed) : IDisposable
 
     /// <summary>Starts a node that watches: an observer as in the CLI, or a member as in an application.</summary>
     /// <returns>What it sees when it has seen all.</returns>
-    public async Task<Picture> WatchAsync(WatchSettings? settings = null, string name = "laptop", bool isObserver = true)
+    public async Task<NetworkOverview> WatchAsync(WatchSettings? settings = null, string name = "laptop", bool isObserver = true)
     {
         _watcher = (await StartAsync(name, configure: options => options with { Discovery = new() { IsObserver = isObserver } })).Monitor.Watch(settings ?? new WatchSettings());
         return await _watcher.SettleAsync(TimeSpan.FromSeconds(30), default);
@@ -74,10 +74,10 @@ internal sealed class WatchedShop(ulong seed) : IDisposable
     public async Task<Problem?> SaysAsync(string sentence, double withinSeconds = 5)
     {
         var end = World.Time.GetUtcNow().AddSeconds(withinSeconds);
-        while (Picture.Verdict.Sentence != sentence && World.Time.GetUtcNow() < end)
+        while (Picture.Health.Headline != sentence && World.Time.GetUtcNow() < end)
             await DelayAsync(0.1);
-        Assert.True(Picture.Verdict.Sentence == sentence, $"Not \"{sentence}\", but:\n{Picture.Verdict.Sentence}\n{string.Join('\n', Picture.Verdict.Problems)}");
-        return Picture.Verdict.Problems is [var worst, ..] ? worst : null;
+        Assert.True(Picture.Health.Headline == sentence, $"Not \"{sentence}\", but:\n{Picture.Health.Headline}\n{string.Join('\n', Picture.Health.Problems)}");
+        return Picture.Health.Problems is [var worst, ..] ? worst : null;
     }
 
     /// <summary>Cuts the ways between some nodes and some others, and no more.</summary>

@@ -206,9 +206,9 @@ public sealed class KeyTests : IDisposable
 
     private static async Task<Mosaik.Monitoring.NodeFigures> FiguresAsync(Network from, Network to)
     {
-        var client = new FiguresClient(from.Local);
+        var client = new StatusClient(from.Local);
         await using var link = await client.OpenAsync(to.Local.Id, default);
-        return await client.AskAsync(link, new(Mosaik.Monitoring.Protocol.Details.QuestionDepth.Name), default);
+        return await client.RequestAsync(link, new(Mosaik.Monitoring.Protocol.Details.StatusDepth.Name), default);
     }
 
     private Task<Network> StartAsync(string? key, string? previous = null, ListLogger? log = null) =>

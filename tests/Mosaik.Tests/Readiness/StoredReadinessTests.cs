@@ -33,7 +33,7 @@ public sealed class StoredReadinessTests : IDisposable
         {
             Failure = new StorageException("/secret/path", problem, new IOException("/secret/path")),
         };
-        var verdict = ReadinessRule.Judge(facts, new Surroundings(Reach.Complete, TimeSpan.Zero));
+        var verdict = ReadinessRule.Evaluate(facts, new Surroundings(Reach.Complete, TimeSpan.Zero));
         Assert.Equal(needsRestart ? PartState.NeedsRestart : PartState.NotReady, verdict.State);
         Assert.DoesNotContain("secret", verdict.Reason, StringComparison.Ordinal);
     }
@@ -92,11 +92,11 @@ public sealed class StoredReadinessTests : IDisposable
         };
         var facts = new GroupFacts(core, TimeSpan.FromSeconds(seconds))
         {
-            CountsVoters = true,
+            RequiresQuorum = true,
             AbsentVotersAreRunning = absentVotersAreRunning,
             LeaderlessFor = TimeSpan.FromSeconds(leaderlessSeconds),
         };
-        var verdict = ReadinessRule.Judge(facts, new Surroundings(Reach.Complete, facts.Age) { HasQuorum = true });
+        var verdict = ReadinessRule.Evaluate(facts, new Surroundings(Reach.Complete, facts.Age) { HasQuorum = true });
         Assert.Equal(isReady ? PartState.AwaitingReplicas : PartState.NotReady, verdict.State);
     }
 
@@ -104,8 +104,8 @@ public sealed class StoredReadinessTests : IDisposable
     [InlineData(30, true, true), InlineData(29, true, false), InlineData(300, false, false)]
     public void A_killed_member_in_the_catalog_delays_a_rollback_by_a_bounded_time(int seconds, bool hasQuorum, bool isReady)
     {
-        var facts = new GroupFacts(WithoutVoters, TimeSpan.FromSeconds(seconds)) { CountsVoters = true, IsClosedOnPeer = true, HasUnreachedMembers = true };
-        var verdict = ReadinessRule.Judge(facts, new Surroundings(Reach.Complete, facts.Age) { HasQuorum = hasQuorum });
+        var facts = new GroupFacts(WithoutVoters, TimeSpan.FromSeconds(seconds)) { RequiresQuorum = true, IsClosedOnPeer = true, HasUnreachedMembers = true };
+        var verdict = ReadinessRule.Evaluate(facts, new Surroundings(Reach.Complete, facts.Age) { HasQuorum = hasQuorum });
         Assert.Equal(isReady ? PartState.AwaitingReplicas : PartState.NotReady, verdict.State);
     }
 
@@ -113,11 +113,11 @@ public sealed class StoredReadinessTests : IDisposable
     [InlineData(true), InlineData(false)]
     public void A_replica_that_awaits_closed_voters_stays_ready_while_they_restart(bool wasAwaitingVoters)
     {
-        var facts = new GroupFacts(WithoutVoters, TimeSpan.FromMinutes(1)) { CountsVoters = true };
+        var facts = new GroupFacts(WithoutVoters, TimeSpan.FromMinutes(1)) { RequiresQuorum = true };
         var node = new Surroundings(Reach.Complete, facts.Age);
-        var previous = ReadinessRule.Judge(facts with { IsClosedOnPeer = wasAwaitingVoters, IsNew = !wasAwaitingVoters }, node);
+        var previous = ReadinessRule.Evaluate(facts with { IsClosedOnPeer = wasAwaitingVoters, IsNew = !wasAwaitingVoters }, node);
         Assert.Equal(PartState.AwaitingReplicas, previous.State);
-        var verdict = ReadinessRule.Judge(facts with { Previous = previous }, node);
+        var verdict = ReadinessRule.Evaluate(facts with { Previous = previous }, node);
         Assert.Equal(wasAwaitingVoters ? PartState.AwaitingReplicas : PartState.NotReady, verdict.State);
     }
 

@@ -20,7 +20,7 @@ public sealed class SystemDiskTests : IDisposable
             file.Flush();
         }
 
-        disk.FlushNames();
+        disk.FlushDirectory();
         var read = new byte[10];
         using var again = disk.OpenFile("one");
         again.Read(0, read);
@@ -94,8 +94,8 @@ public sealed class SystemDiskTests : IDisposable
     {
         if (!OperatingSystem.IsLinux())
             return; // procfs answers EINVAL
-        SystemFiles.Calls.FlushNames("/proc");
-        Assert.Throws<IOException>(() => SystemFiles.Calls.FlushNames(Path.Combine(_folder, "missing")));
+        SystemFiles.Calls.FlushDirectory("/proc");
+        Assert.Throws<IOException>(() => SystemFiles.Calls.FlushDirectory(Path.Combine(_folder, "missing")));
     }
 
     [Fact]

@@ -16,7 +16,7 @@ internal static class OwnStructures
         "insert-alone" => Write(Map(entries), static i => MapCommands<ulong, ulong>.SetOne(new(Keys.At(i), i)), perState: 1),
         "extend" => Extend(Map(entries)),
         "get" => Get(Map(entries), entries),
-        "vec-push" => Write(Vec(entries), static i => VecCommands<ulong>.Back(i)),
+        "vec-push" => Write(Vec(entries), static i => VecCommands<ulong>.Append(i)),
         "vec-get" => VecGet(Vec(entries), entries),
         "set-add" => Write(Set(entries), static i => SetCommands<ulong>.AddOne(Keys.At(i))),
         "queue-set" => Write(Queue(entries), static i => QueueCommands<ulong, ulong, ulong>.SetOne(new(i % 1000, Keys.At(i), i))),
@@ -29,7 +29,7 @@ internal static class OwnStructures
         static i => MapCommands<ulong, ulong>.SetOne(new(Keys.At(i), i)));
 
     private static VecCore Vec(int entries) =>
-        Fill(new VecCore(), entries, static i => VecCommands<ulong>.Back(i));
+        Fill(new VecCore(), entries, static i => VecCommands<ulong>.Append(i));
 
     private static SetCore Set(int entries) =>
         Fill(new SetCore(ValueForm<ulong>.Instance), entries, static i => SetCommands<ulong>.AddOne(Keys.At(i)));

@@ -32,17 +32,17 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
 
     private ulong _count;
 
-    public static ulong OfAll { get; } = OfTag(Wildcard);
+    public static ulong WildcardId { get; } = TagId(Wildcard);
 
-    public static ulong OfKey(string key) => CacheText.Digest(key) << 2;
+    public static ulong KeyId(string key) => CacheText.Digest(key) << 2;
 
-    public static ulong OfTag(string tag) => (CacheText.Digest(tag) << 2) | 1;
+    public static ulong TagId(string tag) => (CacheText.Digest(tag) << 2) | 1;
 
     /// <summary>
     /// Returns the id of a key's copy in the L2 cache. Only values that were read from L2 depend on this id, so invalidating it does not
     /// discard a value that a factory is computing.
     /// </summary>
-    public static ulong OfL2Copy(ulong key) => key | 2;
+    public static ulong L2CopyId(ulong key) => key | 2;
 
     /// <summary>Whether a peer runs a release that shares the generations.</summary>
     public bool AreSharedWith(PeerId peer) => cache.IsOpenOn(peer);
@@ -53,7 +53,7 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
     /// <summary>
     /// Whether the id certainly has no generation. False while this server is joining, because it would have to ask the others.
     /// </summary>
-    public bool IsKnownToLack(ulong id) => cache.IsWarm && !cache.TryGet(id, out _);
+    public bool IsKnownAbsent(ulong id) => cache.IsWarm && !cache.TryGet(id, out _);
 
     /// <summary>Whether this instance created the given generation.</summary>
     public bool IsOwn(Dependency dependency) => (dependency.Generation - (seed << 1)) >> 1 <= Volatile.Read(ref _count);

@@ -29,7 +29,7 @@ internal static class HybridRegistration
                 IsKeyed = true,
             });
             if (last.ServiceKey != KeyedService.AnyKey)
-                services.AddSingleton<IHostedService>(provider => new Opening<HybridCache>(provider, last.ServiceKey));
+                services.AddSingleton<IHostedService>(provider => new EagerActivator<HybridCache>(provider, last.ServiceKey));
 
             // The builder may also be that of an earlier unkeyed cache, which would serve stale values if it were left out.
             if (replaced is not null || candidates.TrueForAll(static s => s.IsKeyedService))
@@ -43,7 +43,7 @@ internal static class HybridRegistration
                 HybridLog.ReplacedBoth(provider.Logger, last.ServiceKey);
             return new MosaikHybridCache(provider, provider.GetRequiredService<IOptions<HybridCacheOptions>>().Value, provider.RequireNode(Method), name);
         });
-        services.AddSingleton<IHostedService>(static provider => new Opening<HybridCache>(provider));
+        services.AddSingleton<IHostedService>(static provider => new EagerActivator<HybridCache>(provider));
     }
 
     private static bool IsBuiltIn(ServiceDescriptor keyed) => keyed.KeyedImplementationFactory?.Target?.GetType().Assembly == typeof(HybridCacheOptions).Assembly;

@@ -25,7 +25,7 @@ internal sealed class LegacyPeers : IAsyncDisposable
     /// <param name="generations">Identifies the servers whose messages are redundant.</param>
     /// <param name="invalidate">Applies an invalidation. It must not wait.</param>
     /// <param name="missed">Is called when invalidations of a server may have been lost.</param>
-    public LegacyPeers(Broadcast<string> channel, Generations generations, Action<Removal, string> invalidate, Action<PeerId> missed)
+    public LegacyPeers(Broadcast<string> channel, Generations generations, Action<InvalidationKind, string> invalidate, Action<PeerId> missed)
     {
         (_channel, _generations) = (channel, generations);
         _receiving = TaskScheduler.Default.StartForApplication(() => ReceiveAsync(invalidate, missed));
@@ -34,7 +34,7 @@ internal sealed class LegacyPeers : IAsyncDisposable
     /// <summary>
     /// Sends an invalidation even if no legacy server is known, because a server that is starting receives the latest messages.
     /// </summary>
-    public async Task SendAsync(Removal kind, string name) => await _channel
+    public async Task SendAsync(InvalidationKind kind, string name) => await _channel
         .SendAsync(name.Length <= MaxNameLength && CacheText.IsWellFormed(name) ? (char)kind + name : Unknown, CancellationToken.None).ConfigureAwait(false);
 
     public async ValueTask DisposeAsync()
@@ -43,7 +43,7 @@ internal sealed class LegacyPeers : IAsyncDisposable
         await _receiving.ConfigureAwait(false);
     }
 
-    private async Task ReceiveAsync(Action<Removal, string> invalidate, Action<PeerId> missed)
+    private async Task ReceiveAsync(Action<InvalidationKind, string> invalidate, Action<PeerId> missed)
     {
         try
         {
@@ -51,8 +51,8 @@ internal sealed class LegacyPeers : IAsyncDisposable
             {
                 if (_generations.AreSharedWith(message.From) || message.Datum == Unknown)
                     continue;
-                if (!message.IsGap && message.Datum is [var kind, .. var name] && Enum.IsDefined((Removal)kind))
-                    invalidate((Removal)kind, name);
+                if (!message.IsGap && message.Datum is [var kind, .. var name] && Enum.IsDefined((InvalidationKind)kind))
+                    invalidate((InvalidationKind)kind, name);
                 else
                     missed(message.From);
             }

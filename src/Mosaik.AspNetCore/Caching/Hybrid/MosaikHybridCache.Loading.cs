@@ -24,62 +24,62 @@ internal sealed partial class MosaikHybridCache
     }
 
     /// <summary>Joins the load that is in progress, unless its key or a tag was invalidated after it started.</summary>
-    private Flight<T> Join<T>(Request request, Func<CancellationToken, ValueTask<T>> factory)
+    private SharedLoad<T> Join<T>(Request request, Func<CancellationToken, ValueTask<T>> factory)
     {
         var id = (request.Key, request.Settings.Flags, typeof(T));
         while (true)
         {
-            if (_flights.TryGetValue(id, out var found) && found is Flight<T> running && _generations.AreCurrent(running.Dependencies) && running.TryJoin())
+            if (_loads.TryGetValue(id, out var found) && found is SharedLoad<T> running && _generations.AreCurrent(running.Dependencies) && running.TryJoin())
                 return running;
-            var flight = new Flight<T>();
-            if (found is null ? !_flights.TryAdd(id, flight) : !_flights.TryUpdate(id, flight, found))
+            var load = new SharedLoad<T>();
+            if (found is null ? !_loads.TryAdd(id, load) : !_loads.TryUpdate(id, load, found))
                 continue;
-            _ = RunAsync(flight);
-            return flight;
+            _ = RunAsync(load);
+            return load;
         }
 
         // Never throws: every outcome is reported through the load's Result.
-        async Task RunAsync(Flight<T> flight)
+        async Task RunAsync(SharedLoad<T> load)
         {
             try
             {
-                var payload = await LoadAsync(flight, request, factory).ConfigureAwait(false);
-                _flights.TryRemove(new(id, flight));
-                flight.Result.TrySetResult(payload);
+                var payload = await LoadAsync(load, request, factory).ConfigureAwait(false);
+                _loads.TryRemove(new(id, load));
+                load.Result.TrySetResult(payload);
             }
             catch (Exception e)
             {
-                _flights.TryRemove(new(id, flight));
-                flight.Result.TrySetException(e);
+                _loads.TryRemove(new(id, load));
+                load.Result.TrySetException(e);
             }
         }
     }
 
-    private async Task<Payload<T>> LoadAsync<T>(Flight<T> flight, Request request, Func<CancellationToken, ValueTask<T>> factory)
+    private async Task<Payload<T>> LoadAsync<T>(SharedLoad<T> load, Request request, Func<CancellationToken, ValueTask<T>> factory)
     {
         var (settings, attempts) = (request.Settings, 0);
-        if (request.ReadableL2 is null && !settings.Allows(DisableUnderlyingData) && _generations.IsKnownToLack(request.Id))
+        if (request.ReadableL2 is null && !settings.Allows(DisableUnderlyingData) && _generations.IsKnownAbsent(request.Id))
             return new Payload<T>(default!); // DisableUnderlyingData returns the default on a miss
         ulong[] ids = [request.Id, .. request.TagIds];
         do
         {
-            flight.Dependencies = await _generations
-                .AcquireAsync(request.ReadableL2 is null ? ids : ids.Append(Generations.OfL2Copy(request.Id)), settings.LocalExpiration).ConfigureAwait(false);
+            load.Dependencies = await _generations
+                .AcquireAsync(request.ReadableL2 is null ? ids : ids.Append(Generations.L2CopyId(request.Id)), settings.LocalExpiration).ConfigureAwait(false);
 
             // SetAsync or another load may have stored a value since the caller's lookup.
             await WaitForPendingSetAsync(request.Key).ConfigureAwait(false);
-            if ((FindLocal<T>(request.Key, settings) ?? await FindRemoteAsync(flight, request).ConfigureAwait(false)) is { } found)
+            if ((FindLocal<T>(request.Key, settings) ?? await FindRemoteAsync(load, request).ConfigureAwait(false)) is { } found)
                 return found;
         }
-        while (++attempts < MaxAttempts && _generations.Find(request.Id) is { MayHaveValue: true } current && current != flight.Dependencies[0]);
+        while (++attempts < MaxAttempts && _generations.Find(request.Id) is { MayHaveValue: true } current && current != load.Dependencies[0]);
 
         if (!settings.Allows(DisableUnderlyingData))
             return new Payload<T>(default!); // DisableUnderlyingData returns the default on a miss
-        var dependencies = flight.Dependencies = flight.Dependencies[..ids.Length];
+        var dependencies = load.Dependencies = load.Dependencies[..ids.Length];
         if (request.WritableL2 is not null)
             _ = await StartRestoringMarksAsync(request.WritableL2, request, dependencies[1..]).ConfigureAwait(false);
         var createdAt = NextTime();
-        var value = await factory(flight.Token).ConfigureAwait(false);
+        var value = await factory(load.Token).ConfigureAwait(false);
         if (Payload<T>.IsImmutable && request.WritableL2 is null && !settings.Allows(DisableLocalCacheWrite))
             return new Payload<T>(value);
         var payload = Serialize(value, out var bytes);
@@ -97,10 +97,10 @@ internal sealed partial class MosaikHybridCache
     }
 
     /// <summary>Returns the later of the value that another server has set and the L2 entry. A value that cannot be deserialized causes a miss.</summary>
-    private async Task<Payload<T>?> FindRemoteAsync<T>(Flight<T> flight, Request request)
+    private async Task<Payload<T>?> FindRemoteAsync<T>(SharedLoad<T> load, Request request)
     {
-        var generation = flight.Dependencies[0];
-        var entry = request.ReadableL2 is { } level ? await ReadSecondLevelAsync(level, flight, request).ConfigureAwait(false) : null;
+        var generation = load.Dependencies[0];
+        var entry = request.ReadableL2 is { } level ? await ReadSecondLevelAsync(level, load, request).ConfigureAwait(false) : null;
         try
         {
             // This server's own values are subject to the limits of its memory cache alone.
@@ -109,7 +109,7 @@ internal sealed partial class MosaikHybridCache
             {
                 if (!_generations.AreCurrent(shared.Tags))
                     return null;
-                (entry, flight.Dependencies) = (shared.Entry, [.. flight.Dependencies, .. shared.Tags]);
+                (entry, load.Dependencies) = (shared.Entry, [.. load.Dependencies, .. shared.Tags]);
             }
 
             if (entry is null || entry.ExpiresAt <= Now)
@@ -125,7 +125,7 @@ internal sealed partial class MosaikHybridCache
             }
 
             var lifetime = TimeSpan.FromTicks(entry.ExpiresAt - Now);
-            StoreLocal(request, new LocalEntry<T>(payload, flight.Dependencies), entry.Value, EntrySettings.Min(request.Settings.LocalExpiration, lifetime));
+            StoreLocal(request, new LocalEntry<T>(payload, load.Dependencies), entry.Value, EntrySettings.Min(request.Settings.LocalExpiration, lifetime));
             return payload;
         }
         catch (Exception e)

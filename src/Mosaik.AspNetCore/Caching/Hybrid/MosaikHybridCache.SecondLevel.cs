@@ -18,25 +18,25 @@ internal sealed partial class MosaikHybridCache
     private int _backgroundWrites;
 
     /// <summary>Reads a valid entry from the L2 cache. A failure is treated as a miss.</summary>
-    private async Task<StoredEntry?> ReadSecondLevelAsync<T>(SecondLevel level, Flight<T> flight, Request request)
+    private async Task<StoredEntry?> ReadSecondLevelAsync<T>(SecondLevel level, SharedLoad<T> load, Request request)
     {
         try
         {
-            if (await level.ReadAsync(request.Key, flight.Token).ConfigureAwait(false) is not { } entry || entry.ExpiresAt <= Now
+            if (await level.ReadAsync(request.Key, load.Token).ConfigureAwait(false) is not { } entry || entry.ExpiresAt <= Now
                 || entry.Value?.Length > _options.MaximumPayloadBytes)
             {
                 return null;
             }
 
             // The generations come first, so that a tag removal whose mark is not yet written invalidates this copy afterwards.
-            var otherTags = entry.Tags.Except(request.Tags, StringComparer.Ordinal).Select(Generations.OfTag);
-            flight.Dependencies = [.. flight.Dependencies, .. await _generations.AcquireAsync(otherTags, request.Settings.LocalExpiration).ConfigureAwait(false)];
+            var otherTags = entry.Tags.Except(request.Tags, StringComparer.Ordinal).Select(Generations.TagId);
+            load.Dependencies = [.. load.Dependencies, .. await _generations.AcquireAsync(otherTags, request.Settings.LocalExpiration).ConfigureAwait(false)];
             var valid = await Task.WhenAll(entry.Tags.Append(Generations.Wildcard).Select(async tag =>
-                await level.ReadMarkAsync(tag, flight.Token).ConfigureAwait(false) is { } mark
-                && entry.CreatedAt > Math.Max(mark, _generations.RecentRemovalOf(Generations.OfTag(tag))))).ConfigureAwait(false);
+                await level.ReadMarkAsync(tag, load.Token).ConfigureAwait(false) is { } mark
+                && entry.CreatedAt > Math.Max(mark, _generations.RecentRemovalOf(Generations.TagId(tag))))).ConfigureAwait(false);
             return Array.TrueForAll(valid, static isValid => isValid) ? entry : null;
         }
-        catch (Exception e) when (!flight.Token.IsCancellationRequested)
+        catch (Exception e) when (!load.Token.IsCancellationRequested)
         {
             WarnSecondLevelFailed(e);
             return null;
@@ -71,7 +71,7 @@ internal sealed partial class MosaikHybridCache
         }
         finally
         {
-            await SendAsync(_generations.InvalidateAsync(Generations.OfTag(tag))).ConfigureAwait(false);
+            await SendAsync(_generations.InvalidateAsync(Generations.TagId(tag))).ConfigureAwait(false);
         }
     }
 
@@ -100,7 +100,7 @@ internal sealed partial class MosaikHybridCache
 
         // Unlike a factory's value, a replacement overwrites an entry that other servers may have read.
         if (isReplacement)
-            await PublishAsync(_generations.InvalidateAsync(Generations.OfL2Copy(generation.Id)), Removal.Replaced, key).ConfigureAwait(false);
+            await PublishAsync(_generations.InvalidateAsync(Generations.L2CopyId(generation.Id)), InvalidationKind.Replaced, key).ConfigureAwait(false);
 
         async Task FindCurrentAsync() => entry = (await _values.FindAsync(generation, key).ConfigureAwait(false))?.Entry;
     }
@@ -115,7 +115,7 @@ internal sealed partial class MosaikHybridCache
             return;
         await new Signal().WaitAsync(RepairDelay).ConfigureAwait(false);
         _delayedRepairs.TryRemove(key, out _);
-        var current = _generations.Find(Generations.OfKey(key));
+        var current = _generations.Find(Generations.KeyId(key));
         if (await _values.FindAsync(current, key).ConfigureAwait(false) is { } value)
             await WriteSecondLevelAsync(level, key, value.Entry, current, isReplacement: true).ConfigureAwait(false);
     }
@@ -124,7 +124,7 @@ internal sealed partial class MosaikHybridCache
     /// Removes a key from the L2 cache. Copies that were read from L2 are invalidated even after a failure, since the removal may have been
     /// applied.
     /// </summary>
-    private async Task RemoveSecondLevelAsync(SecondLevel level, string key, Removal legacyKind)
+    private async Task RemoveSecondLevelAsync(SecondLevel level, string key, InvalidationKind legacyKind)
     {
         try
         {
@@ -132,18 +132,18 @@ internal sealed partial class MosaikHybridCache
         }
         finally
         {
-            await PublishAsync(_generations.InvalidateAsync(Generations.OfL2Copy(Generations.OfKey(key))), legacyKind, key).ConfigureAwait(false);
+            await PublishAsync(_generations.InvalidateAsync(Generations.L2CopyId(Generations.KeyId(key))), legacyKind, key).ConfigureAwait(false);
         }
     }
 
-    private void OnLegacyInvalidation(Removal kind, string name)
+    private void OnLegacyInvalidation(InvalidationKind kind, string name)
     {
-        _generations.Invalidate(kind == Removal.Tag ? Generations.OfTag(name) : Generations.OfKey(name));
-        if (kind == Removal.Key && _secondLevel is { } level && _memory.TryGetValue(LocalKey(name), out var found)
+        _generations.Invalidate(kind == InvalidationKind.Tag ? Generations.TagId(name) : Generations.KeyId(name));
+        if (kind == InvalidationKind.Key && _secondLevel is { } level && _memory.TryGetValue(LocalKey(name), out var found)
             && found is LocalEntry { WrittenAt: not 0 and var writtenAt } && _time.GetElapsedTime(writtenAt) < MaxLegacyDelay)
         {
             _memory.Remove(LocalKey(name));
-            _ = RunBoundedAsync(() => RemoveSecondLevelAsync(level, name, Removal.Replaced));
+            _ = RunBoundedAsync(() => RemoveSecondLevelAsync(level, name, InvalidationKind.Replaced));
         }
     }
 

@@ -17,7 +17,7 @@ internal sealed partial class MosaikHybridCache
         ArgumentNullException.ThrowIfNull(key);
         if (!IsCacheable(key))
             return;
-        var request = RequestOf(key, EntrySettings.Of(options, _options.DefaultEntryOptions), tags);
+        var request = RequestOf(key, EntrySettings.Resolve(options, _options.DefaultEntryOptions), tags);
         Payload<T>? payload = null;
         byte[]? bytes = null;
         try
@@ -47,17 +47,17 @@ internal sealed partial class MosaikHybridCache
         try
         {
             await earlier.ConfigureAwait(false);
-            var ofTags = await _generations.AcquireAsync(request.TagIds, request.Settings.LocalExpiration).ConfigureAwait(false);
+            var tagGenerations = await _generations.AcquireAsync(request.TagIds, request.Settings.LocalExpiration).ConfigureAwait(false);
             if (request.WritableL2 is not null)
-                restoring = await StartRestoringMarksAsync(request.WritableL2, request, ofTags).ConfigureAwait(false);
+                restoring = await StartRestoringMarksAsync(request.WritableL2, request, tagGenerations).ConfigureAwait(false);
             var lifetime = isInL2 ? request.Settings.Expiration : request.Settings.LocalExpiration;
             entry = new StoredEntry(NextTime(), Now + lifetime.Ticks, request.Tags, bytes);
             var sharing = isShared
-                ? _values.AddAsync(generation, key, new(SharedValue.TypeOf<T>(), ofTags, entry), isInL2 ? Generations.RaceWindow : lifetime)
+                ? _values.AddAsync(generation, key, new(SharedValue.TypeOf<T>(), tagGenerations, entry), isInL2 ? Generations.RaceWindow : lifetime)
                 : Task.CompletedTask;
-            publishing = ChangeKeyAsync(key, Removal.Replaced, () => Task.WhenAll(sharing, _generations.ReplaceAsync(generation, request.Settings.LocalExpiration)));
+            publishing = ChangeKeyAsync(key, InvalidationKind.Replaced, () => Task.WhenAll(sharing, _generations.ReplaceAsync(generation, request.Settings.LocalExpiration)));
             if (payload is not null)
-                StoreLocal(request, new LocalEntry<T>(payload, [generation, .. ofTags]), bytes, request.Settings.LocalExpiration);
+                StoreLocal(request, new LocalEntry<T>(payload, [generation, .. tagGenerations]), bytes, request.Settings.LocalExpiration);
         }
         finally
         {
@@ -77,9 +77,9 @@ internal sealed partial class MosaikHybridCache
     private ValueTask WaitForPendingSetAsync(string key) => _pendingSets.TryGetValue(key, out var pending) ? pending.WaitAsync(CancellationToken.None) : default;
 
     /// <summary>Changes the generation of a key on all servers, and then frees the value of the previous one.</summary>
-    private async Task ChangeKeyAsync(string key, Removal legacyKind, Func<Task> change)
+    private async Task ChangeKeyAsync(string key, InvalidationKind legacyKind, Func<Task> change)
     {
-        var previous = _generations.Find(Generations.OfKey(key));
+        var previous = _generations.Find(Generations.KeyId(key));
         await PublishAsync(change(), legacyKind, key).ConfigureAwait(false);
         _ = SendAsync(_values.RemoveAsync(previous));
     }

@@ -40,7 +40,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly LogLimiter _logLimiter;
-    private readonly ConcurrentDictionary<(string Key, HybridCacheEntryFlags Flags, Type Type), object> _flights = new();
+    private readonly ConcurrentDictionary<(string Key, HybridCacheEntryFlags Flags, Type Type), object> _loads = new();
     private long _lastTime;
     private bool _hasWarnedOfOpenNetwork;
 
@@ -63,7 +63,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
 
         // An unauthorized node could read and forge values that the application expects only in its own memory and in its L2 cache.
         var isPrivate = services.GetKeyedService<NodeStarter>(MosaikBuilder.RootSection)?.Options is { } own
-            ? !NodeStarter.IsOpenToStrangers(own)
+            ? !NodeStarter.AcceptsUnknownPeers(own)
             : node.Local.Guarded is KeyedTransport;
         _values = new SharedValues(!isPrivate ? null : node.Collections.Cache<ulong, byte[]>(
             $"hybrid-cache-values/{name}", new CacheOptions { Format = DatumFormat.Postcard, MaxBytes = SharedValues.MaxBytes, AffectsReadiness = false }));
@@ -86,7 +86,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
     {
         ArgumentNullException.ThrowIfNull(factory);
         cancellationToken.ThrowIfCancellationRequested();
-        var settings = EntrySettings.Of(options, _options.DefaultEntryOptions);
+        var settings = EntrySettings.Resolve(options, _options.DefaultEntryOptions);
         if (!IsCacheable(key))
             return settings.Allows(DisableUnderlyingData) ? factory(state, cancellationToken) : default;
         return !_pendingSets.ContainsKey(key) && FindLocal<T>(key, settings) is { } payload
@@ -105,20 +105,20 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
 
         // Invalidate first: a server that writes to the L2 cache after the L2 removal has then received the invalidation, and undoes its
         // write.
-        await ChangeKeyAsync(key, level is null ? Removal.Key : Removal.Replaced, () => _generations.InvalidateAsync(Generations.OfKey(key))).ConfigureAwait(false);
+        await ChangeKeyAsync(key, level is null ? InvalidationKind.Key : InvalidationKind.Replaced, () => _generations.InvalidateAsync(Generations.KeyId(key))).ConfigureAwait(false);
         if (level is not null)
-            await RemoveSecondLevelAsync(level, key, Removal.Key).WaitAsync(cancellationToken).ConfigureAwait(false);
+            await RemoveSecondLevelAsync(level, key, InvalidationKind.Key).WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 
     public override async ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken = default)
     {
         if (string.IsNullOrWhiteSpace(tag))
             return;
-        var (id, level) = (Generations.OfTag(tag), SecondLevel.AcceptsTag(tag) ? _secondLevel : null);
+        var (id, level) = (Generations.TagId(tag), SecondLevel.AcceptsTag(tag) ? _secondLevel : null);
         var recording = level is null ? Task.CompletedTask : _generations.RecordRemovalAsync(id, NextTime());
 
         // The same order as for a key, so that a server that overwrites the mark notices it.
-        await PublishAsync(Task.WhenAll(recording, _generations.InvalidateAsync(id)), Removal.Tag, tag).ConfigureAwait(false);
+        await PublishAsync(Task.WhenAll(recording, _generations.InvalidateAsync(id)), InvalidationKind.Tag, tag).ConfigureAwait(false);
         if (level is not null)
             await MarkRemovedAsync(level, tag).WaitAsync(cancellationToken).ConfigureAwait(false);
     }
@@ -160,7 +160,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         if (all.Any(static tag => string.IsNullOrWhiteSpace(tag) || tag == Generations.Wildcard))
             throw new ArgumentOutOfRangeException(nameof(tags), "A tag must not be empty, and must not be \"*\", which stands for all entries.");
         var isEncodable = SecondLevel.AcceptsKey(key) && all.All(SecondLevel.AcceptsTag);
-        return new Request(key, Generations.OfKey(key), all, settings, isEncodable, isEncodable ? _secondLevel : null);
+        return new Request(key, Generations.KeyId(key), all, settings, isEncodable, isEncodable ? _secondLevel : null);
     }
 
     // Caches have separate generations, so their entries for one key would keep evicting each other.
@@ -210,7 +210,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
             return _lastTime = Math.Max(_lastTime + 1, Now);
     }
 
-    private Task PublishAsync(Task change, Removal legacyKind, string name) => SendAsync(Task.WhenAll(change, _legacyPeers.SendAsync(legacyKind, name)));
+    private Task PublishAsync(Task change, InvalidationKind legacyKind, string name) => SendAsync(Task.WhenAll(change, _legacyPeers.SendAsync(legacyKind, name)));
 
     /// <summary>Awaits a send, and only logs if the node has stopped: a request that outlives the node must still reach the L2 cache.</summary>
     private async Task SendAsync(Task sending)
@@ -229,7 +229,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
     private void OnLegacyGap(PeerId peer)
     {
         HybridLog.MissedInvalidations(_logger, peer);
-        _generations.Invalidate(Generations.OfAll);
+        _generations.Invalidate(Generations.WildcardId);
     }
 
     private void WarnNotCached(string reason, Exception? error = null)
@@ -247,7 +247,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
     /// <param name="L2">The L2 cache, or null if there is none or it cannot store this key and these tags.</param>
     private sealed record Request(string Key, ulong Id, string[] Tags, EntrySettings Settings, bool IsEncodable, SecondLevel? L2)
     {
-        public IEnumerable<ulong> TagIds => Tags.Select(Generations.OfTag).Append(Generations.OfAll);
+        public IEnumerable<ulong> TagIds => Tags.Select(Generations.TagId).Append(Generations.WildcardId);
 
         public SecondLevel? ReadableL2 => Settings.Allows(DisableDistributedCacheRead) ? L2 : null;
 

@@ -27,13 +27,13 @@ internal sealed class BucketTable(int capacity = BucketTable.Capacity)
 {
     public const int Capacity = 250_000;
 
-    private const int BucketsPerPiece = 2048;
+    private const int BucketsPerChunk = 2048;
 
     private readonly Dictionary<BucketKey, Bucket> _buckets = [];
 
     // Holds each bucket once, ordered by its End (refill time) when it was queued. End only grows, so the first up-to-date item refills
     // earliest.
-    private readonly PriorityQueue<BucketKey, (long End, ulong High, ulong Low)> _ends = new();
+    private readonly PriorityQueue<BucketKey, (long End, ulong High, ulong Low)> _refillTimes = new();
 
     public UniqueId Signature { get; } = UniqueId.From("mosaik.net/rate-limits/1");
 
@@ -46,8 +46,8 @@ internal sealed class BucketTable(int capacity = BucketTable.Capacity)
         var now = context.Time.UtcTicks;
         if (!command.Limit.Admits(command.Permits))
             return new Decision(default, now, Limit.MaxPeriod); // no server sends such a request
-        while (_ends.TryPeek(out _, out var first) && first.End <= now)
-            ForgetFirstIfUpToDate();
+        while (_refillTimes.TryPeek(out _, out var first) && first.End <= now)
+            EvictFirstOrRequeue();
         var isKnown = _buckets.TryGetValue(command.Key, out var bucket);
         var decision = command.Limit.Take(bucket, command.Permits, now);
         if (decision.Bucket.End <= now || decision.Wait > 0)
@@ -55,7 +55,7 @@ internal sealed class BucketTable(int capacity = BucketTable.Capacity)
         if (!isKnown)
         {
             while (_buckets.Count >= capacity)
-                ForgetFirstIfUpToDate();
+                EvictFirstOrRequeue();
             Enqueue(command.Key, decision.Bucket.End);
         }
 
@@ -67,25 +67,25 @@ internal sealed class BucketTable(int capacity = BucketTable.Capacity)
 
     public IEnumerable<ReadOnlyMemory<byte>> Save() => _buckets.ToArray()
         .OrderBy(static bucket => (bucket.Key.High, bucket.Key.Low))
-        .Chunk(BucketsPerPiece)
+        .Chunk(BucketsPerChunk)
         .Select(static buckets => (ReadOnlyMemory<byte>)PostcardSerializer.Default.Encode(new SavedBuckets(buckets)));
 
     public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces)
     {
         _buckets.Clear();
-        _ends.Clear();
-        foreach (var (key, bucket) in pieces.SelectMany(static piece => PostcardSerializer.Default.Decode<SavedBuckets>(piece.Span, PostcardForm.Canonical).Buckets))
+        _refillTimes.Clear();
+        foreach (var (key, bucket) in pieces.SelectMany(static chunk => PostcardSerializer.Default.Decode<SavedBuckets>(chunk.Span, PostcardForm.Canonical).Buckets))
         {
             _buckets.Add(key, bucket);
             Enqueue(key, bucket.End);
         }
     }
 
-    private void Enqueue(BucketKey key, long end) => _ends.Enqueue(key, (end, key.High, key.Low));
+    private void Enqueue(BucketKey key, long end) => _refillTimes.Enqueue(key, (end, key.High, key.Low));
 
-    private void ForgetFirstIfUpToDate()
+    private void EvictFirstOrRequeue()
     {
-        _ends.TryDequeue(out var key, out var queued);
+        _refillTimes.TryDequeue(out var key, out var queued);
         var end = _buckets[key].End;
         if (end > queued.End)
             Enqueue(key, end);

@@ -35,9 +35,9 @@ internal readonly record struct Limit(LimitKind Kind, int Permits, long Period, 
 
     /// <summary>Acquires permits if they are available. A request for zero permits succeeds if at least one is available.</summary>
     public Decision Take(in Bucket bucket, int permits, long now) =>
-        Kind == LimitKind.TokenBucket ? TakeTokens(bucket, permits, now) : TakeOfWindow(bucket, permits, now);
+        Kind == LimitKind.TokenBucket ? TakeTokens(bucket, permits, now) : TakeFromWindow(bucket, permits, now);
 
-    public long Available(in Bucket bucket, long now) =>
+    public long AvailablePermits(in Bucket bucket, long now) =>
         Kind == LimitKind.TokenBucket ? (long)((((Int128)Permits * Period) - Debt(bucket, now)) / Period) : Permits - Used(bucket, now);
 
     private static long Used(in Bucket bucket, long now)
@@ -65,7 +65,7 @@ internal readonly record struct Limit(LimitKind Kind, int Permits, long Period, 
         return new Decision(new Bucket(now + time, (int)Int128.Max(((Int128)time * Parts) - debt, 0), null), now, 0);
     }
 
-    private Decision TakeOfWindow(in Bucket bucket, int permits, long now)
+    private Decision TakeFromWindow(in Bucket bucket, int permits, long now)
     {
         var excess = Used(bucket, now) + Math.Max(permits, 1) - Permits;
         if (excess > 0)

@@ -22,12 +22,12 @@ internal sealed partial class WindowsConsole : SystemConsole
     private static readonly UTF8Encoding Utf8 = new(encoderShouldEmitUTF8Identifier: false);
     private static readonly UnicodeEncoding Utf16 = new(bigEndian: false, byteOrderMark: false);
 
-    private uint? _foundMode;
+    private uint? _originalMode;
 
     /// <summary>Ctrl+Break maps to SIGQUIT, closing the window to SIGHUP, and a shutdown to SIGTERM.</summary>
     public override IReadOnlyList<PosixSignal> StopSignals => [.. base.StopSignals, PosixSignal.SIGQUIT];
 
-    public override bool EndsLinesWithReturn => true;
+    public override bool UsesCrLf => true;
 
     public override Encoding ErrorEncoding => Console.IsErrorRedirected ? Utf8 : Utf16;
 
@@ -40,7 +40,7 @@ internal sealed partial class WindowsConsole : SystemConsole
 
     public override void Restore()
     {
-        if (_foundMode is { } mode)
+        if (_originalMode is { } mode)
             _ = SetConsoleMode(GetStdHandle(StandardOutput), mode); // fails if the window is closed
     }
 
@@ -51,18 +51,18 @@ internal sealed partial class WindowsConsole : SystemConsole
             return false;
         if ((mode & ProcessesEscapes) == ProcessesEscapes)
             return true;
-        _foundMode = mode;
+        _originalMode = mode;
         return SetConsoleMode(output, mode | ProcessesEscapes);
     }
 
-    public override bool EndsAfterHandler(PosixSignal signal) => signal is PosixSignal.SIGHUP or PosixSignal.SIGTERM;
+    public override bool TerminatesAfterHandler(PosixSignal signal) => signal is PosixSignal.SIGHUP or PosixSignal.SIGTERM;
 
     public override PipeReader OpenInput()
     {
         if (Console.IsInputRedirected)
             return base.OpenInput();
         var typed = new Pipe();
-        new Thread(() => CopyTyped(typed.Writer)) { IsBackground = true, Name = "typed lines" }.Start();
+        new Thread(() => CopyKeyboardInput(typed.Writer)) { IsBackground = true, Name = "typed lines" }.Start();
         return typed.Reader;
     }
 
@@ -74,7 +74,7 @@ internal sealed partial class WindowsConsole : SystemConsole
     public override bool HasNoReader(IOException error) => error.HResult is BrokenPipe or PipeIsClosing or PipeIsNotConnected;
 
     /// <summary>Copies input until a line starts with Ctrl+Z. Windows treats Ctrl+Z as the end of input only for byte reads.</summary>
-    private static void CopyTyped(PipeWriter target)
+    private static void CopyKeyboardInput(PipeWriter target)
     {
         try
         {

@@ -7,7 +7,7 @@ namespace Mosaik.Collections.Driver;
 /// <param name="Collections">The owner, which closes the handle.</param>
 /// <param name="Instance">The replica.</param>
 /// <param name="Options">The options of this handle.</param>
-/// <param name="Wish">The leadership preference that this handle gives its node, or null for a reader or a non-voting writer.</param>
+/// <param name="Preference">The leadership preference that this handle gives its node, or null for a reader or a non-voting writer.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct CollectionHandle(
-    NetworkCollections Collections, CollectionInstance Instance, CollectionOptions Options, LeadershipPreference? Wish);
+    NetworkCollections Collections, CollectionInstance Instance, CollectionOptions Options, LeadershipPreference? Preference);

@@ -16,9 +16,9 @@ namespace Mosaik.Collections.Driver;
 internal sealed class CollectionInstance(StoreId store, CollectionOptions options, Type[] types)
 {
     // The number of open writers that may lead, by the factor of their leadership preference.
-    private readonly SortedDictionary<int, int> _wishes = [];
+    private readonly SortedDictionary<int, int> _writersByFactor = [];
     private CollectionState _state = CollectionState.Empty;
-    private int _keenest;
+    private int _lowestFactor;
 
     public StoreId StoreId => store;
 
@@ -53,14 +53,14 @@ internal sealed class CollectionInstance(StoreId store, CollectionOptions option
     public CollectionState State => Volatile.Read(ref _state);
 
     /// <summary>The number of open handles, guarded by the lock of <see cref="NetworkCollections"/>.</summary>
-    public int Handles { get; private set; }
+    public int HandleCount { get; private set; }
 
     /// <summary>
     /// The preference of the writer that is most willing to lead. Without such a writer, the node leads only as a stand-in. A group with a
     /// quorum needs every voter, so it always uses the normal preference.
     /// </summary>
     public LeadershipPreference Preference => options.Safety.Digest is not null ? LeadershipPreference.Normal
-        : Volatile.Read(ref _keenest) is > 0 and var factor ? LeadershipPreference.Reluctant(factor)
+        : Volatile.Read(ref _lowestFactor) is > 0 and var factor ? LeadershipPreference.Reluctant(factor)
         : LeadershipPreference.StandIn;
 
     public CollectionMetrics Metrics { get; set; } = null!; // set before the instance is shared
@@ -68,13 +68,13 @@ internal sealed class CollectionInstance(StoreId store, CollectionOptions option
     /// <summary>Merges the writes of both sides after a network partition.</summary>
     public Merger Merger { get; set; } = null!; // set before the instance is shared
 
-    public OfflineNotice Notice { get; set; } = null!; // set before the instance is shared
+    public OfflineWarnings Warnings { get; set; } = null!; // set before the instance is shared
 
     /// <summary>
     /// The suspension that makes the state unfit for reading; null if there is none. A member that is rejoining keeps serving the items
     /// that it has, as it does during a partition, unless their history was replaced.
     /// </summary>
-    public GroupSuspension? ReadObstacle =>
+    public GroupSuspension? BlockingSuspension =>
         Group.When.Status.Current.Suspension is { } suspension
         && (suspension is not { Kind: SuspensionKind.Rejoining, LacksState: false } || State.Items.Count == 0) ? suspension : null;
 
@@ -83,12 +83,12 @@ internal sealed class CollectionInstance(StoreId store, CollectionOptions option
     {
         ThrowIfFailed();
         if (Gate is { IsOpen: false } gate)
-            throw gate.Refusal(default(Unit));
+            throw gate.PendingError(default(Unit));
         var state = State;
-        if (ReadObstacle is { } suspension)
+        if (BlockingSuspension is { } suspension)
             throw new CollectionOfflineException<Unit>(store, default, suspension.Reason);
         if (ReferenceEquals(state, CollectionState.Empty))
-            Notice.OnEmptyRead();
+            Warnings.OnEmptyRead();
         return state;
     }
 
@@ -104,21 +104,21 @@ internal sealed class CollectionInstance(StoreId store, CollectionOptions option
     {
         Volatile.Write(ref _state, state);
         if (Group is { } group) // a persisted state can be published before Group is set
-            Metrics.Follow(group.Id);
-        Metrics.Size(state.Items.Count);
+            Metrics.UpdateGroupId(group.Id);
+        Metrics.RecordSize(state.Items.Count);
     }
 
     /// <summary>Records that a handle was opened (1) or closed (-1). Requires the lock of <see cref="NetworkCollections"/>.</summary>
-    public void Count(LeadershipPreference? wish, int change)
+    public void UpdateHandleCount(LeadershipPreference? preference, int delta)
     {
-        Handles += change;
-        if (wish is not { Factor: var factor })
+        HandleCount += delta;
+        if (preference is not { Factor: var factor })
             return;
-        var writers = _wishes.GetValueOrDefault(factor) + change;
+        var writers = _writersByFactor.GetValueOrDefault(factor) + delta;
         if (writers > 0)
-            _wishes[factor] = writers;
+            _writersByFactor[factor] = writers;
         else
-            _wishes.Remove(factor);
-        Volatile.Write(ref _keenest, _wishes.Keys.FirstOrDefault());
+            _writersByFactor.Remove(factor);
+        Volatile.Write(ref _lowestFactor, _writersByFactor.Keys.FirstOrDefault());
     }
 }

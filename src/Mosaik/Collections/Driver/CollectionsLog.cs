@@ -21,8 +21,8 @@ internal static partial class CollectionsLog
 
     [LoggerMessage(5002, LogLevel.Warning,
         "Group {Group:N}: members sent different snapshots for the same log position. Fetching the snapshot again "
-        + "from a single member.")]
-    public static partial void Contradicted(ILogger logger, GroupId group);
+        + "from a single member.", EventName = "Contradicted")]
+    public static partial void SnapshotMismatch(ILogger logger, GroupId group);
 
     [LoggerMessage(5003, LogLevel.Warning,
         "Collection {Store:N} was read before this node received its data, so it appears empty. Await "
@@ -31,8 +31,8 @@ internal static partial class CollectionsLog
 
     [LoggerMessage(5004, LogLevel.Warning,
         "Collection {Store:N} is still offline, and no other node has it open so far. This is expected while a release that adds it is "
-        + "rolled out. Otherwise, other nodes may have opened it with different types or options: compare the group id in their log event 5000 with {Group}.")]
-    public static partial void Alone(ILogger logger, StoreId store, GroupId group);
+        + "rolled out. Otherwise, other nodes may have opened it with different types or options: compare the group id in their log event 5000 with {Group}.", EventName = "Alone")]
+    public static partial void OfflineWithoutPeers(ILogger logger, StoreId store, GroupId group);
 
     [LoggerMessage(5014, LogLevel.Warning,
         "Collection {Store:N} is still offline while this node starts {Count} groups and collections, of which {Backlog} wait for the "
@@ -42,8 +42,8 @@ internal static partial class CollectionsLog
     [LoggerMessage(5005, LogLevel.Warning,
         "Collection {Store:N} is still offline: none of its {Members} members is the leader. If only readers are "
         + "running, start a writer. A new collection with Replicas=n or Safety.Majority(n) elects its first leader "
-        + "when n replicas have opened it for writing.")]
-    public static partial void Leaderless(ILogger logger, StoreId store, int members);
+        + "when n replicas have opened it for writing.", EventName = "Leaderless")]
+    public static partial void NoLeader(ILogger logger, StoreId store, int members);
 
     [LoggerMessage(5006, LogLevel.Warning,
         "The key property {Type}.{Member} is mutable. All readers on a node share the same key objects, so "
@@ -58,14 +58,14 @@ internal static partial class CollectionsLog
 
     [LoggerMessage(5008, LogLevel.Information,
         "Collection {Store:N}: this node found no other member and bootstraps the collection alone. If the "
-        + "collection exists on other nodes, the two copies are merged when the nodes connect.")]
-    public static partial void BeganAlone(ILogger logger, StoreId store);
+        + "collection exists on other nodes, the two copies are merged when the nodes connect.", EventName = "BeganAlone")]
+    public static partial void BootstrappedAlone(ILogger logger, StoreId store);
 
     [LoggerMessage(5009, LogLevel.Warning,
         "Collection {Store:N}: the merge after a network partition is incomplete, because past states or log entries are no longer "
         + "retained. Changes from this side may be lost, and a key that both sides changed may have an older value. "
-        + "Check the data. Raise Sync.RetainedWrites and Sync.RetainedBytes, or use Safety.Majority.")]
-    public static partial void MergedInPart(ILogger logger, StoreId store);
+        + "Check the data. Raise Sync.RetainedWrites and Sync.RetainedBytes, or use Safety.Majority.", EventName = "MergedInPart")]
+    public static partial void MergeIncomplete(ILogger logger, StoreId store);
 
     [LoggerMessage(5010, LogLevel.Warning,
         "Collection {Store:N} was closed during a merge after a network partition. The remaining changes from this "

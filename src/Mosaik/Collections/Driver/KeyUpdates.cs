@@ -17,13 +17,13 @@ internal sealed class KeyUpdates<TKey>(GroupsContext context, Func<TKey, byte[]?
     /// The leader sees its commits first, so it wins every CAS on a key that it keeps changing. To prevent starvation, a node that has kept
     /// winning for this long pauses for a few round trips.
     /// </summary>
-    private static readonly TimeSpan LongestRun = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan MaxStreakDuration = TimeSpan.FromMilliseconds(100);
 
-    private const int RoundsOfPause = 3, MaxRuns = 1024;
+    private const int PauseRoundTrips = 3, MaxStreaks = 1024;
 
     private readonly Lock _lock = new();
     private readonly Dictionary<byte[], List<Update>> _waiting = new(KeyBytes.Comparer);
-    private readonly Dictionary<byte[], (TimeSpan Since, TimeSpan Last)> _runs = new(KeyBytes.Comparer);
+    private readonly Dictionary<byte[], (TimeSpan Since, TimeSpan Last)> _streaks = new(KeyBytes.Comparer);
 
     /// <summary>Changes the value of a key.</summary>
     /// <param name="key">The key.</param>
@@ -49,56 +49,56 @@ internal sealed class KeyUpdates<TKey>(GroupsContext context, Func<TKey, byte[]?
 
     private async Task RunAsync(TKey key, byte[] bytes)
     {
-        for (var round = new List<Update>(); TryFill(round, bytes);)
+        for (var batch = new List<Update>(); TryFill(batch, bytes);)
         {
             var start = context.Now;
-            var isWon = await TryExchangeAsync(key, round).ConfigureAwait(false);
-            var took = context.Now - start;
-            if (HasRunLong(bytes, isWon, start, took))
-                await new Signal(context.Scheduler, context.TimeProvider).WaitAsync(RoundsOfPause * took).ConfigureAwait(false);
+            var succeeded = await TryExchangeAsync(key, batch).ConfigureAwait(false);
+            var roundTrip = context.Now - start;
+            if (ShouldYield(bytes, succeeded, start, roundTrip))
+                await new Signal(context.Scheduler, context.TimeProvider).WaitAsync(PauseRoundTrips * roundTrip).ConfigureAwait(false);
         }
     }
 
     /// <summary>Adds newly queued updates to the batch. If none remain, removes the key's queue and returns false.</summary>
-    private bool TryFill(List<Update> round, byte[] key)
+    private bool TryFill(List<Update> batch, byte[] key)
     {
-        round.RemoveAll(static u => u.Done.IsCompleted || u.Token.IsCancellationRequested);
+        batch.RemoveAll(static u => u.Done.IsCompleted || u.Token.IsCancellationRequested);
         lock (_lock)
         {
-            round.AddRange(_waiting[key].Where(static u => !u.Token.IsCancellationRequested));
+            batch.AddRange(_waiting[key].Where(static u => !u.Token.IsCancellationRequested));
             _waiting[key].Clear();
-            return round.Count > 0 || !_waiting.Remove(key);
+            return batch.Count > 0 || !_waiting.Remove(key);
         }
     }
 
     /// <summary>Completes the updates, unless another write wins the race. Never throws.</summary>
-    private async ValueTask<bool> TryExchangeAsync(TKey key, List<Update> round)
+    private async ValueTask<bool> TryExchangeAsync(TKey key, List<Update> batch)
     {
         try
         {
             var old = read(key);
-            if (!await exchange(key, old, round.Aggregate(old, static (value, update) => update.Apply(value))).ConfigureAwait(false))
+            if (!await exchange(key, old, batch.Aggregate(old, static (value, update) => update.Apply(value))).ConfigureAwait(false))
                 return false;
-            round.ForEach(static update => update.Complete());
+            batch.ForEach(static update => update.Complete());
             return true;
         }
         catch (Exception e)
         {
-            round.ForEach(update => update.Done.TrySetException(e));
+            batch.ForEach(update => update.Done.TrySetException(e));
             return false;
         }
     }
 
-    private bool HasRunLong(byte[] key, bool isWon, TimeSpan start, TimeSpan took)
+    private bool ShouldYield(byte[] key, bool succeeded, TimeSpan start, TimeSpan roundTrip)
     {
         lock (_lock)
         {
-            var since = _runs.Remove(key, out var run) && start - run.Last < RoundsOfPause * took ? run.Since : start;
-            var isLong = isWon && start - since >= LongestRun;
-            if (_runs.Count == MaxRuns)
-                _runs.Clear();
-            if (isWon && !isLong)
-                _runs.Add(key, (since, start + took));
+            var since = _streaks.Remove(key, out var streak) && start - streak.Last < PauseRoundTrips * roundTrip ? streak.Since : start;
+            var isLong = succeeded && start - since >= MaxStreakDuration;
+            if (_streaks.Count == MaxStreaks)
+                _streaks.Clear();
+            if (succeeded && !isLong)
+                _streaks.Add(key, (since, start + roundTrip));
             return isLong;
         }
     }

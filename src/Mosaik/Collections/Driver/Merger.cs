@@ -3,7 +3,7 @@ using Mosaik.Collections.Protocol.Merging;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Calls;
-using Mosaik.Groups.Driver.Telling;
+using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
 
@@ -24,7 +24,7 @@ internal sealed class Merger(CollectionInstance instance, GroupsContext context,
     public void Start() => _tasks.Start(WatchGroupAsync);
 
     /// <summary>Waits for the background tasks, which stop with the group.</summary>
-    public ValueTask WhenEndedAsync() => _tasks.WhenEmptyAsync();
+    public ValueTask WhenStoppedAsync() => _tasks.WhenEmptyAsync();
 
     /// <summary>Drives a merge in the background until it finishes.</summary>
     public void Run(Merge merge)
@@ -40,7 +40,7 @@ internal sealed class Merger(CollectionInstance instance, GroupsContext context,
         {
             await group.When.Online().WaitAsync().ConfigureAwait(false);
             if (group.Bonds.Count == 0 && group.Options.Safety.Digest is null)
-                CollectionsLog.BeganAlone(logger, instance.StoreId);
+                CollectionsLog.BootstrappedAlone(logger, instance.StoreId);
             await GroupCondition.On(group.When.Status, static _ => false).WaitAsync().ConfigureAwait(false);
         }
         catch (MosaikException)
@@ -63,7 +63,7 @@ internal sealed class Merger(CollectionInstance instance, GroupsContext context,
             {
                 CollectionsLog.Merged(logger, instance.StoreId, report.Merged, report.ConflictCount);
                 if (!report.IsComplete)
-                    CollectionsLog.MergedInPart(logger, instance.StoreId);
+                    CollectionsLog.MergeIncomplete(logger, instance.StoreId);
                 instance.Metrics.Merged(report.Merged, report.ConflictCount);
                 Reports.Post(report);
             }
@@ -81,9 +81,9 @@ internal sealed class Merger(CollectionInstance instance, GroupsContext context,
         private int Rank => instance.Group.Bonds.Count(bond => bond.PeerId.CompareTo(context.LocalId) < 0);
 
         protected override Task<BatchOutcome> TrySubmit() =>
-            instance.Group.IsOnline && merge.Next(context.Now, Rank) is { Count: > 0 } commands ? ExecuteAsync(commands) : NotSubmitted;
+            instance.Group.IsOnline && merge.NextCommands(context.Now, Rank) is { Count: > 0 } commands ? ExecuteAsync(commands) : NotSubmitted;
 
-        protected override void OnEnded(BatchOutcome outcome)
+        protected override void OnBatchCompleted(BatchOutcome outcome)
         {
             if (outcome == BatchOutcome.TooLarge)
                 merge.Abandon();

@@ -1,6 +1,6 @@
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
-using Mosaik.Groups.Driver.Telling;
+using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
 using Mosaik.Waiting;

@@ -9,7 +9,7 @@ namespace Mosaik.Collections.Json;
 internal abstract class JsonForm
 {
     /// <summary>The converter for an unknown type.</summary>
-    public static JsonForm Opaque { get; } = new Unknown();
+    public static JsonForm Opaque { get; } = new OpaqueForm();
 
     /// <summary>Whether every value is a JSON string, so that people need not type or see its quotation marks.</summary>
     public virtual bool IsText => false;
@@ -22,10 +22,10 @@ internal abstract class JsonForm
     /// <param name="role">Its role in the layout.</param>
     /// <param name="recorded">The layout of the collection; null if it has none.</param>
     public static JsonForm Of(string typeName, string role, Layout? recorded) =>
-        typeName == DatumFormat.Json().WireName ? new Stored(JsonLayout.SchemaOf(recorded))
+        typeName == DatumFormat.Json().WireName ? new StoredJsonForm(JsonLayout.SchemaOf(recorded))
         : IsFormat(typeName) ? Opaque
-        : recorded?.FindRole(role) is { } described ? new Described(recorded, described.Type)
-        : NamedLayout.Of(typeName) is { } layout ? new Described(layout, layout.Roles[0].Type)
+        : recorded?.FindRole(role) is { } described ? new PostcardLayoutForm(recorded, described.Type)
+        : NamedLayout.Of(typeName) is { } layout ? new PostcardLayoutForm(layout, layout.Roles[0].Type)
         : Opaque;
 
     /// <summary>One line of JSON; null if <see cref="FromJson"/> could not restore the value from it.</summary>
@@ -47,7 +47,7 @@ internal abstract class JsonForm
 
     protected abstract string? Decode(ReadOnlyMemory<byte> bytes);
 
-    private sealed class Unknown : JsonForm
+    private sealed class OpaqueForm : JsonForm
     {
         public override byte[] FromJson(JsonElement json) =>
             throw new FormatException("the type has a custom format or no recorded layout, so its bytes must be given in Base64");
@@ -55,7 +55,7 @@ internal abstract class JsonForm
         protected override string? Decode(ReadOnlyMemory<byte> bytes) => null;
     }
 
-    private sealed class Stored(Layout? schema) : JsonForm
+    private sealed class StoredJsonForm(Layout? schema) : JsonForm
     {
         public override byte[] FromJson(JsonElement json)
         {
@@ -82,7 +82,7 @@ internal abstract class JsonForm
         }
     }
 
-    private sealed class Described(Layout layout, int type) : JsonForm
+    private sealed class PostcardLayoutForm(Layout layout, int type) : JsonForm
     {
         public override bool IsText => layout.Nodes[type] is var node && (node.IsEnum || JsonScalar.Of(node) is { IsText: true });
 

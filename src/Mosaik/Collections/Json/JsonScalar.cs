@@ -29,12 +29,12 @@ internal abstract class JsonScalar(bool isText)
         ["TimeSpan"] = new Parsed<TimeSpan>(static text => TimeSpan.Parse(text, CultureInfo.InvariantCulture), static time => time.ToString("c")),
         ["IPAddress"] = new Parsed<IPAddress>(IPAddress.Parse, static address => address.ToString()),
         ["IPEndPoint"] = new Parsed<IPEndPoint>(IPEndPoint.Parse, static address => address.ToString()),
-        ["char"] = new Checked<Rune>(),
-        ["timestamp"] = new Checked<DateTimeOffset>(),
-        ["DateOnly"] = new Checked<DateOnly>(),
-        ["TimeOnly"] = new Checked<TimeOnly>(),
-        ["Uri"] = new Checked<Uri>(),
-        ["Version"] = new Checked<Version>(),
+        ["char"] = new ValidatedString<Rune>(),
+        ["timestamp"] = new ValidatedString<DateTimeOffset>(),
+        ["DateOnly"] = new ValidatedString<DateOnly>(),
+        ["TimeOnly"] = new ValidatedString<TimeOnly>(),
+        ["Uri"] = new ValidatedString<Uri>(),
+        ["Version"] = new ValidatedString<Version>(),
         ["JSON"] = new Embedded(),
     }.ToFrozenDictionary(StringComparer.Ordinal);
 
@@ -81,7 +81,7 @@ internal abstract class JsonScalar(bool isText)
     /// A type that is encoded as a string. The text is validated but not normalized, because several .NET types share the encoding and
     /// preserve different details.
     /// </summary>
-    private sealed class Checked<T>() : JsonScalar(isText: true)
+    private sealed class ValidatedString<T>() : JsonScalar(isText: true)
     {
         public override bool TryDecode(ref PostcardReader reader, Utf8JsonWriter json)
         {

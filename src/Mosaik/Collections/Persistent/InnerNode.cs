@@ -14,13 +14,13 @@ internal sealed class InnerNode(object owner) : TreeNode(owner)
     public TreeNode Child(int at) => Unsafe.As<TreeNode>(this[at]); // the slots of an inner node hold only nodes
 
     /// <summary>Returns a child that this node's owner may modify, copying the child if it is shared.</summary>
-    public TreeNode OwnChild(int at)
+    public TreeNode MutableChild(int at)
     {
         var child = Child(at);
-        var own = child.For(Owner!); // an inner node always has an owner
-        if (own != child)
-            Set(at, Ranks[at], own);
-        return own;
+        var mutable = child.MutableFor(Owner!); // an inner node always has an owner
+        if (mutable != child)
+            Set(at, Ranks[at], mutable);
+        return mutable;
     }
 
     /// <summary>Returns the slot of the child that contains an item, and makes <paramref name="index"/> relative to that child.</summary>
@@ -38,14 +38,14 @@ internal sealed class InnerNode(object owner) : TreeNode(owner)
     public int CountBefore(int at)
     {
         var count = 0;
-        foreach (var below in ((ReadOnlySpan<int>)_counts)[..at])
-            count += below;
+        foreach (var childCount in ((ReadOnlySpan<int>)_counts)[..at])
+            count += childCount;
         return count;
     }
 
     public void Add(TreeNode child) => Insert(Length, child.Ranks[0], child);
 
-    public void Grow(int at, int count)
+    public void AdjustCount(int at, int count)
     {
         _counts[at] += count;
         _count += count;
@@ -63,22 +63,22 @@ internal sealed class InnerNode(object owner) : TreeNode(owner)
     public override TreeNode CreateEmpty(object owner) => new InnerNode(owner);
 
     /// <inheritdoc/>
-    public override void Open(int at, int length)
+    public override void InsertGap(int at, int length)
     {
         Span<int> counts = _counts;
         counts[at..Length].CopyTo(counts[(at + length)..]);
         counts.Slice(at, length).Clear();
-        base.Open(at, length);
+        base.InsertGap(at, length);
     }
 
     /// <inheritdoc/>
-    public override void Close(int at, int length)
+    public override void RemoveSlots(int at, int length)
     {
         Span<int> counts = _counts;
-        foreach (var gone in counts.Slice(at, length))
-            _count -= gone;
+        foreach (var removed in counts.Slice(at, length))
+            _count -= removed;
         counts[(at + length)..Length].CopyTo(counts[at..]);
-        base.Close(at, length);
+        base.RemoveSlots(at, length);
     }
 
     /// <inheritdoc/>

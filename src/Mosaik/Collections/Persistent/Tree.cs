@@ -56,7 +56,7 @@ internal readonly struct Tree<T>(TreeNode root)
     }
 
     /// <summary>Returns the index of the first item that has the rank and satisfies the predicate, or -1. This is a linear scan.</summary>
-    public int IndexOf(ulong rank, Func<T, bool> isIt)
+    public int IndexOf(ulong rank, Func<T, bool> predicate)
     {
         for (var start = 0; start < Count;)
         {
@@ -64,7 +64,7 @@ internal readonly struct Tree<T>(TreeNode root)
             var leaf = LeafOf(ref at);
             for (var slot = leaf.Ranks.IndexOf(rank); (uint)slot < (uint)leaf.Length; slot++)
             {
-                if (leaf.Ranks[slot] == rank && isIt(Unsafe.As<T>(leaf[slot]))) // leaves hold only items
+                if (leaf.Ranks[slot] == rank && predicate(Unsafe.As<T>(leaf[slot]))) // leaves hold only items
                     return start + slot;
             }
 

@@ -14,7 +14,7 @@ internal sealed class TreeBuilder<T>
     private readonly object _owner = new();
 
     // The rightmost node of every level above the leaves, lowest level first.
-    private readonly List<InnerNode> _edge = [];
+    private readonly List<InnerNode> _rightEdge = [];
     private TreeNode _leaf;
 
     public TreeBuilder() => _leaf = new TreeNode(_owner);
@@ -27,7 +27,7 @@ internal sealed class TreeBuilder<T>
     {
         if (_leaf.Length == TreeNode.Capacity)
         {
-            Close(_leaf, 0);
+            AddToParent(_leaf, 0);
             _leaf = new TreeNode(_owner);
         }
 
@@ -44,27 +44,27 @@ internal sealed class TreeBuilder<T>
         if (Count == 0)
             return default;
         var last = _leaf;
-        for (var level = 0; level < _edge.Count; level++)
+        for (var level = 0; level < _rightEdge.Count; level++)
         {
-            Close(last, level);
-            last = _edge[level];
+            AddToParent(last, level);
+            last = _rightEdge[level];
         }
 
         return new Tree<T>(last);
     }
 
-    private void Close(TreeNode node, int level)
+    private void AddToParent(TreeNode node, int level)
     {
-        if (level == _edge.Count)
+        if (level == _rightEdge.Count)
         {
-            _edge.Add(new InnerNode(_owner));
+            _rightEdge.Add(new InnerNode(_owner));
         }
-        else if (_edge[level].Length == TreeNode.Capacity)
+        else if (_rightEdge[level].Length == TreeNode.Capacity)
         {
-            Close(_edge[level], level + 1);
-            _edge[level] = new InnerNode(_owner);
+            AddToParent(_rightEdge[level], level + 1);
+            _rightEdge[level] = new InnerNode(_owner);
         }
 
-        _edge[level].Add(node);
+        _rightEdge[level].Add(node);
     }
 }

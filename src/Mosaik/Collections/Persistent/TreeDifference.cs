@@ -16,25 +16,25 @@ internal static class TreeDifference
     public static IEnumerable<TreeChange<T>> Enumerate<T>(Tree<T> before, Tree<T> after, Comparison<T> order)
         where T : class
     {
-        var (old, now) = (new TreeWalk<T>(before), new TreeWalk<T>(after));
-        while (!old.IsAtEnd || !now.IsAtEnd)
+        var (old, current) = (new TreeWalk<T>(before), new TreeWalk<T>(after));
+        while (!old.IsAtEnd || !current.IsAtEnd)
         {
-            if (!old.IsAtEnd && !now.IsAtEnd && ReferenceEquals(old.Head, now.Head))
+            if (!old.IsAtEnd && !current.IsAtEnd && ReferenceEquals(old.Head, current.Head))
             {
                 old.Skip();
-                now.Skip();
+                current.Skip();
                 continue;
             }
 
-            var place = Compare(old, now, order);
-            if (place == 0 && old.Height != now.Height)
-                place = old.Height > now.Height ? -1 : 1; // the taller subtree may contain the shorter one
-            if (place <= 0 && old.Height > 0)
-                Open(ref old, ref now, place);
-            else if (place >= 0 && now.Height > 0)
-                now.Open();
+            var comparison = Compare(old, current, order);
+            if (comparison == 0 && old.Height != current.Height)
+                comparison = old.Height > current.Height ? -1 : 1; // the taller subtree may contain the shorter one
+            if (comparison <= 0 && old.Height > 0)
+                Descend(ref old, ref current, comparison);
+            else if (comparison >= 0 && current.Height > 0)
+                current.Descend();
             else
-                yield return Take(ref old, ref now, place);
+                yield return TakeChange(ref old, ref current, comparison);
         }
     }
 
@@ -47,55 +47,55 @@ internal static class TreeDifference
         where T : class
     {
         var position = 0;
-        var (old, now) = (new TreeWalk<T>(before), new TreeWalk<T>(after));
-        while (!old.IsAtEnd && !now.IsAtEnd)
+        var (old, current) = (new TreeWalk<T>(before), new TreeWalk<T>(after));
+        while (!old.IsAtEnd && !current.IsAtEnd)
         {
-            var (high, low) = (old.Height, now.Height);
-            if (ReferenceEquals(old.Head, now.Head) || (high == 0 && low == 0 && isEqual(old.First, now.First)))
+            var (oldHeight, newHeight) = (old.Height, current.Height);
+            if (ReferenceEquals(old.Head, current.Head) || (oldHeight == 0 && newHeight == 0 && isEqual(old.First, current.First)))
             {
                 position += old.Count;
                 old.Skip();
-                now.Skip();
+                current.Skip();
                 continue;
             }
 
-            if (high == 0 && low == 0)
+            if (oldHeight == 0 && newHeight == 0)
                 return position;
-            if (high >= low)
-                old.Open();
-            if (low >= high)
-                now.Open();
+            if (oldHeight >= newHeight)
+                old.Descend();
+            if (newHeight >= oldHeight)
+                current.Descend();
         }
 
-        return old.IsAtEnd && now.IsAtEnd ? null : position;
+        return old.IsAtEnd && current.IsAtEnd ? null : position;
     }
 
-    private static int Compare<T>(in TreeWalk<T> old, in TreeWalk<T> now, Comparison<T> order)
+    private static int Compare<T>(in TreeWalk<T> old, in TreeWalk<T> current, Comparison<T> order)
         where T : class
     {
-        if (old.IsAtEnd || now.IsAtEnd)
+        if (old.IsAtEnd || current.IsAtEnd)
             return old.IsAtEnd ? 1 : -1;
-        var place = old.Rank.CompareTo(now.Rank);
-        return place != 0 ? place : order(old.First, now.First);
+        var comparison = old.Rank.CompareTo(current.Rank);
+        return comparison != 0 ? comparison : order(old.First, current.First);
     }
 
     // Descend into subtrees of equal height and equal first item together, so that the walks stay aligned.
-    private static void Open<T>(ref TreeWalk<T> old, ref TreeWalk<T> now, int place)
+    private static void Descend<T>(ref TreeWalk<T> old, ref TreeWalk<T> current, int comparison)
         where T : class
     {
-        old.Open();
-        if (place == 0)
-            now.Open();
+        old.Descend();
+        if (comparison == 0)
+            current.Descend();
     }
 
-    private static TreeChange<T> Take<T>(ref TreeWalk<T> old, ref TreeWalk<T> now, int place)
+    private static TreeChange<T> TakeChange<T>(ref TreeWalk<T> old, ref TreeWalk<T> current, int comparison)
         where T : class
     {
-        var change = new TreeChange<T>(place <= 0 ? old.First : null, place >= 0 ? now.First : null);
-        if (place <= 0)
+        var change = new TreeChange<T>(comparison <= 0 ? old.First : null, comparison >= 0 ? current.First : null);
+        if (comparison <= 0)
             old.Skip();
-        if (place >= 0)
-            now.Skip();
+        if (comparison >= 0)
+            current.Skip();
         return change;
     }
 }

@@ -12,13 +12,13 @@ internal sealed partial class TreeEditor<T>
         ArgumentOutOfRangeException.ThrowIfGreaterThan(length, Count - start);
         if (length == 0)
             return;
-        var (left, rest) = Split(new Tree<T>(Counted()), start);
+        var (left, rest) = Split(new Tree<T>(FlushCounts()), start);
         var (_, right) = Split(rest, length);
         Reset(Join(left, right));
     }
 
     /// <summary>Appends the items of another tree.</summary>
-    public void AddRange(Tree<T> tree) => Reset(Join(new Tree<T>(Counted()), tree));
+    public void AddRange(Tree<T> tree) => Reset(Join(new Tree<T>(FlushCounts()), tree));
 
     /// <summary>Splits a tree before <paramref name="index"/>.</summary>
     private (Tree<T> Left, Tree<T> Right) Split(Tree<T> tree, int index)
@@ -28,7 +28,7 @@ internal sealed partial class TreeEditor<T>
         if (index == tree.Count)
             return (tree, default);
         var (left, right) = SplitNode(tree.Root, index);
-        return (new Tree<T>(Trimmed(left)), new Tree<T>(Trimmed(right)));
+        return (new Tree<T>(CollapseRoot(left)), new Tree<T>(CollapseRoot(right)));
     }
 
     private Tree<T> Join(Tree<T> left, Tree<T> right)
@@ -40,11 +40,11 @@ internal sealed partial class TreeEditor<T>
         var (a, b) = (left.Root, right.Root);
         var difference = HeightOf(a) - HeightOf(b);
         for (; difference > 0; difference--)
-            b = Above(b);
+            b = CreateParent(b);
         for (; difference < 0; difference++)
-            a = Above(a);
+            a = CreateParent(a);
         var (one, other) = JoinNodes(a, b);
-        return new Tree<T>(Trimmed(other is null ? one : Above(one, other)));
+        return new Tree<T>(CollapseRoot(other is null ? one : CreateParent(one, other)));
     }
 
     private static int HeightOf(TreeNode node)
@@ -55,7 +55,7 @@ internal sealed partial class TreeEditor<T>
         return height;
     }
 
-    private InnerNode Above(params ReadOnlySpan<TreeNode> children)
+    private InnerNode CreateParent(params ReadOnlySpan<TreeNode> children)
     {
         var node = new InnerNode(_owner);
         foreach (var child in children)
@@ -84,9 +84,9 @@ internal sealed partial class TreeEditor<T>
             return (left, right);
         }
 
-        var (before, behind) = SplitNode(inner.Child(at), index);
-        ((InnerNode)left).Add(before);
-        ((InnerNode)right).Add(behind);
+        var (first, second) = SplitNode(inner.Child(at), index);
+        ((InnerNode)left).Add(first);
+        ((InnerNode)right).Add(second);
         right.InsertFrom(1, node, at + 1, node.Length - at - 1);
         return (left, right);
     }
@@ -109,7 +109,7 @@ internal sealed partial class TreeEditor<T>
             children.Add(other);
         for (var i = 1; i < b.Length; i++)
             children.Add(b.Child(i));
-        if (other is null && one.Length < TreeNode.Least && children.Count > 1)
+        if (other is null && one.Length < TreeNode.MinLength && children.Count > 1)
         {
             var at = seam > 0 ? seam - 1 : seam;
             (children[at], other) = JoinNodes(children[at], children[at + 1]);
@@ -121,29 +121,29 @@ internal sealed partial class TreeEditor<T>
 
         var all = CollectionsMarshal.AsSpan(children);
         if (all.Length <= TreeNode.Capacity)
-            return (Above(all), null);
-        return (Above(all[..(all.Length / 2)]), Above(all[(all.Length / 2)..]));
+            return (CreateParent(all), null);
+        return (CreateParent(all[..(all.Length / 2)]), CreateParent(all[(all.Length / 2)..]));
     }
 
     private (TreeNode One, TreeNode? Other) JoinLeaves(TreeNode left, TreeNode right)
     {
         var total = left.Length + right.Length;
-        if (total > TreeNode.Capacity && left.Length >= TreeNode.Least && right.Length >= TreeNode.Least)
+        if (total > TreeNode.Capacity && left.Length >= TreeNode.MinLength && right.Length >= TreeNode.MinLength)
             return (left, right);
-        var both = new TreeNode(_owner);
+        var first = new TreeNode(_owner);
         if (total <= TreeNode.Capacity)
         {
-            both.InsertFrom(0, left, 0, left.Length);
-            both.InsertFrom(left.Length, right, 0, right.Length);
-            return (both, null);
+            first.InsertFrom(0, left, 0, left.Length);
+            first.InsertFrom(left.Length, right, 0, right.Length);
+            return (first, null);
         }
 
-        var (half, behind) = (total / 2, new TreeNode(_owner));
+        var (half, second) = (total / 2, new TreeNode(_owner));
         var fromLeft = Math.Min(half, left.Length);
-        both.InsertFrom(0, left, 0, fromLeft);
-        both.InsertFrom(fromLeft, right, 0, half - fromLeft);
-        behind.InsertFrom(0, left, fromLeft, left.Length - fromLeft);
-        behind.InsertFrom(left.Length - fromLeft, right, half - fromLeft, right.Length - half + fromLeft);
-        return (both, behind);
+        first.InsertFrom(0, left, 0, fromLeft);
+        first.InsertFrom(fromLeft, right, 0, half - fromLeft);
+        second.InsertFrom(0, left, fromLeft, left.Length - fromLeft);
+        second.InsertFrom(left.Length - fromLeft, right, half - fromLeft, right.Length - half + fromLeft);
+        return (first, second);
     }
 }

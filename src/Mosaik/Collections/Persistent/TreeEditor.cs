@@ -18,28 +18,28 @@ internal sealed partial class TreeEditor<T>
     private object _owner = new();
 
     // Fast path for appends: the last leaf, and the number of its items that its ancestors' counts do not include yet.
-    private TreeNode? _end;
+    private TreeNode? _lastLeaf;
     private int _uncounted;
 
     public int Count => _root.Count + _uncounted;
 
     /// <summary>A view of the tree that is valid until the next change.</summary>
-    public Tree<T> Current => new(Counted());
+    public Tree<T> Current => new(FlushCounts());
 
     public T this[int index] => Current[index];
 
     /// <summary>Returns an immutable version that later changes do not affect.</summary>
     public Tree<T> Freeze()
     {
-        var root = Counted();
-        _end = null;
+        var root = FlushCounts();
+        _lastLeaf = null;
         if (ReferenceEquals(root.Owner, _owner))
             _owner = new object();
         return new Tree<T>(root);
     }
 
     /// <summary>Replaces the content with <paramref name="tree"/>.</summary>
-    public void Reset(Tree<T> tree) => (_root, _end, _uncounted) = (tree.Root, null, 0);
+    public void Reset(Tree<T> tree) => (_root, _lastLeaf, _uncounted) = (tree.Root, null, 0);
 
     public void Clear() => Reset(default);
 
@@ -52,20 +52,20 @@ internal sealed partial class TreeEditor<T>
         where TProbe : struct, ITreeProbe<T>, allows ref struct
     {
         path = default;
-        var leaf = TreeSearch<T>.Find(Counted(), in probe, ref path, out var at, out var isFound);
+        var leaf = TreeSearch<T>.Find(FlushCounts(), in probe, ref path, out var at, out var isFound);
         item = isFound ? Unsafe.As<T>(leaf[at]) : null; // leaves hold only items
         return isFound;
     }
 
     /// <summary>Returns the index of the matching item, or the index at which it would be inserted.</summary>
     public int PositionOf<TProbe>(scoped in TProbe probe)
-        where TProbe : struct, ITreeProbe<T>, allows ref struct => new Tree<T>(Counted()).PositionOf(in probe, out _);
+        where TProbe : struct, ITreeProbe<T>, allows ref struct => new Tree<T>(FlushCounts()).PositionOf(in probe, out _);
 
     /// <summary>Returns the path to an index, which may equal <see cref="Count"/>.</summary>
     public TreePath PathOf(int index)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan((uint)index, (uint)Count, nameof(index));
-        var (path, level, node) = (default(TreePath), 0, Counted());
+        var (path, level, node) = (default(TreePath), 0, FlushCounts());
         for (; node is InnerNode inner; node = inner.Child(path[level++]))
             path[level] = inner.Seek(ref index);
         path[level] = index;
@@ -75,9 +75,9 @@ internal sealed partial class TreeEditor<T>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public void Add(ulong rank, T item)
     {
-        if (_end is { Length: < TreeNode.Capacity } end)
+        if (_lastLeaf is { Length: < TreeNode.Capacity } lastLeaf)
         {
-            end.Append(rank, item);
+            lastLeaf.Append(rank, item);
             _uncounted++;
             return;
         }
@@ -86,7 +86,7 @@ internal sealed partial class TreeEditor<T>
         var node = _root;
         while (node is InnerNode inner)
             node = inner.Child(inner.Length - 1);
-        _end = node == _root ? null : node; // a root leaf has no ancestor counts to defer
+        _lastLeaf = node == _root ? null : node; // a root leaf has no ancestor counts to defer
     }
 
     /// <summary>Inserts an item at an index, which may equal <see cref="Count"/>.</summary>
@@ -101,30 +101,30 @@ internal sealed partial class TreeEditor<T>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public void Insert(in TreePath path, ulong rank, T item)
     {
-        var root = Own();
+        var root = MutableRoot();
         var (leaf, at) = LeafOf(root, path);
         if (at > 0 && leaf.Length < TreeNode.Capacity)
         {
             // Only the counts of the ancestors change.
-            OwnLeaf(root, path).Insert(at, rank, item);
+            PrepareLeafForInsert(root, path).Insert(at, rank, item);
             return;
         }
 
         if (Insert(root, path, 0, rank, item, isFirst: true, isLast: true) is not { } right)
             return;
-        var above = new InnerNode(_owner);
-        above.Add(root);
-        above.Add(right);
-        _root = above;
+        var parent = new InnerNode(_owner);
+        parent.Add(root);
+        parent.Add(right);
+        _root = parent;
     }
 
-    public void Replace(in TreePath path, ulong rank, T item) => Replace(Own(), path, 0, rank, item);
+    public void Replace(in TreePath path, ulong rank, T item) => Replace(MutableRoot(), path, 0, rank, item);
 
     public void Remove(in TreePath path)
     {
-        var root = Own();
+        var root = MutableRoot();
         Remove(root, path, 0);
-        _root = Trimmed(root);
+        _root = CollapseRoot(root);
     }
 
     private static (TreeNode Leaf, int At) LeafOf(TreeNode node, in TreePath path)
@@ -137,34 +137,34 @@ internal sealed partial class TreeEditor<T>
 
     /// <summary>Makes the nodes on a path mutable, increments their counts, and returns the leaf.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    private static TreeNode OwnLeaf(TreeNode node, in TreePath path)
+    private static TreeNode PrepareLeafForInsert(TreeNode node, in TreePath path)
     {
         for (var level = 0; node is InnerNode inner; level++)
         {
-            inner.Grow(path[level], 1);
-            node = inner.OwnChild(path[level]);
+            inner.AdjustCount(path[level], 1);
+            node = inner.MutableChild(path[level]);
         }
 
         return node;
     }
 
-    private TreeNode Own()
+    private TreeNode MutableRoot()
     {
-        var root = Counted();
-        _end = null;
-        return _root = root.For(_owner);
+        var root = FlushCounts();
+        _lastLeaf = null;
+        return _root = root.MutableFor(_owner);
     }
 
     /// <summary>Adds the deferred appends to the ancestors' counts, and returns the root.</summary>
-    private TreeNode Counted()
+    private TreeNode FlushCounts()
     {
         for (var node = _root; _uncounted > 0 && node is InnerNode inner; node = inner.Child(inner.Length - 1))
-            inner.Grow(inner.Length - 1, _uncounted);
+            inner.AdjustCount(inner.Length - 1, _uncounted);
         _uncounted = 0;
         return _root;
     }
 
-    private static TreeNode Trimmed(TreeNode root)
+    private static TreeNode CollapseRoot(TreeNode root)
     {
         while (root is InnerNode { Length: 1 } inner)
             root = inner.Child(0);
@@ -177,7 +177,7 @@ internal sealed partial class TreeEditor<T>
         var at = path[level];
         if (node is InnerNode inner)
         {
-            Replace(inner.OwnChild(at), path, level + 1, rank, item);
+            Replace(inner.MutableChild(at), path, level + 1, rank, item);
             inner.Refresh(at);
         }
         else
@@ -192,15 +192,15 @@ internal sealed partial class TreeEditor<T>
     {
         var at = path[level];
         if (node is not InnerNode inner)
-            return Fill(node, at, rank, item, isFirst, isLast);
+            return InsertOrSplit(node, at, rank, item, isFirst, isLast);
         isLast &= at == inner.Length - 1;
-        var right = Insert(inner.OwnChild(at), path, level + 1, rank, item, isFirst && at == 0, isLast);
+        var right = Insert(inner.MutableChild(at), path, level + 1, rank, item, isFirst && at == 0, isLast);
         inner.Refresh(at);
-        return right is null ? null : Fill(inner, at + 1, right.Ranks[0], right, isFirst: false, isLast);
+        return right is null ? null : InsertOrSplit(inner, at + 1, right.Ranks[0], right, isFirst: false, isLast);
     }
 
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    private TreeNode? Fill(TreeNode node, int at, ulong rank, object slot, bool isFirst, bool isLast)
+    private TreeNode? InsertOrSplit(TreeNode node, int at, ulong rank, object slot, bool isFirst, bool isLast)
     {
         if (node.Length < TreeNode.Capacity)
         {
@@ -209,14 +209,14 @@ internal sealed partial class TreeEditor<T>
         }
 
         // At the edges, keep the existing items together, because further appends or prepends will not reach their node.
-        var kept = TreeNode.Least;
+        var kept = TreeNode.MinLength;
         if (isLast && at == TreeNode.Capacity)
             kept = TreeNode.Capacity;
         else if (isFirst && at == 0)
             kept = 0;
         var right = node.CreateEmpty(_owner);
         right.InsertFrom(0, node, kept, TreeNode.Capacity - kept);
-        node.Close(kept, TreeNode.Capacity - kept);
+        node.RemoveSlots(kept, TreeNode.Capacity - kept);
         if (at > kept || kept == TreeNode.Capacity)
             right.Insert(at - kept, rank, slot);
         else
@@ -229,14 +229,14 @@ internal sealed partial class TreeEditor<T>
         var at = path[level];
         if (node is not InnerNode inner)
         {
-            node.Close(at, 1);
+            node.RemoveSlots(at, 1);
             return;
         }
 
-        var child = inner.OwnChild(at);
+        var child = inner.MutableChild(at);
         Remove(child, path, level + 1);
         inner.Refresh(at);
-        if (child.Length < TreeNode.Least)
+        if (child.Length < TreeNode.MinLength)
             Balance(inner, at);
     }
 
@@ -246,33 +246,33 @@ internal sealed partial class TreeEditor<T>
         if (node.Length == 1)
         {
             if (node.Child(0).Length == 0)
-                node.Close(0, 1);
+                node.RemoveSlots(0, 1);
             return;
         }
 
         var left = at > 0 ? at - 1 : at;
-        var (first, second) = (node.OwnChild(left), node.Child(left + 1));
+        var (first, second) = (node.MutableChild(left), node.Child(left + 1));
         var total = first.Length + second.Length;
         if (total <= TreeNode.Capacity)
         {
             first.InsertFrom(first.Length, second, 0, second.Length);
             node.Refresh(left);
-            node.Close(left + 1, 1);
+            node.RemoveSlots(left + 1, 1);
             return;
         }
 
-        second = node.OwnChild(left + 1);
+        second = node.MutableChild(left + 1);
         var half = total / 2;
         if (first.Length > half)
         {
             second.InsertFrom(0, first, half, first.Length - half);
-            first.Close(half, first.Length - half);
+            first.RemoveSlots(half, first.Length - half);
         }
         else
         {
             var moved = half - first.Length;
             first.InsertFrom(first.Length, second, 0, moved);
-            second.Close(0, moved);
+            second.RemoveSlots(0, moved);
         }
 
         node.Refresh(left);

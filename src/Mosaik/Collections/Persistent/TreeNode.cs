@@ -13,7 +13,7 @@ internal class TreeNode(object? owner)
     public const int Capacity = 16;
 
     /// <summary>The minimum number of used slots, except at the edges of the tree.</summary>
-    public const int Least = Capacity / 2;
+    public const int MinLength = Capacity / 2;
 
     /// <summary>The root of the empty tree. It has no owner, so it is never modified.</summary>
     public static readonly TreeNode Empty = new(null);
@@ -49,7 +49,7 @@ internal class TreeNode(object? owner)
     public virtual TreeNode CreateEmpty(object owner) => new(owner);
 
     /// <summary>Returns this node if <paramref name="owner"/> owns it, or else a copy that it owns.</summary>
-    public TreeNode For(object owner)
+    public TreeNode MutableFor(object owner)
     {
         if (ReferenceEquals(Owner, owner))
             return this;
@@ -78,13 +78,13 @@ internal class TreeNode(object? owner)
 
     public void Insert(int at, ulong rank, object slot)
     {
-        Open(at, 1);
+        InsertGap(at, 1);
         Set(at, rank, slot);
         OnSet(at);
     }
 
     /// <summary>Shifts slots to the right to open a gap at <paramref name="at"/>.</summary>
-    public virtual void Open(int at, int length)
+    public virtual void InsertGap(int at, int length)
     {
         Span<ulong> ranks = _ranks;
         Span<object?> slots = _slots;
@@ -93,7 +93,7 @@ internal class TreeNode(object? owner)
         Length += length;
     }
 
-    public virtual void Close(int at, int length)
+    public virtual void RemoveSlots(int at, int length)
     {
         Span<ulong> ranks = _ranks;
         Span<object?> slots = _slots;
@@ -106,7 +106,7 @@ internal class TreeNode(object? owner)
     /// <summary>Inserts copies of slots from another node of the same kind.</summary>
     public virtual void InsertFrom(int at, TreeNode source, int start, int length)
     {
-        Open(at, length);
+        InsertGap(at, length);
         source.Ranks.Slice(start, length).CopyTo(((Span<ulong>)_ranks)[at..]);
         source.Slots.Slice(start, length).CopyTo(((Span<object?>)_slots)[at..]);
     }

@@ -19,14 +19,14 @@ internal readonly struct TreeRange<T>(Tree<T> tree, int start, int length, int s
         private readonly int _step;
         private TreeNode _leaf = TreeNode.Empty;
         private int _next;
-        private int _left;
+        private int _remaining;
         private int _at;
 
         public Enumerator(Tree<T> tree, int start, int length, int step)
         {
             (_tree, _next, _step) = (tree, start, step);
             var available = step > 0 ? tree.Count - start : start + 1;
-            _left = Math.Max(0, Math.Min(length, available));
+            _remaining = Math.Max(0, Math.Min(length, available));
             _at = -1;
         }
 
@@ -34,9 +34,9 @@ internal readonly struct TreeRange<T>(Tree<T> tree, int start, int length, int s
 
         public bool MoveNext()
         {
-            if (_left == 0)
+            if (_remaining == 0)
                 return false;
-            _left--;
+            _remaining--;
             _at += _step;
             if ((uint)_at >= (uint)_leaf.Length)
             {

@@ -20,20 +20,20 @@ internal static class TreeSearch<T>
         var level = 0;
         while (node is InnerNode inner)
         {
-            at = Position(inner, in probe, out isFound);
+            at = LowerBound(inner, in probe, out isFound);
             if (!isFound && at > 0)
                 at--; // the key precedes that child's first item, so it belongs to the previous child
             path[level++] = at;
             node = inner.Child(at);
         }
 
-        at = Position(node, in probe, out isFound);
+        at = LowerBound(node, in probe, out isFound);
         path[level] = at;
         return node;
     }
 
     /// <summary>Returns the first slot whose first item is not less than the search key.</summary>
-    private static int Position<TProbe>(TreeNode node, scoped in TProbe probe, out bool isFound)
+    private static int LowerBound<TProbe>(TreeNode node, scoped in TProbe probe, out bool isFound)
         where TProbe : struct, ITreeProbe<T>, allows ref struct
     {
         isFound = false;
@@ -45,7 +45,7 @@ internal static class TreeSearch<T>
         while (at < end)
         {
             var middle = (at + end) / 2;
-            var order = probe.CompareTo(First(node, middle));
+            var order = probe.CompareTo(FirstItem(node, middle));
             if (order == 0)
             {
                 isFound = true;
@@ -61,7 +61,7 @@ internal static class TreeSearch<T>
         return at;
     }
 
-    private static T First(TreeNode node, int at)
+    private static T FirstItem(TreeNode node, int at)
     {
         while (node is InnerNode inner)
             (node, at) = (inner.Child(at), 0);

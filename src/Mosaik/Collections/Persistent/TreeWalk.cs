@@ -45,7 +45,7 @@ internal struct TreeWalk<T>
     }
 
     /// <summary>Moves to the first child of the head.</summary>
-    public void Open()
+    public void Descend()
     {
         _path.Push((Unsafe.As<TreeNode>(Head), 0)); // called for nodes only
         Height--;
@@ -54,11 +54,11 @@ internal struct TreeWalk<T>
     /// <summary>Moves past the head.</summary>
     public void Skip()
     {
-        while (_path.TryPop(out var part))
+        while (_path.TryPop(out var frame))
         {
-            if (part.At + 1 < part.Node.Length)
+            if (frame.At + 1 < frame.Node.Length)
             {
-                _path.Push((part.Node, part.At + 1));
+                _path.Push((frame.Node, frame.At + 1));
                 return;
             }
 

@@ -53,7 +53,7 @@ internal sealed class ByteOrders : TypeShapeVisitor, ITypeShapeFunc
         new ByteOrder<Tag>(static (ref w, v) => w.WriteRaw(v.AsSpan())),
     }.ToDictionary(static order => order.GetType().GetGenericArguments()[0]);
 
-    private readonly HashSet<Type> _open = [];
+    private readonly HashSet<Type> _visiting = [];
 
     /// <summary>Returns the encoding of a type.</summary>
     /// <typeparam name="T">The type.</typeparam>
@@ -68,10 +68,10 @@ internal sealed class ByteOrders : TypeShapeVisitor, ITypeShapeFunc
     public override object? VisitOptional<TOptional, TElement>(
         IOptionalTypeShape<TOptional, TElement> optionalShape, object? state = null)
     {
-        var (element, open) = (Of(optionalShape.ElementType), optionalShape.GetDeconstructor());
+        var (element, deconstruct) = (Of(optionalShape.ElementType), optionalShape.GetDeconstructor());
         return new ByteOrder<TOptional>((ref w, v) =>
         {
-            var isSome = open(v, out var value);
+            var isSome = deconstruct(v, out var value);
             w.WriteByte(isSome ? Some : None);
             if (isSome)
                 element.Write(ref w, value!); // isSome is true
@@ -100,11 +100,11 @@ internal sealed class ByteOrders : TypeShapeVisitor, ITypeShapeFunc
         IEnumerableTypeShape<TEnumerable, TElement> enumerableShape, object? state = null)
     {
         if (enumerableShape.IsSetType && enumerableShape.SupportedComparer != CollectionComparerOptions.Comparer)
-            throw Refuse(typeof(TEnumerable), "the order of its elements is not defined");
-        var (element, walk) = (Of(enumerableShape.ElementType), enumerableShape.GetGetEnumerable());
+            throw Unsupported(typeof(TEnumerable), "the order of its elements is not defined");
+        var (element, enumerate) = (Of(enumerableShape.ElementType), enumerableShape.GetGetEnumerable());
         return new ByteOrder<TEnumerable>((ref w, v) =>
         {
-            foreach (var item in walk(v))
+            foreach (var item in enumerate(v))
             {
                 w.WriteByte(Some);
                 element.Write(ref w, item);
@@ -122,7 +122,7 @@ internal sealed class ByteOrders : TypeShapeVisitor, ITypeShapeFunc
         var members = hasConverter ? objectShape.Properties.Where(static p => p.HasGetter) : PostcardSerializer.MembersOf(objectShape);
         var fields = members.Select(p => (OrderWriter<T>)p.Accept(this)!).ToArray(); // VisitProperty never returns null
         if (fields.Length == 0)
-            throw Refuse(typeof(T), "it has no serialized fields or properties to order by");
+            throw Unsupported(typeof(T), "it has no serialized fields or properties to order by");
         return new ByteOrder<T>((ref w, v) =>
         {
             foreach (var field in fields)
@@ -148,13 +148,13 @@ internal sealed class ByteOrders : TypeShapeVisitor, ITypeShapeFunc
     /// <inheritdoc/>
     public override object? VisitDictionary<TDictionary, TKey, TValue>(
         IDictionaryTypeShape<TDictionary, TKey, TValue> dictionaryShape, object? state = null) =>
-        throw Refuse(typeof(TDictionary), "dictionaries cannot be ordered");
+        throw Unsupported(typeof(TDictionary), "dictionaries cannot be ordered");
 
     /// <inheritdoc/>
     public override object? VisitUnion<TUnion>(IUnionTypeShape<TUnion> unionShape, object? state = null) =>
-        throw Refuse(typeof(TUnion), "unions cannot be ordered");
+        throw Unsupported(typeof(TUnion), "unions cannot be ordered");
 
-    private static NotSupportedException Refuse(Type type, string reason) =>
+    private static NotSupportedException Unsupported(Type type, string reason) =>
         new($"{type} cannot be a priority: {reason}. Use an integer, a string, or a record of those.");
 
     private static void Write(ref PostcardWriter writer, ulong value) =>
@@ -180,11 +180,11 @@ internal sealed class ByteOrders : TypeShapeVisitor, ITypeShapeFunc
         if (Simple.TryGetValue(typeof(T), out var simple))
             return (ByteOrder<T>)simple; // the dictionary is keyed by T
         if (typeof(T) == typeof(float) || typeof(T) == typeof(double))
-            throw Refuse(typeof(T), "floating-point numbers are not ordered the same way on all nodes");
-        if (!_open.Add(typeof(T)))
-            throw Refuse(typeof(T), "the type is recursive");
+            throw Unsupported(typeof(T), "floating-point numbers are not ordered the same way on all nodes");
+        if (!_visiting.Add(typeof(T)))
+            throw Unsupported(typeof(T), "the type is recursive");
         var order = (ByteOrder<T>)shape.Accept(this)!; // no Visit method returns null
-        _open.Remove(typeof(T));
+        _visiting.Remove(typeof(T));
         return order;
     }
 }

@@ -36,12 +36,12 @@ internal abstract partial class CollectionCore
         }
 
         var probe = new KeyProbe(key.KeyBytes);
-        var isThere = Items.TryFind(in probe, out var path, out _);
-        if (item is not null && isThere)
+        var isFound = Items.TryFind(in probe, out var path, out _);
+        if (item is not null && isFound)
             Items.Replace(path, probe.Rank, item);
         else if (item is not null)
             Items.Insert(path, probe.Rank, item);
-        else if (isThere)
+        else if (isFound)
             Items.Remove(path);
     }
 

@@ -29,7 +29,7 @@ internal abstract partial class CollectionCore
     /// <summary>
     /// Whether the last command's condition held: the expected value matched, the key to remove existed, or the element could be added.
     /// </summary>
-    public bool IsDone { get; private set; }
+    public bool LastCommandSucceeded { get; private set; }
 
     /// <summary>Applies a command.</summary>
     /// <param name="command">The command. Stored items may retain its memory.</param>
@@ -39,16 +39,16 @@ internal abstract partial class CollectionCore
     {
         var reader = new CommandReader(command);
         var request = Run(ref reader);
-        IsDone = !reader.HasMissed;
-        return reader.IsGood ? request : throw new InvalidDataException($"A command of {command.Length} bytes is malformed.");
+        LastCommandSucceeded = !reader.HasFailedCondition;
+        return reader.IsValid ? request : throw new InvalidDataException($"A command of {command.Length} bytes is malformed.");
     }
 
     /// <summary>Whether the bytes are a valid command for this kind of collection. Trailing bytes are ignored.</summary>
     public bool IsWellFormed(ReadOnlySpan<byte> command)
     {
-        var reader = new CommandReader(command, isCheck: true);
+        var reader = new CommandReader(command, validateOnly: true);
         Run(ref reader);
-        return reader.IsGood;
+        return reader.IsValid;
     }
 
     public byte[] Encode(SnapshotRequest request) => CommandWriter.Encode(SnapshotVariant, request, static (ref w, r) => w.Request(r));
@@ -66,7 +66,7 @@ internal abstract partial class CollectionCore
     {
         var (start, parts) = (reader.Position, PackedParts);
         rank = reader.Parts(Keys, parts, out var first, out var second);
-        return reader.IsGood ? reader.Item(start, parts, first, second) : null;
+        return reader.IsValid ? reader.Item(start, parts, first, second) : null;
     }
 
     /// <summary>Reads the item of a collection that holds at most one value, and therefore needs no rank.</summary>
@@ -75,7 +75,7 @@ internal abstract partial class CollectionCore
         rank = 0;
         var start = reader.Position;
         var value = reader.Value();
-        return reader.IsGood ? reader.Item(start, 1, value) : null;
+        return reader.IsValid ? reader.Item(start, 1, value) : null;
     }
 
     /// <summary>Parses and applies the command with the tag <paramref name="variant"/>.</summary>

@@ -48,10 +48,10 @@ internal sealed record CollectionKind(string Name, string Prefix, string Machine
     public UniqueId SignatureOf(StoreId store, IEnumerable<string> types, ulong? capacity)
     {
         var id = types.Aggregate(UniqueId.From(Prefix).Derive(store), static (id, type) => id.Derive(type));
-        if (capacity is not { } most)
+        if (capacity is not { } limit)
             return id;
         Span<byte> number = stackalloc byte[sizeof(ulong)];
-        BinaryPrimitives.WriteUInt64LittleEndian(number, most);
+        BinaryPrimitives.WriteUInt64LittleEndian(number, limit);
         return id.Derive(number);
     }
 
@@ -64,8 +64,8 @@ internal sealed record CollectionKind(string Name, string Prefix, string Machine
         if (this == Table)
             return TableSync.Signature;
         var arguments = string.Join(", ", types);
-        if (capacity is { } most)
-            arguments += most == ulong.MaxValue ? ", u64::MAX" : string.Create(CultureInfo.InvariantCulture, $", {most}");
+        if (capacity is { } limit)
+            arguments += limit == ulong.MaxValue ? ", u64::MAX" : string.Create(CultureInfo.InvariantCulture, $", {limit}");
         Span<byte> number = stackalloc byte[16];
         BinaryPrimitives.WriteUInt64LittleEndian(number, (ulong)options.FetchBatchSize);
         var id = SyncPrefix.Derive($"{Machine}<{arguments}>").Derive(number[..sizeof(ulong)]);

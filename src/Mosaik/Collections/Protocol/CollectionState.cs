@@ -23,12 +23,12 @@ internal class CollectionState(ulong revision, Tree<StoredItem> items, Tree<Stor
     public virtual bool HasItemsOf(CollectionState other) => ReferenceEquals(items.Root, other.Items.Root);
 
     /// <summary>Returns the typed view of this state, which is created once and cached.</summary>
-    public TView View<TView, TCodec>(TCodec values, Func<CollectionState, TCodec, TView> make)
+    public TView View<TView, TCodec>(TCodec values, Func<CollectionState, TCodec, TView> create)
         where TView : class
     {
-        if (_view is TView known)
-            return known;
-        var view = make(this, values);
+        if (_view is TView cached)
+            return cached;
+        var view = create(this, values);
         if (this != Empty) // Empty is shared by collections with different codecs
             _view = view;
         return view;

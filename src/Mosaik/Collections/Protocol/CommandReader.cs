@@ -8,44 +8,44 @@ namespace Mosaik.Collections.Protocol;
 
 /// <summary>
 /// Reads a command or the items of a snapshot. Keys are canonicalized, and values are returned as written. After the first error, all reads
-/// return empty results and <see cref="Applies"/> is false.
+/// return empty results and <see cref="ShouldApply"/> is false.
 /// </summary>
 internal ref struct CommandReader
 {
     /// <summary>The start position to pass for an item whose parts are not contiguous in the command.</summary>
-    public const int Nowhere = int.MaxValue;
+    public const int NotContiguous = int.MaxValue;
 
     /// <summary>An item shares its command's array if the array's other bytes are at most this fraction of the item.</summary>
     private const int WasteDivisor = 8;
 
     private readonly ArraySegment<byte> _command;
     private readonly ReadOnlySpan<byte> _bytes;
-    private readonly bool _isCheck;
+    private readonly bool _validateOnly;
     private PostcardReader _reader;
     private bool _isRewritten;
 
     /// <summary>Creates a reader for applying a command.</summary>
     /// <param name="command">The command. Items may keep its memory, so that must never change.</param>
     public CommandReader(ReadOnlyMemory<byte> command)
-        : this(command.Span, isCheck: false) => _ = MemoryMarshal.TryGetArray(command, out _command);
+        : this(command.Span, validateOnly: false) => _ = MemoryMarshal.TryGetArray(command, out _command);
 
     /// <summary>Creates a reader whose items copy their bytes.</summary>
     /// <param name="bytes">A command, or items.</param>
-    /// <param name="isCheck">Whether the command is only validated, and must not change the state.</param>
-    public CommandReader(ReadOnlySpan<byte> bytes, bool isCheck)
+    /// <param name="validateOnly">Whether the command is only validated, and must not change the state.</param>
+    public CommandReader(ReadOnlySpan<byte> bytes, bool validateOnly)
     {
         _bytes = bytes;
-        _isCheck = isCheck;
+        _validateOnly = validateOnly;
         _reader = new PostcardReader(bytes);
     }
 
     /// <summary>Whether to apply the fields that were read.</summary>
-    public readonly bool Applies => !_isCheck && IsGood;
+    public readonly bool ShouldApply => !_validateOnly && IsValid;
 
-    public readonly bool IsGood => _reader.Error == PostcardError.None;
+    public readonly bool IsValid => _reader.Error == PostcardError.None;
 
     /// <summary>Whether a condition of the command did not hold.</summary>
-    public bool HasMissed { get; private set; }
+    public bool HasFailedCondition { get; private set; }
 
     public readonly int Position => _reader.Position;
 
@@ -53,20 +53,20 @@ internal ref struct CommandReader
     public void Fail() => _reader.Fail(PostcardError.InvalidValue);
 
     /// <summary>Records that a condition did not hold, so that part of the command had no effect.</summary>
-    public void Miss() => HasMissed = true;
+    public void FailCondition() => HasFailedCondition = true;
 
     /// <summary>Whether the command ends with <see cref="ValueComparison.CompleteMark"/> at this position.</summary>
     public readonly bool HasCompleteMark => _bytes[Position..] is [ValueComparison.CompleteMark, ..];
 
     /// <summary>Reads a length-prefixed value without decoding it, because another release may have written it.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    public ReadOnlySpan<byte> Value() => IsGood && _reader.TryReadBytes(out var value) ? value : default;
+    public ReadOnlySpan<byte> Value() => IsValid && _reader.TryReadBytes(out var value) ? value : default;
 
     /// <summary>Reads a length-prefixed key, set element or priority.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public ReadOnlySpan<byte> Key(ValueForm form)
     {
-        if (!IsGood || !_reader.TryReadBytes(out var value))
+        if (!IsValid || !_reader.TryReadBytes(out var value))
             return default;
         if (form.IsCanonical(value))
             return value;
@@ -81,22 +81,22 @@ internal ref struct CommandReader
     }
 
     /// <summary>Whether a value follows.</summary>
-    public bool Option() => IsGood && _reader.TryReadOption(out var isSome) && isSome;
+    public bool Option() => IsValid && _reader.TryReadOption(out var isSome) && isSome;
 
     /// <summary>A number, an index or a variant.</summary>
-    public ulong Number() => IsGood && _reader.TryReadUInt64(out var number) ? number : 0;
+    public ulong Number() => IsValid && _reader.TryReadUInt64(out var number) ? number : 0;
 
     /// <summary>How many values or entries follow.</summary>
-    public int Count() => IsGood && _reader.TryReadCount(1, out var count) ? count : 0;
+    public int Count() => IsValid && _reader.TryReadCount(1, out var count) ? count : 0;
 
     /// <summary>Reads the requester and time of a snapshot request.</summary>
     public SnapshotRequest? Request()
     {
-        if (!IsGood || !_reader.TryReadRaw(PeerId.Length, out var peer))
+        if (!IsValid || !_reader.TryReadRaw(PeerId.Length, out var peer))
             return null;
         if (!PeerId.TryFromRaw(peer, out var requester))
             Fail();
-        return _reader.TryReadTimestamp(out var at) && IsGood ? new SnapshotRequest(requester, at) : null;
+        return _reader.TryReadTimestamp(out var at) && IsValid ? new SnapshotRequest(requester, at) : null;
     }
 
     /// <summary>Reads the one or two parts of an item and returns its rank. The first part is a key unless <paramref name="keys"/> is null.</summary>
@@ -114,7 +114,7 @@ internal ref struct CommandReader
     public readonly ReadOnlySpan<byte> SmallItemBytes(int start, int parts, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second)
     {
         var length = SizeOf(first) + (parts > 1 ? SizeOf(second) : 0);
-        return length <= SmallItem.MaxCopiedLength && IsInOnePiece(start, length) ? _bytes.Slice(start, length) : default;
+        return length <= SmallItem.MaxCopiedLength && IsContiguous(start, length) ? _bytes.Slice(start, length) : default;
     }
 
     /// <summary>Creates a stored item of one or two parts.</summary>
@@ -126,9 +126,9 @@ internal ref struct CommandReader
     public readonly StoredItem Item(int start, int parts, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second = default)
     {
         var length = SizeOf(first) + (parts > 1 ? SizeOf(second) : 0);
-        if (length <= (CanShare(length) ? SmallItem.MaxLength : SmallItem.MaxCopiedLength) && IsInOnePiece(start, length))
+        if (length <= (CanShare(length) ? SmallItem.MaxLength : SmallItem.MaxCopiedLength) && IsContiguous(start, length))
             return SmallItem.Of(_bytes.Slice(start, length));
-        var bytes = Keep(start, parts, first, second);
+        var bytes = RetainBytes(start, parts, first, second);
         return length <= SmallItem.MaxLength ? SmallItem.Of(bytes) : new ArrayItem(bytes);
     }
 
@@ -142,11 +142,11 @@ internal ref struct CommandReader
     /// <param name="second">The second part, if any.</param>
     /// <param name="third">The third part, if any.</param>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    public readonly ArraySegment<byte> Keep(
+    public readonly ArraySegment<byte> RetainBytes(
         int start, int parts, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second = default, ReadOnlySpan<byte> third = default)
     {
         var length = SizeOf(first) + (parts > 1 ? SizeOf(second) : 0) + (parts > 2 ? SizeOf(third) : 0);
-        if (IsInOnePiece(start, length))
+        if (IsContiguous(start, length))
             return CanShare(length) ? _command.Slice(start, length) : _bytes.Slice(start, length).ToArray();
 
         var copy = new byte[length];
@@ -161,7 +161,7 @@ internal ref struct CommandReader
 
     private readonly bool CanShare(int length) => _command.Array?.Length - length <= length / WasteDivisor;
 
-    private readonly bool IsInOnePiece(int start, int length) => !_isRewritten && Position - start == length;
+    private readonly bool IsContiguous(int start, int length) => !_isRewritten && Position - start == length;
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static int SizeOf(ReadOnlySpan<byte> part) => part.Length + 1 + (int.Log2(part.Length) / 7);

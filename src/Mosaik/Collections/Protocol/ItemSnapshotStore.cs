@@ -17,7 +17,7 @@ internal sealed class ItemSnapshotStore(Replica replica) : ISnapshotStore
     public bool NeedsOldLog => replica.History?.ActiveMerge is not null;
 
     /// <inheritdoc/>
-    public ISnapshotReader Save() => new Saved(replica.History?.CausalHistory.Encode() ?? default, replica.Core.FreezeItems());
+    public ISnapshotReader Save() => new ItemSnapshotReader(replica.History?.CausalHistory.Encode() ?? default, replica.Core.FreezeItems());
 
     /// <inheritdoc/>
     public void Restore(IReadOnlyList<ReadOnlyMemory<byte>> pieces, LogCursor cursor)
@@ -25,7 +25,7 @@ internal sealed class ItemSnapshotStore(Replica replica) : ISnapshotStore
         var items = new OrderedItems(replica.Core, packs: false); // the log replay that follows would unpack most leaves
         foreach (var piece in pieces.Skip(1))
         {
-            var reader = new CommandReader(piece.Span, isCheck: false);
+            var reader = new CommandReader(piece.Span, validateOnly: false);
             while (reader.Position < piece.Length)
             {
                 if (!items.TryRead(ref reader))
@@ -38,11 +38,11 @@ internal sealed class ItemSnapshotStore(Replica replica) : ISnapshotStore
         replica.History?.Checkpoints.OnRestored(replica.Core.Freeze(cursor.Index.Value));
     }
 
-    private sealed class Saved(ReadOnlyMemory<byte> history, Tree<StoredItem> items) : ISnapshotReader
+    private sealed class ItemSnapshotReader(ReadOnlyMemory<byte> history, Tree<StoredItem> items) : ISnapshotReader
     {
-        private const int PieceBytes = 64 * 1024;
+        private const int ChunkBytes = 64 * 1024;
 
-        private readonly ArrayBufferWriter<byte> _piece = new();
+        private readonly ArrayBufferWriter<byte> _chunk = new();
         private readonly ItemRange _range = new();
         private int _next = -1;
 
@@ -55,12 +55,12 @@ internal sealed class ItemSnapshotStore(Replica replica) : ISnapshotStore
                 return SnapshotPiece.Piece;
             }
 
-            _piece.ResetWrittenCount();
-            _range.Fill(items, _next, items.Count - _next, PieceBytes);
+            _chunk.ResetWrittenCount();
+            _range.Fill(items, _next, items.Count - _next, ChunkBytes);
             foreach (var part in _range.Parts)
-                _piece.Write(part.Bytes);
+                _chunk.Write(part.Bytes);
             _next += _range.Count;
-            piece = _piece.WrittenMemory;
+            piece = _chunk.WrittenMemory;
             return piece.IsEmpty ? SnapshotPiece.End : SnapshotPiece.Piece;
         }
 

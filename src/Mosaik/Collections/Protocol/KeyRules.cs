@@ -13,20 +13,20 @@ internal static class KeyRules
 {
     /// <summary>Returns why a type cannot be a key, or null if it can.</summary>
     /// <typeparam name="T">The type.</typeparam>
-    public static string? WhyNot<T>()
+    public static string? FindProblem<T>()
     {
-        if (WhyNot(typeof(T)) is { } reason)
+        if (FindProblem(typeof(T)) is { } reason)
             return reason;
 
         // Built-in types need no type shape. Under Native AOT, only the application's own types have one.
         return PostcardSerializer.NeedsNoShape<T>() || typeof(T).Namespace == typeof(Primitives.PeerId).Namespace
-            ? typeof(T).GenericTypeArguments.Select(WhyNot).FirstOrDefault(static r => r is not null)
-            : WhyNot(PostcardSerializer.ShapeOf<T>(), []);
+            ? typeof(T).GenericTypeArguments.Select(FindProblem).FirstOrDefault(static r => r is not null)
+            : FindProblem(PostcardSerializer.ShapeOf<T>(), []);
     }
 
     /// <summary>Returns the name of a key's publicly settable property or field, or null if there is none.</summary>
     /// <typeparam name="T">The type, which can be a key.</typeparam>
-    public static string? MutablePart<T>() =>
+    public static string? FindMutableMember<T>() =>
         typeof(T).IsValueType || PostcardSerializer.NeedsNoShape<T>() || PostcardSerializer.ShapeOf<T>() is not IObjectTypeShape shape
             ? null
             : shape.Properties.FirstOrDefault(static p => IsMutable(p.MemberInfo))?.Name;
@@ -43,15 +43,15 @@ internal static class KeyRules
     /// Returns an application type that implements <c>IComparable</c>, among the type and its serialized members, or null if there is none.
     /// </summary>
     /// <typeparam name="T">The type.</typeparam>
-    public static Type? ComparablePart<T>() =>
+    public static Type? FindComparableType<T>() =>
         typeof(T).IsPrimitive || typeof(T) == typeof(string) || (IsBuiltIn(typeof(T)) && !typeof(T).IsGenericType && !typeof(T).IsArray)
             ? null
-            : ComparablePart(PostcardSerializer.ShapeOf<T>(), []);
+            : FindComparableType(PostcardSerializer.ShapeOf<T>(), []);
 
     private static bool IsBuiltIn(Type type) =>
         type.IsEnum || type.Assembly == typeof(KeyRules).Assembly || $"{type.Namespace}.".StartsWith("System.", StringComparison.Ordinal);
 
-    private static Type? ComparablePart(ITypeShape shape, HashSet<Type> seen)
+    private static Type? FindComparableType(ITypeShape shape, HashSet<Type> seen)
     {
         var type = shape.Type;
         if (!seen.Add(type) || (IsBuiltIn(type) && !type.IsGenericType && !type.IsArray))
@@ -60,7 +60,7 @@ internal static class KeyRules
             return type;
         return shape.AttributeProvider.GetCustomAttribute<PostcardConverterAttribute>(inherit: false) is not null
             ? null
-            : PartsOf(shape).Select(part => ComparablePart(part, seen)).FirstOrDefault(static t => t is not null);
+            : PartsOf(shape).Select(part => FindComparableType(part, seen)).FirstOrDefault(static t => t is not null);
     }
 
     private static bool IsMutable(MemberInfo? member) => member switch
@@ -71,16 +71,16 @@ internal static class KeyRules
         _ => false,
     };
 
-    private static string? WhyNot(Type type) =>
+    private static string? FindProblem(Type type) =>
         type == typeof(float) || type == typeof(double) ? $"{type.Name} can serialize equal values differently, and "
             + "NaN is not equal to itself"
         : type == typeof(JsonElement) || type.IsAssignableTo(typeof(JsonNode)) ? $"{type.Name} can serialize equal "
             + "values differently"
         : null;
 
-    private static string? WhyNot(ITypeShape shape, HashSet<Type> seen)
+    private static string? FindProblem(ITypeShape shape, HashSet<Type> seen)
     {
-        if (WhyNot(shape.Type) is { } reason)
+        if (FindProblem(shape.Type) is { } reason)
             return reason;
         if (!seen.Add(shape.Type) || shape.Type == typeof(string)
             || shape.AttributeProvider.GetCustomAttribute<PostcardConverterAttribute>(inherit: false) is not null)
@@ -91,7 +91,7 @@ internal static class KeyRules
                 $"{shape.Type.Name} has no defined element order; use a sorted dictionary",
             IEnumerableTypeShape { IsSetType: true, SupportedComparer: not CollectionComparerOptions.Comparer } =>
                 $"{shape.Type.Name} has no defined element order; use a sorted set",
-            _ => PartsOf(shape).Select(part => WhyNot(part, seen)).FirstOrDefault(static r => r is not null),
+            _ => PartsOf(shape).Select(part => FindProblem(part, seen)).FirstOrDefault(static r => r is not null),
         };
     }
 

@@ -8,20 +8,20 @@ internal abstract class KeyedCore(ValueForm keys) : CollectionCore
 
     protected void Clear(ref readonly CommandReader command)
     {
-        if (command.Applies)
+        if (command.ShouldApply)
             Items.Clear();
     }
 
     /// <summary>Removes the listed keys that exist.</summary>
     protected void RemoveKeys(ref CommandReader command)
     {
-        for (var left = command.Count(); left > 0 && command.IsGood; left--)
+        for (var left = command.Count(); left > 0 && command.IsValid; left--)
         {
             var key = command.Key(keys);
-            if (command.Applies && Items.TryFind(new KeyProbe(key), out var path, out _))
+            if (command.ShouldApply && Items.TryFind(new KeyProbe(key), out var path, out _))
                 Items.Remove(path);
             else
-                command.Miss();
+                command.FailCondition();
         }
     }
 }

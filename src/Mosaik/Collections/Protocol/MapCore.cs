@@ -63,7 +63,7 @@ internal sealed class MapCore(ValueForm keys, ValueForm? comparedValues) : Keyed
                 RemoveKeys(ref command);
                 return true;
             case Command.SetMany:
-                for (var left = command.Count(); left > 0 && command.IsGood; left--)
+                for (var left = command.Count(); left > 0 && command.IsValid; left--)
                     Set(ref command);
                 return true;
             default:
@@ -77,7 +77,7 @@ internal sealed class MapCore(ValueForm keys, ValueForm? comparedValues) : Keyed
         var start = command.Position;
         var key = command.Key(Keys);
         var value = command.Value();
-        if (command.Applies)
+        if (command.ShouldApply)
             Set(new KeyProbe(key), command.Item(start, 2, key, value));
     }
 
@@ -97,20 +97,20 @@ internal sealed class MapCore(ValueForm keys, ValueForm? comparedValues) : Keyed
         var expected = expectsValue ? command.Value() : default;
         var hasReplacement = command.Option();
         var replacement = hasReplacement ? command.Value() : default;
-        if (!command.Applies)
+        if (!command.ShouldApply)
             return;
         var probe = new KeyProbe(key);
-        var isThere = Items.TryFind(in probe, out var path, out var item);
-        var isExpected = isThere == expectsValue && (item is null || ValueComparison.Matches(item.Part(1), expected, comparedValues, command.HasCompleteMark));
+        var isFound = Items.TryFind(in probe, out var path, out var item);
+        var isExpected = isFound == expectsValue && (item is null || ValueComparison.Matches(item.Part(1), expected, comparedValues, command.HasCompleteMark));
         if (!isExpected)
         {
-            command.Miss();
+            command.FailCondition();
             return;
         }
 
         if (hasReplacement)
-            Set(in probe, command.Item(CommandReader.Nowhere, 2, key, replacement));
-        else if (isThere)
+            Set(in probe, command.Item(CommandReader.NotContiguous, 2, key, replacement));
+        else if (isFound)
             Items.Remove(path);
     }
 }

@@ -30,10 +30,10 @@ internal sealed class OnceCore : CollectionCore
     protected override bool Run(uint variant, ref CommandReader command)
     {
         var item = ReadItem(ref command, out _);
-        if (item is not null && command.Applies && Items.Count == 0)
+        if (item is not null && command.ShouldApply && Items.Count == 0)
             Items.Add(0, item);
         else
-            command.Miss();
+            command.FailCondition();
         return true; // the base class handles the only other command
     }
 }

@@ -30,7 +30,7 @@ internal sealed class PackedItems : ArrayItem, IPackedItems
     private StoredItem[] CreateItems()
     {
         var items = new StoredItem[Count];
-        var reader = new CommandReader(Bytes, isCheck: true);
+        var reader = new CommandReader(Bytes, validateOnly: true);
         foreach (ref var item in items.AsSpan())
         {
             var start = reader.Position;

@@ -6,19 +6,19 @@ internal abstract class PriorityForm
     /// <summary>How priorities are encoded.</summary>
     public abstract ValueForm Values { get; }
 
-    /// <summary>Compares the tie-breakers that <see cref="PlaceOf"/> returned for two priorities of equal rank.</summary>
+    /// <summary>Compares the tie-breakers that <see cref="SortKeyOf"/> returned for two priorities of equal rank.</summary>
     public static int Compare(object? one, object? other) => one switch
     {
         null => 0,
         byte[] bytes => bytes.AsSpan().SequenceCompareTo((byte[])other!), // both have the same type
-        _ => ((ComparedPlace)one).Compare((ComparedPlace)other!), // both have the same type
+        _ => ((ComparablePriority)one).Compare((ComparablePriority)other!), // both have the same type
     };
 
     /// <summary>Computes the sort key of a priority.</summary>
     /// <param name="priority">Its canonical encoding.</param>
     /// <param name="rank">A number that decides nearly all comparisons.</param>
     /// <returns>The tie-breaker for equal ranks, or null if the rank alone determines the order.</returns>
-    public abstract object? PlaceOf(ReadOnlySpan<byte> priority, out ulong rank);
+    public abstract object? SortKeyOf(ReadOnlySpan<byte> priority, out ulong rank);
 }
 
 /// <summary>Orders priorities by their <c>IComparable</c> implementation.</summary>
@@ -29,23 +29,23 @@ internal sealed class ComparedPriorityForm<T> : PriorityForm
     public override ValueForm Values => ValueForm<T>.Instance;
 
     /// <inheritdoc/>
-    public override object PlaceOf(ReadOnlySpan<byte> priority, out ulong rank)
+    public override object SortKeyOf(ReadOnlySpan<byte> priority, out ulong rank)
     {
         rank = 0;
-        return new Place(ValueForm<T>.Instance.Decode(priority));
+        return new DecodedPriority(ValueForm<T>.Instance.Decode(priority));
     }
 
-    private sealed class Place(T value) : ComparedPlace
+    private sealed class DecodedPriority(T value) : ComparablePriority
     {
         private T Value => value;
 
-        public override int Compare(ComparedPlace other) => Comparer<T>.Default.Compare(value, ((Place)other).Value); // both have the same type
+        public override int Compare(ComparablePriority other) => Comparer<T>.Default.Compare(value, ((DecodedPriority)other).Value); // both have the same type
     }
 }
 
 /// <summary>A tie-breaker that holds a decoded priority and uses its comparer.</summary>
-internal abstract class ComparedPlace
+internal abstract class ComparablePriority
 {
     /// <summary>Compares this priority with another of the same type.</summary>
-    public abstract int Compare(ComparedPlace other);
+    public abstract int Compare(ComparablePriority other);
 }

@@ -23,7 +23,7 @@ internal sealed class PriorityForm<T> : PriorityForm
 
     /// <inheritdoc/>
     /// <remarks>The rank is the first eight bytes of the encoding, and the tie-breaker is the whole encoding.</remarks>
-    public override byte[]? PlaceOf(ReadOnlySpan<byte> priority, out ulong rank)
+    public override byte[]? SortKeyOf(ReadOnlySpan<byte> priority, out ulong rank)
     {
         var writer = new PostcardWriter(stackalloc byte[256]);
         try

@@ -13,7 +13,7 @@ internal readonly struct PriorityProbe(QueueItem entry) : ITreeProbe<StoredItem>
         var (a, b) = ((QueueItem)one, (QueueItem)other); // a queue holds only QueueItems
         var order = a.PriorityPrefix.CompareTo(b.PriorityPrefix);
         if (order == 0)
-            order = PriorityForm.Compare(a.PriorityOrder, b.PriorityOrder);
+            order = PriorityForm.Compare(a.TieBreaker, b.TieBreaker);
         if (order == 0)
             order = a.KeyRank.CompareTo(b.KeyRank);
         return order != 0 ? order : a.KeyBytes.SequenceCompareTo(b.KeyBytes);
@@ -26,11 +26,11 @@ internal readonly struct PriorityProbe(QueueItem entry) : ITreeProbe<StoredItem>
 /// <summary>A tree probe for the boundary before or after all entries of one priority. It never matches an entry.</summary>
 /// <param name="rank">The rank of the priority.</param>
 /// <param name="order">The tie-breaker of the priority.</param>
-/// <param name="isBehind">Whether the boundary is after the entries of this priority.</param>
-internal readonly struct PriorityBound(ulong rank, object? order, bool isBehind) : ITreeProbe<StoredItem>
+/// <param name="isAfter">Whether the boundary is after the entries of this priority.</param>
+internal readonly struct PriorityBound(ulong rank, object? order, bool isAfter) : ITreeProbe<StoredItem>
 {
     /// <inheritdoc/>
-    public ulong Rank => order is null ? PriorityRank.Of(rank, isBehind ? ulong.MaxValue : 0) : rank;
+    public ulong Rank => order is null ? PriorityRank.Of(rank, isAfter ? ulong.MaxValue : 0) : rank;
 
     /// <inheritdoc/>
     public int CompareTo(StoredItem item)
@@ -38,7 +38,7 @@ internal readonly struct PriorityBound(ulong rank, object? order, bool isBehind)
         var entry = (QueueItem)item; // a queue holds only QueueItems
         var comparison = rank.CompareTo(entry.PriorityPrefix);
         if (comparison == 0)
-            comparison = PriorityForm.Compare(order, entry.PriorityOrder);
-        return comparison != 0 ? comparison : isBehind ? 1 : -1;
+            comparison = PriorityForm.Compare(order, entry.TieBreaker);
+        return comparison != 0 ? comparison : isAfter ? 1 : -1;
     }
 }

@@ -10,23 +10,23 @@ internal static class PriorityRank
     private const int NumberBits = sizeof(ulong) * 8 - KeyBits - 2;
 
     /// <summary>The size of the two priority ranges that leave bits for the key: the lowest values, and the values around signed zero.</summary>
-    private const ulong Near = 1UL << NumberBits;
+    private const ulong ExactRangeSize = 1UL << NumberBits;
 
-    private const ulong LowestSigned = (1UL << 63) - (Near / 2);
+    private const ulong LowestSigned = (1UL << 63) - (ExactRangeSize / 2);
 
     /// <summary>The rank of an entry.</summary>
     /// <param name="priority">The priority's complete order-preserving encoding.</param>
     /// <param name="key">The rank of the entry's key.</param>
     public static ulong Of(ulong priority, ulong key) => priority switch
     {
-        < Near => Exact(0, priority, key),
+        < ExactRangeSize => Exact(0, priority, key),
         < LowestSigned => Rounded(1, priority),
-        < LowestSigned + Near => Exact(2, priority - LowestSigned, key),
+        < LowestSigned + ExactRangeSize => Exact(2, priority - LowestSigned, key),
         _ => Rounded(3, priority),
     };
 
-    private static ulong Exact(ulong part, ulong number, ulong key) =>
-        (part << 62) | (number << KeyBits) | (key >> (64 - KeyBits));
+    private static ulong Exact(ulong segment, ulong number, ulong key) =>
+        (segment << 62) | (number << KeyBits) | (key >> (64 - KeyBits));
 
-    private static ulong Rounded(ulong part, ulong priority) => (part << 62) | (priority >> 2);
+    private static ulong Rounded(ulong segment, ulong priority) => (segment << 62) | (priority >> 2);
 }

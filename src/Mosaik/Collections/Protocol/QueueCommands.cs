@@ -15,14 +15,14 @@ internal static class QueueCommands<TPriority, TKey, TValue>
     public static byte[] SetAll(IReadOnlyList<PriorityEntry<TPriority, TKey, TValue>> entries, ValueCodec<TValue>? codec = null) =>
         CommandWriter.EncodeMany((uint)SetMany, entries, codec, WriteEntry);
 
-    public static byte[] Move((TKey Key, TPriority Priority) arguments) =>
+    public static byte[] SetPriority((TKey Key, TPriority Priority) arguments) =>
         CommandWriter.Encode((uint)UpdatePriority, arguments, static (ref w, a) =>
         {
             w.Value(a.Key);
             w.Value(a.Priority);
         });
 
-    public static byte[] Change((TKey Key, TValue Value) arguments, ValueCodec<TValue>? codec = null) =>
+    public static byte[] SetValue((TKey Key, TValue Value) arguments, ValueCodec<TValue>? codec = null) =>
         CommandWriter.Encode((uint)UpdateValue, (arguments.Key, arguments.Value, codec), static (ref w, a) =>
         {
             w.Value(a.Key);

@@ -78,9 +78,9 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
         var key = reader.Key(keys);
         var value = reader.Value();
         rank = 0;
-        if (!reader.IsGood)
+        if (!reader.IsValid)
             return null;
-        var item = Item(ref reader, start, priority, key, value);
+        var item = CreateItem(ref reader, start, priority, key, value);
         rank = item.KeyRank;
         return item;
     }
@@ -97,8 +97,8 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
     {
         if (item is QueueItem entry)
             Set(entry);
-        else if (Find(key.KeyBytes) is { } gone)
-            Remove(gone);
+        else if (Find(key.KeyBytes) is { } removed)
+            Remove(removed);
     }
 
     /// <inheritdoc/>
@@ -135,32 +135,32 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
                 Set(ref command);
                 return true;
             case Command.SetMany:
-                for (var left = command.Count(); left > 0 && command.IsGood; left--)
+                for (var left = command.Count(); left > 0 && command.IsValid; left--)
                     Set(ref command);
                 return true;
             case Command.UpdatePriority:
                 var moved = command.Key(keys);
                 var priority = command.Key(priorities.Values);
-                if (command.Applies && Find(moved) is { } before)
-                    Set(Item(ref command, CommandReader.Nowhere, priority, moved, before.Part(2)));
+                if (command.ShouldApply && Find(moved) is { } before)
+                    Set(CreateItem(ref command, CommandReader.NotContiguous, priority, moved, before.Part(2)));
                 return true;
             case Command.UpdateValue:
                 var changed = command.Key(keys);
                 var value = command.Value();
-                if (command.Applies && Find(changed) is { } old)
-                    Set(Item(ref command, CommandReader.Nowhere, old.Part(0), changed, value));
+                if (command.ShouldApply && Find(changed) is { } old)
+                    Set(CreateItem(ref command, CommandReader.NotContiguous, old.Part(0), changed, value));
                 return true;
             case Command.CompareExchangeValue:
                 CompareExchange(ref command);
                 return true;
             case Command.Remove:
-                for (var left = command.Count(); left > 0 && command.IsGood; left--)
+                for (var left = command.Count(); left > 0 && command.IsValid; left--)
                 {
                     var key = command.Key(keys);
-                    if (command.Applies && Find(key) is { } gone)
-                        Remove(gone);
+                    if (command.ShouldApply && Find(key) is { } removed)
+                        Remove(removed);
                     else
-                        command.Miss();
+                        command.FailCondition();
                 }
 
                 return true;
@@ -172,11 +172,11 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
         }
     }
 
-    private QueueItem Item(
+    private QueueItem CreateItem(
         ref readonly CommandReader command, int start, ReadOnlySpan<byte> priority, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
-        var bytes = command.Keep(start, 3, priority, key, value);
-        var order = priorities.PlaceOf(priority, out var rank);
+        var bytes = command.RetainBytes(start, 3, priority, key, value);
+        var order = priorities.SortKeyOf(priority, out var rank);
         return new QueueItem(bytes, KeyProbe.RankOf(key), rank, order);
     }
 
@@ -188,7 +188,7 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
 
     private void Clear(ref CommandReader command)
     {
-        if (!command.Applies)
+        if (!command.ShouldApply)
             return;
         Items.Clear();
         _byPriority.Clear();
@@ -196,7 +196,7 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
 
     private void Set(ref CommandReader command)
     {
-        if (ReadItem(ref command, out _) is QueueItem item && command.Applies)
+        if (ReadItem(ref command, out _) is QueueItem item && command.ShouldApply)
             Set(item);
     }
 
@@ -242,24 +242,24 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
         var expected = command.Value();
         var hasReplacement = command.Option();
         var replacement = hasReplacement ? command.Value() : default;
-        if (!command.Applies || Find(key) is not { } item
+        if (!command.ShouldApply || Find(key) is not { } item
             || !ValueComparison.Matches(item.Part(2), expected, comparedValues, command.HasCompleteMark))
         {
-            command.Miss();
+            command.FailCondition();
             return;
         }
 
         if (hasReplacement)
-            Set(Item(ref command, CommandReader.Nowhere, item.Part(0), key, replacement));
+            Set(CreateItem(ref command, CommandReader.NotContiguous, item.Part(0), key, replacement));
         else
             Remove(item);
     }
 
     private void RemoveRange(ref CommandReader command)
     {
-        var start = Position(ref command, isEnd: false);
-        var end = Position(ref command, isEnd: true);
-        if (!command.Applies || start >= end)
+        var start = ReadBoundIndex(ref command, isEnd: false);
+        var end = ReadBoundIndex(ref command, isEnd: true);
+        if (!command.ShouldApply || start >= end)
             return;
         foreach (var item in _byPriority.Freeze().Range(start, end - start))
         {
@@ -270,7 +270,7 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
         _byPriority.RemoveRange(start, end - start);
     }
 
-    private int Position(ref CommandReader command, bool isEnd)
+    private int ReadBoundIndex(ref CommandReader command, bool isEnd)
     {
         var bound = command.Number();
         if (bound == (uint)Bound.Unbounded)
@@ -278,10 +278,10 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
         if (bound > (uint)Bound.Unbounded)
             command.Fail();
         var priority = command.Key(priorities.Values);
-        if (!command.IsGood)
+        if (!command.IsValid)
             return 0;
-        var order = priorities.PlaceOf(priority, out var rank);
-        var isBehind = bound == (uint)(isEnd ? Bound.Included : Bound.Excluded);
-        return _byPriority.PositionOf(new PriorityBound(rank, order, isBehind));
+        var order = priorities.SortKeyOf(priority, out var rank);
+        var isAfter = bound == (uint)(isEnd ? Bound.Included : Bound.Excluded);
+        return _byPriority.PositionOf(new PriorityBound(rank, order, isAfter));
     }
 }

@@ -1,7 +1,7 @@
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>An entry of a priority queue: its priority, key and value, with its sort keys for both indexes.</summary>
-internal sealed class QueueItem(ArraySegment<byte> bytes, ulong keyRank, ulong priorityPrefix, object? priorityOrder)
+internal sealed class QueueItem(ArraySegment<byte> bytes, ulong keyRank, ulong priorityPrefix, object? tieBreaker)
     : ArrayItem(bytes)
 {
     public ulong KeyRank => keyRank;
@@ -10,10 +10,10 @@ internal sealed class QueueItem(ArraySegment<byte> bytes, ulong keyRank, ulong p
     public ulong PriorityPrefix => priorityPrefix;
 
     /// <summary>The rank in the index by priority.</summary>
-    public ulong Rank => priorityOrder is null ? PriorityRank.Of(priorityPrefix, keyRank) : priorityPrefix;
+    public ulong Rank => tieBreaker is null ? PriorityRank.Of(priorityPrefix, keyRank) : priorityPrefix;
 
     /// <summary>The priority's tie-breaker, or null if the prefix alone determines the order.</summary>
-    public object? PriorityOrder => priorityOrder;
+    public object? TieBreaker => tieBreaker;
 
     /// <inheritdoc/>
     public override ReadOnlySpan<byte> KeyBytes => Part(1);

@@ -6,7 +6,7 @@ namespace Mosaik.Collections.Protocol;
 /// <summary>The commands of a register, encoded from the arguments of its methods.</summary>
 internal static class RegisterCommands<T>
 {
-    public static byte[] Empty(Groups.Unit none) => CommandWriter.Encode((uint)Clear);
+    public static byte[] ClearValue(Groups.Unit none) => CommandWriter.Encode((uint)Clear);
 
     public static byte[] Put(T value, ValueCodec<T>? codec = null) =>
         CommandWriter.Encode((uint)Write, (value, codec), static (ref w, a) => w.Value(a.value, a.codec));

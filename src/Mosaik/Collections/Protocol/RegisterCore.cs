@@ -52,7 +52,7 @@ internal sealed class RegisterCore(ValueForm? comparedValues) : CollectionCore
                 if (isExpected)
                     Write(replacement, ref command);
                 else
-                    command.Miss();
+                    command.FailCondition();
                 return true;
             case Command.Clear:
                 Write(null, ref command);
@@ -64,7 +64,7 @@ internal sealed class RegisterCore(ValueForm? comparedValues) : CollectionCore
 
     private void Write(StoredItem? item, ref CommandReader command)
     {
-        if (!command.Applies)
+        if (!command.ShouldApply)
             return;
         Items.Clear();
         if (item is not null)

@@ -19,28 +19,28 @@ internal sealed class Replica(CollectionCore core, PeerId self, Func<DateTimeOff
     /// <summary>The history for partition merging; null if this member does not merge.</summary>
     public History? History { get; init; }
 
-    public ISyncWatch? Watch { get; set; }
+    public ISnapshotSyncObserver? Observer { get; set; }
 
     /// <summary>Receives every new state before the calls of its commands complete.</summary>
     public Action<CollectionState>? Publish { get; set; }
 
-    /// <summary>Applies consecutive commands of one term, and stores <see cref="CollectionCore.IsDone"/> for each.</summary>
-    public void Apply(ReadOnlySpan<ReadOnlyMemory<byte>> commands, LogCursor first, Span<bool> areDone)
+    /// <summary>Applies consecutive commands of one term, and stores <see cref="CollectionCore.LastCommandSucceeded"/> for each.</summary>
+    public void Apply(ReadOnlySpan<ReadOnlyMemory<byte>> commands, LogCursor first, Span<bool> results)
     {
         var index = first.Index.Value;
         for (var i = 0; i < commands.Length; i++)
         {
-            var asked = core.Apply(commands[i]);
-            History?.OnCommand(commands[i], new LogCursor(first.Term, new LogIndex(index)), asked, core);
+            var snapshotRequest = core.Apply(commands[i]);
+            History?.OnCommand(commands[i], new LogCursor(first.Term, new LogIndex(index)), snapshotRequest, core);
 
             // The snapshot ends at the request, not at the end of the batch, so that all members offer the same state.
-            if (asked is { } request && request.Requester != self && (clock() - request.RequestedAt).Duration() <= replayGuard)
+            if (snapshotRequest is { } request && request.Requester != self && (clock() - request.RequestedAt).Duration() <= replayGuard)
             {
                 var anchor = new LogCursor(first.Term, new LogIndex(index));
                 _taken.Add(new TakenSnapshot(request.Requester, anchor, core.FreezeItems(), History?.CausalHistory.At(anchor)));
             }
 
-            areDone[i] = core.IsDone;
+            results[i] = core.LastCommandSucceeded;
             index++;
         }
 
@@ -50,7 +50,7 @@ internal sealed class Replica(CollectionCore core, PeerId self, Func<DateTimeOff
     }
 
     /// <summary>Removes and returns the snapshots taken since the last call.</summary>
-    public List<TakenSnapshot> TakeSnapshots()
+    public List<TakenSnapshot> DrainSnapshots()
     {
         if (_taken.Count == 0)
             return [];
@@ -59,7 +59,7 @@ internal sealed class Replica(CollectionCore core, PeerId self, Func<DateTimeOff
     }
 
     /// <summary>The command that makes all members take a snapshot for the requester.</summary>
-    public byte[] Ask(PeerId requester) => core.Encode(new SnapshotRequest(requester, clock()));
+    public byte[] EncodeSnapshotRequest(PeerId requester) => core.Encode(new SnapshotRequest(requester, clock()));
 
     /// <summary>Replaces the state with a snapshot.</summary>
     public void Install(Tree<StoredItem> items, LogCursor anchor, Installation installation)

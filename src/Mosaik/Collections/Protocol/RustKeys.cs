@@ -11,7 +11,7 @@ namespace Mosaik.Collections.Protocol;
 /// <summary>Converts an encoded value to the bytes that Rust's <c>Hash</c> trait feeds to a hasher.</summary>
 /// <param name="value">The value's encoding.</param>
 /// <param name="hashed">Receives the hash input.</param>
-internal delegate void HashedBytes(ref PostcardReader value, ref PostcardWriter hashed);
+internal delegate void HashInputWriter(ref PostcardReader value, ref PostcardWriter hashed);
 
 /// <summary>
 /// Reproduces the hash input of keys on Rust members: integers at full width, strings with a terminator, lists with their length, records
@@ -21,7 +21,7 @@ internal static class RustKeys
 {
     private const byte EndOfText = 0xFF;
 
-    private static readonly Dictionary<Type, HashedBytes> Simple = new()
+    private static readonly Dictionary<Type, HashInputWriter> Simple = new()
     {
         [typeof(bool)] = Raw(1),
         [typeof(byte)] = Raw(1),
@@ -62,34 +62,34 @@ internal static class RustKeys
 
     /// <summary>Returns the hash input writer for a type, or null if Rust's hash input for it is unknown.</summary>
     /// <typeparam name="T">The type.</typeparam>
-    public static HashedBytes? Of<T>() => Simple.GetValueOrDefault(typeof(T))
+    public static HashInputWriter? Of<T>() => Simple.GetValueOrDefault(typeof(T))
         ?? (!RuntimeFeature.IsDynamicCodeSupported && PostcardSerializer.NeedsNoShape<T>() ? null : Of(PostcardSerializer.ShapeOf<T>(), []));
 
-    private static HashedBytes? Of(ITypeShape shape, HashSet<ITypeShape> open)
+    private static HashInputWriter? Of(ITypeShape shape, HashSet<ITypeShape> visiting)
     {
         if (Simple.TryGetValue(shape.Type, out var simple))
             return simple;
         var hasConverter = shape.AttributeProvider.GetCustomAttribute<PostcardConverterAttribute>(inherit: false) is not null;
-        if (hasConverter || !open.Add(shape))
+        if (hasConverter || !visiting.Add(shape))
             return null; // a custom encoding or a recursive type
         var hashed = shape switch
         {
             IEnumTypeShape => Variant,
-            IOptionalTypeShape o => Option(Of(o.ElementType, open)),
-            IEnumerableTypeShape e when !e.Type.IsDefined(typeof(InlineArrayAttribute), inherit: false) => Many(Of(e.ElementType, open)),
-            IDictionaryTypeShape d => Many(All([Of(d.KeyType, open), Of(d.ValueType, open)])),
-            IObjectTypeShape o => Fields(o, open),
-            IUnionTypeShape u => Union(u, open),
+            IOptionalTypeShape o => Option(Of(o.ElementType, visiting)),
+            IEnumerableTypeShape e when !e.Type.IsDefined(typeof(InlineArrayAttribute), inherit: false) => Sequence(Of(e.ElementType, visiting)),
+            IDictionaryTypeShape d => Sequence(Concat([Of(d.KeyType, visiting), Of(d.ValueType, visiting)])),
+            IObjectTypeShape o => Fields(o, visiting),
+            IUnionTypeShape u => Union(u, visiting),
             _ => null,
         };
-        open.Remove(shape);
+        visiting.Remove(shape);
         return hashed;
     }
 
-    private static HashedBytes? Fields(IObjectTypeShape shape, HashSet<ITypeShape> open)
+    private static HashInputWriter? Fields(IObjectTypeShape shape, HashSet<ITypeShape> visiting)
     {
         if (shape.Type.IsGenericType && shape.Type.GetGenericTypeDefinition() == typeof(Optional<>))
-            return Option(Of(shape.Properties.First(static p => p.Name == nameof(Optional<int>.Value)).PropertyType, open));
+            return Option(Of(shape.Properties.First(static p => p.Name == nameof(Optional<int>.Value)).PropertyType, visiting));
 
         // Types such as dates have special encodings, and their Rust counterparts have their own hash implementations.
         if (!shape.IsTupleType && $"{shape.Type.Namespace}.".StartsWith("System.", StringComparison.Ordinal))
@@ -98,13 +98,13 @@ internal static class RustKeys
         // A nullable member is an option on the wire, but may not be an option in Rust.
         var members = PostcardSerializer.MembersOf(shape);
         return members.All(p => p.PropertyType.Type.IsValueType || p.IsGetterNonNullable || shape.IsTupleType)
-            ? All([.. members.Select(p => Of(p.PropertyType, open))])
+            ? Concat([.. members.Select(p => Of(p.PropertyType, visiting))])
             : null;
     }
 
-    private static HashedBytes? Union(IUnionTypeShape shape, HashSet<ITypeShape> open)
+    private static HashInputWriter? Union(IUnionTypeShape shape, HashSet<ITypeShape> visiting)
     {
-        var cases = shape.UnionCases.ToDictionary(static c => (uint)c.Tag, c => Of(c.UnionCaseType, open));
+        var cases = shape.UnionCases.ToDictionary(static c => (uint)c.Tag, c => Of(c.UnionCaseType, visiting));
         return cases.ContainsValue(null) ? null : (ref v, ref h) =>
         {
             if (!v.TryReadUInt32(out var variant) || !cases.TryGetValue(variant, out var fields))
@@ -114,13 +114,13 @@ internal static class RustKeys
         };
     }
 
-    private static HashedBytes? All(HashedBytes?[] parts) => parts.Contains(null) ? null : (ref v, ref h) =>
+    private static HashInputWriter? Concat(HashInputWriter?[] parts) => parts.Contains(null) ? null : (ref v, ref h) =>
     {
         foreach (var part in parts)
             part!(ref v, ref h); // checked for null above
     };
 
-    private static HashedBytes? Many(HashedBytes? element) => element is null ? null : (ref v, ref h) =>
+    private static HashInputWriter? Sequence(HashInputWriter? element) => element is null ? null : (ref v, ref h) =>
     {
         if (!v.TryReadCount(0, out var count))
             return;
@@ -129,7 +129,7 @@ internal static class RustKeys
             element(ref v, ref h);
     };
 
-    private static HashedBytes? Option(HashedBytes? some) => some is null ? null : (ref v, ref h) =>
+    private static HashInputWriter? Option(HashInputWriter? some) => some is null ? null : (ref v, ref h) =>
     {
         if (!v.TryReadOption(out var isSome))
             return;
@@ -144,11 +144,11 @@ internal static class RustKeys
     private static void Id(ref PostcardReader value, ref PostcardWriter hashed) =>
         Write(ref hashed, value.TryReadRaw(PeerId.Length, out var id) ? id : default);
 
-    private static HashedBytes Raw(int length) => (ref v, ref h) => h.WriteRaw(v.TryReadRaw(length, out var bytes) ? bytes : default);
+    private static HashInputWriter Raw(int length) => (ref v, ref h) => h.WriteRaw(v.TryReadRaw(length, out var bytes) ? bytes : default);
 
-    private static HashedBytes Unsigned(int width) => (ref v, ref h) => Write(ref h, v.TryReadUInt64(out var number) ? number : 0, width);
+    private static HashInputWriter Unsigned(int width) => (ref v, ref h) => Write(ref h, v.TryReadUInt64(out var number) ? number : 0, width);
 
-    private static HashedBytes Signed(int width) => (ref v, ref h) => Write(ref h, v.TryReadInt64(out var number) ? (ulong)number : 0, width);
+    private static HashInputWriter Signed(int width) => (ref v, ref h) => Write(ref h, v.TryReadInt64(out var number) ? (ulong)number : 0, width);
 
     private static void Write(ref PostcardWriter hashed, ReadOnlySpan<byte> bytes)
     {

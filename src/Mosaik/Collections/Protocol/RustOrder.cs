@@ -9,8 +9,8 @@ namespace Mosaik.Collections.Protocol;
 /// Sorts the items of a map, set or queue as Rust members do: in the order of a trie over their key hashes. Otherwise a member that fetches
 /// ranges of one snapshot from both Rust and .NET members would miss items.
 /// </summary>
-/// <param name="hashed">Produces the hash input of a key.</param>
-internal sealed class RustOrder(HashedBytes hashed)
+/// <param name="writeHashInput">Produces the hash input of a key.</param>
+internal sealed class RustOrder(HashInputWriter writeHashInput)
 {
     private const int Levels = 6;
     private const int LevelBits = 5;
@@ -20,20 +20,20 @@ internal sealed class RustOrder(HashedBytes hashed)
 
     /// <summary>Returns the items in Rust's order. The sort is stable.</summary>
     /// <param name="items">The items.</param>
-    /// <param name="places">The trie position of each returned item.</param>
-    public StoredItem[] Sort(Tree<StoredItem> items, out uint[] places)
+    /// <param name="positions">The trie position of each returned item.</param>
+    public StoredItem[] Sort(Tree<StoredItem> items, out uint[] positions)
     {
         var (sorted, keys) = (new StoredItem[items.Count], new ulong[items.Count]);
         var count = 0;
         foreach (var item in items)
         {
             sorted[count] = item;
-            keys[count] = ((ulong)PlaceOf(HashOf(item.KeyBytes)) << 32) | (uint)count;
+            keys[count] = ((ulong)TriePositionOf(HashOf(item.KeyBytes)) << 32) | (uint)count;
             count++;
         }
 
         Array.Sort(keys, sorted);
-        places = Array.ConvertAll(keys, static k => (uint)(k >> 32));
+        positions = Array.ConvertAll(keys, static k => (uint)(k >> 32));
         return sorted;
     }
 
@@ -45,7 +45,7 @@ internal sealed class RustOrder(HashedBytes hashed)
         var writer = new PostcardWriter(stackalloc byte[256]);
         try
         {
-            hashed(ref reader, ref writer);
+            writeHashInput(ref reader, ref writer);
             _hash.BlockUpdate(writer.Written);
             return (ulong)_hash.DoFinal();
         }
@@ -56,12 +56,12 @@ internal sealed class RustOrder(HashedBytes hashed)
     }
 
     // Each trie level consumes five of the hash's low 32 bits, least significant first.
-    private static uint PlaceOf(ulong hash)
+    private static uint TriePositionOf(ulong hash)
     {
-        var (rest, place) = ((uint)hash, 0u);
+        var (rest, position) = ((uint)hash, 0u);
         for (var level = 0; level < Levels; level++, rest >>= LevelBits)
-            place = (place << LevelBits) | (rest & ((1 << LevelBits) - 1));
-        return (place << LastBits) | rest;
+            position = (position << LevelBits) | (rest & ((1 << LevelBits) - 1));
+        return (position << LastBits) | rest;
     }
 
     private static SipHash NewHash()

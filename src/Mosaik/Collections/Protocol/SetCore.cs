@@ -48,7 +48,7 @@ internal sealed class SetCore(ValueForm elements) : KeyedCore(elements)
                 RemoveKeys(ref command);
                 return true;
             case Command.AddMany:
-                for (var left = command.Count(); left > 0 && command.IsGood; left--)
+                for (var left = command.Count(); left > 0 && command.IsValid; left--)
                     Add(ref command);
                 return true;
             default:
@@ -60,12 +60,12 @@ internal sealed class SetCore(ValueForm elements) : KeyedCore(elements)
     {
         var start = command.Position;
         var element = command.Key(Keys);
-        if (!command.Applies)
+        if (!command.ShouldApply)
             return;
         var probe = new KeyProbe(element);
         if (!Items.TryFind(in probe, out var path, out _))
             Items.Insert(path, probe.Rank, command.Item(start, 1, element));
         else
-            command.Miss();
+            command.FailCondition();
     }
 }

@@ -38,9 +38,9 @@ internal sealed class SmallItem<TBytes> : StoredItem
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public SmallItem(ReadOnlySpan<byte> bytes)
     {
-        var own = MemoryMarshal.AsBytes(new Span<TBytes>(ref _bytes));
-        own[0] = (byte)bytes.Length;
-        bytes.CopyTo(own[1..]);
+        var buffer = MemoryMarshal.AsBytes(new Span<TBytes>(ref _bytes));
+        buffer[0] = (byte)bytes.Length;
+        bytes.CopyTo(buffer[1..]);
     }
 
     /// <inheritdoc/>

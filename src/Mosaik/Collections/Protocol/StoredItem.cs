@@ -9,7 +9,7 @@ namespace Mosaik.Collections.Protocol;
 /// <remarks>The bytes are immutable. The decoded key and value are cached if decoding them allocates.</remarks>
 internal abstract class StoredItem
 {
-    private const int LongLength = 0x80;
+    private const int VarintContinuationBit = 0x80;
 
     /// <summary>The cached decoded key, if any.</summary>
     public object? Key { get; set; }
@@ -37,7 +37,7 @@ internal abstract class StoredItem
         {
             int length = rest[0];
             var start = 1;
-            if (length >= LongLength)
+            if (length >= VarintContinuationBit)
                 length = ReadLength(rest, out start);
             if (index-- == 0)
                 return rest.Slice(start, length);

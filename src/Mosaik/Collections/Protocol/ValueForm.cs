@@ -11,8 +11,8 @@ internal abstract class ValueForm(int bits)
     /// <summary>The value of <c>bits</c> for a length-prefixed byte array.</summary>
     protected const int ByteArray = -1;
 
-    private const int LongestVarint = 10;
-    private const byte More = 0x80;
+    private const int MaxVarintLength = 10;
+    private const byte ContinuationBit = 0x80;
 
     /// <summary>
     /// A fast check for canonical integers and byte arrays. If it returns false, call <see cref="TryCanonicalize"/>. It is not generic, so
@@ -23,15 +23,15 @@ internal abstract class ValueForm(int bits)
     {
         if (bits == 0)
             return false;
-        var (length, number, part) = (0, 0UL, More);
-        while (part >= More)
+        var (length, number, part) = (0, 0UL, ContinuationBit);
+        while (part >= ContinuationBit)
         {
             if (length == bytes.Length)
                 return false;
             part = bytes[length];
-            if (length == LongestVarint - 1 && part > 1)
+            if (length == MaxVarintLength - 1 && part > 1)
                 return false; // more than 64 bits
-            number |= (ulong)(part & (More - 1)) << (7 * length++);
+            number |= (ulong)(part & (ContinuationBit - 1)) << (7 * length++);
         }
 
         if (part == 0 && length > 1)
@@ -55,7 +55,7 @@ internal abstract class ValueForm(int bits)
     public abstract ReadOnlySpan<byte> Normalize(ReadOnlySpan<byte> value);
 
     /// <summary>Produces the hash input that Rust members use for a value; null if it is unknown.</summary>
-    public abstract HashedBytes? InRust { get; }
+    public abstract HashInputWriter? RustHashInput { get; }
 }
 
 /// <summary>Encodes and canonicalizes the values of one type in the postcard format.</summary>
@@ -73,7 +73,7 @@ internal sealed class ValueForm<T>() : ValueForm(BitsOf())
     public PostcardConverter<T> Converter { get; } = PostcardSerializer.Default.GetConverter<T>();
 
     /// <inheritdoc/>
-    public override HashedBytes? InRust => RustKeys.Of<T>();
+    public override HashInputWriter? RustHashInput => RustKeys.Of<T>();
 
     /// <inheritdoc/>
     public override bool TryCanonicalize(ReadOnlySpan<byte> bytes, out ReadOnlySpan<byte> canonical)

@@ -8,19 +8,19 @@ internal static class VecCommands<T>
 {
     public static byte[] ClearAll(Groups.Unit none) => CommandWriter.Encode((uint)Clear);
 
-    public static byte[] Back(T element, ValueCodec<T>? codec = null) => CommandWriter.Encode((uint)PushBack, (element, codec), Write);
+    public static byte[] Append(T element, ValueCodec<T>? codec = null) => CommandWriter.Encode((uint)PushBack, (element, codec), Write);
 
-    public static byte[] Front(T element, ValueCodec<T>? codec = null) => CommandWriter.Encode((uint)PushFront, (element, codec), Write);
+    public static byte[] Prepend(T element, ValueCodec<T>? codec = null) => CommandWriter.Encode((uint)PushFront, (element, codec), Write);
 
-    public static byte[] AllBack(IReadOnlyList<T> elements, ValueCodec<T>? codec = null) =>
+    public static byte[] AppendAll(IReadOnlyList<T> elements, ValueCodec<T>? codec = null) =>
         CommandWriter.EncodeMany((uint)PushBackMany, elements, codec, Write);
 
     public static byte[] RemoveBack(Groups.Unit none) => CommandWriter.Encode((uint)PopBack);
 
     public static byte[] RemoveFront(Groups.Unit none) => CommandWriter.Encode((uint)PopFront);
 
-    public static byte[] Put((long Index, T Element) place, ValueCodec<T>? codec = null) =>
-        CommandWriter.Encode((uint)Insert, (place.Index, place.Element, codec), static (ref w, p) =>
+    public static byte[] InsertAt((long Index, T Element) arguments, ValueCodec<T>? codec = null) =>
+        CommandWriter.Encode((uint)Insert, (arguments.Index, arguments.Element, codec), static (ref w, p) =>
         {
             w.Number(p.Index);
             w.Value(p.Element, p.codec);
@@ -28,10 +28,10 @@ internal static class VecCommands<T>
 
     public static byte[] RemoveOne(long index) => CommandWriter.Encode((uint)RemoveAt, index, WriteNumber);
 
-    public static byte[] Shorten(long length) => CommandWriter.Encode((uint)Truncate, length, WriteNumber);
+    public static byte[] TruncateTo(long length) => CommandWriter.Encode((uint)Truncate, length, WriteNumber);
 
-    public static byte[] Exchange((long One, long Other) places) =>
-        CommandWriter.Encode((uint)Swap, places, static (ref w, p) =>
+    public static byte[] SwapElements((long One, long Other) indexes) =>
+        CommandWriter.Encode((uint)Swap, indexes, static (ref w, p) =>
         {
             w.Number(p.One);
             w.Number(p.Other);

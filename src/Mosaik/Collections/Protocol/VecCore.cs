@@ -63,12 +63,12 @@ internal sealed class VecCore : CollectionCore
         switch ((Command)variant)
         {
             case Command.Clear:
-                if (command.Applies)
+                if (command.ShouldApply)
                     Items.Clear();
                 return true;
             case Command.Swap:
                 var (one, other) = (command.Number(), command.Number());
-                if (command.Applies && one != other && Has(one) && Has(other))
+                if (command.ShouldApply && one != other && IsInRange(one) && IsInRange(other))
                     Swap((int)one, (int)other);
                 return true;
             case Command.Insert:
@@ -91,11 +91,11 @@ internal sealed class VecCore : CollectionCore
                 return true;
             case Command.Truncate:
                 var kept = command.Number();
-                if (command.Applies && Has(kept))
+                if (command.ShouldApply && IsInRange(kept))
                     Items.RemoveRange((int)kept, Items.Count - (int)kept);
                 return true;
             case Command.PushBackMany:
-                for (var left = command.Count(); left > 0 && command.IsGood; left--)
+                for (var left = command.Count(); left > 0 && command.IsValid; left--)
                     Insert((ulong)Items.Count, ref command);
                 return true;
             default:
@@ -103,18 +103,18 @@ internal sealed class VecCore : CollectionCore
         }
     }
 
-    private bool Has(ulong index) => index < (ulong)Items.Count;
+    private bool IsInRange(ulong index) => index < (ulong)Items.Count;
 
     private void Insert(ulong index, ref CommandReader command)
     {
         var item = ReadItem(ref command, out var rank);
-        if (item is not null && command.Applies && index <= (ulong)Items.Count)
+        if (item is not null && command.ShouldApply && index <= (ulong)Items.Count)
             Items.Insert((int)index, rank, item);
     }
 
     private void RemoveAt(ulong index, ref CommandReader command)
     {
-        if (command.Applies && Has(index))
+        if (command.ShouldApply && IsInRange(index))
             Items.Remove(Items.PathOf((int)index));
     }
 

@@ -57,14 +57,14 @@ public sealed class MapSnapshot<TKey, TValue> : IReadOnlyDictionary<TKey, TValue
         : throw new KeyNotFoundException($"There is no entry with the key '{key}'.");
 
     /// <inheritdoc/>
-    public bool ContainsKey(TKey key) => Stored.TryFind(_state.Items, key, out _);
+    public bool ContainsKey(TKey key) => StoredItems.TryFind(_state.Items, key, out _);
 
     /// <inheritdoc/>
     public bool TryGetValue(TKey key, [MaybeNullWhen(false)] out TValue value)
     {
-        var isThere = Stored.TryFind(_state.Items, key, out var item);
-        value = isThere ? ValueOf(item!, _values) : default; // it was found
-        return isThere;
+        var isFound = StoredItems.TryFind(_state.Items, key, out var item);
+        value = isFound ? ValueOf(item!, _values) : default; // it was found
+        return isFound;
     }
 
     /// <inheritdoc/>
@@ -79,9 +79,9 @@ public sealed class MapSnapshot<TKey, TValue> : IReadOnlyDictionary<TKey, TValue
     /// <summary>Looks up a string key without allocating the string.</summary>
     internal bool TryGetValue(ReadOnlySpan<char> key, [MaybeNullWhen(false)] out TValue value)
     {
-        var isThere = Stored.TryFind(_state.Items, key, out var item);
-        value = isThere ? ValueOf(item!, _values) : default; // it was found
-        return isThere;
+        var isFound = StoredItems.TryFind(_state.Items, key, out var item);
+        value = isFound ? ValueOf(item!, _values) : default; // it was found
+        return isFound;
     }
 
     /// <summary>Returns the changes since <paramref name="before"/>, or all entries if it is null.</summary>
@@ -92,21 +92,21 @@ public sealed class MapSnapshot<TKey, TValue> : IReadOnlyDictionary<TKey, TValue
     internal static IReadOnlyList<EntryChange<TKey, TValue>> ChangesOf(IEnumerable<TreeChange<StoredItem>> differences, ValueCodec<TValue> values)
     {
         var changes = new List<EntryChange<TKey, TValue>>();
-        foreach (var (old, now) in differences)
+        foreach (var (old, current) in differences)
         {
-            if (old is not null && now is not null && old.Part(1).SequenceEqual(now.Part(1)))
+            if (old is not null && current is not null && old.Part(1).SequenceEqual(current.Part(1)))
                 continue; // rewritten with the same value
             changes.Add(new EntryChange<TKey, TValue>(
-                KeyOf(now ?? old!), // at most one is null
+                KeyOf(current ?? old!), // at most one is null
                 old is null ? default(Optional<TValue>) : ValueOf(old, values),
-                now is null ? default(Optional<TValue>) : ValueOf(now, values)));
+                current is null ? default(Optional<TValue>) : ValueOf(current, values)));
         }
 
         return changes;
     }
 
-    private static TKey KeyOf(StoredItem item) => Stored.Key<TKey>(item, 0);
+    private static TKey KeyOf(StoredItem item) => StoredItems.Key<TKey>(item, 0);
 
     private static TValue ValueOf(StoredItem item, ValueCodec<TValue> values) =>
-        Stored.TryGetValue(item, 1, values, out var value) ? value : throw values.Undecodable(item.Part(1), KeyOf(item));
+        StoredItems.TryGetValue(item, 1, values, out var value) ? value : throw values.Undecodable(item.Part(1), KeyOf(item));
 }

@@ -36,7 +36,7 @@ public sealed class PriorityQueueSnapshot<TPriority, TKey, TValue> : IReadOnlyCo
     /// <summary>Returns whether the queue contains a key.</summary>
     /// <param name="key">The key.</param>
     /// <returns>True if the key exists.</returns>
-    public bool ContainsKey(TKey key) => Stored.TryFind(_state.Items, key, out _);
+    public bool ContainsKey(TKey key) => StoredItems.TryFind(_state.Items, key, out _);
 
     /// <summary>Gets the entry of a key.</summary>
     /// <param name="key">The key.</param>
@@ -44,9 +44,9 @@ public sealed class PriorityQueueSnapshot<TPriority, TKey, TValue> : IReadOnlyCo
     /// <returns>True if the key exists.</returns>
     public bool TryGet(TKey key, out PriorityEntry<TPriority, TKey, TValue> entry)
     {
-        var isThere = Stored.TryFind(_state.Items, key, out var item);
-        entry = isThere ? EntryOf(item!, _values) : default; // it was found
-        return isThere;
+        var isFound = StoredItems.TryFind(_state.Items, key, out var item);
+        entry = isFound ? EntryOf(item!, _values) : default; // it was found
+        return isFound;
     }
 
     /// <summary>Gets the entry with the lowest priority without removing it.</summary>
@@ -93,23 +93,23 @@ public sealed class PriorityQueueSnapshot<TPriority, TKey, TValue> : IReadOnlyCo
         IEnumerable<TreeChange<StoredItem>> differences, ValueCodec<TValue> values)
     {
         var changes = new List<PriorityChange<TPriority, TKey, TValue>>();
-        foreach (var (old, now) in differences)
+        foreach (var (old, current) in differences)
         {
-            if (old is not null && now is not null && old.Bytes.SequenceEqual(now.Bytes))
+            if (old is not null && current is not null && old.Bytes.SequenceEqual(current.Bytes))
                 continue; // rewritten with the same content
             changes.Add(new PriorityChange<TPriority, TKey, TValue>(
-                Stored.Key<TKey>(now ?? old!, 1), // at most one is null
+                StoredItems.Key<TKey>(current ?? old!, 1), // at most one is null
                 old is null ? default(Optional<PriorityEntry<TPriority, TKey, TValue>>) : EntryOf(old, values),
-                now is null ? default(Optional<PriorityEntry<TPriority, TKey, TValue>>) : EntryOf(now, values)));
+                current is null ? default(Optional<PriorityEntry<TPriority, TKey, TValue>>) : EntryOf(current, values)));
         }
 
         return changes;
     }
 
     private static PriorityEntry<TPriority, TKey, TValue> EntryOf(StoredItem item, ValueCodec<TValue> values) =>
-        Stored.TryGetValue(item, 2, values, out var value)
-            ? new(PriorityOf(item), Stored.Key<TKey>(item, 1), value)
-            : throw values.Undecodable(item.Part(2), Stored.Key<TKey>(item, 1));
+        StoredItems.TryGetValue(item, 2, values, out var value)
+            ? new(PriorityOf(item), StoredItems.Key<TKey>(item, 1), value)
+            : throw values.Undecodable(item.Part(2), StoredItems.Key<TKey>(item, 1));
 
     private bool TryPeek(int position, out PriorityEntry<TPriority, TKey, TValue> entry)
     {

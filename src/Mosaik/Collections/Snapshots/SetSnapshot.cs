@@ -27,7 +27,7 @@ public sealed class SetSnapshot<T> : IReadOnlySet<T>
     public int Count => _state.Items.Count;
 
     /// <inheritdoc/>
-    public bool Contains(T item) => Stored.TryFind(_state.Items, item, out _);
+    public bool Contains(T item) => StoredItems.TryFind(_state.Items, item, out _);
 
     /// <inheritdoc/>
     public bool IsSubsetOf(IEnumerable<T> other) => Compare(other).Common == Count;
@@ -36,13 +36,13 @@ public sealed class SetSnapshot<T> : IReadOnlySet<T>
     public bool IsProperSubsetOf(IEnumerable<T> other) => Compare(other) is var (common, hasMore) && common == Count && hasMore;
 
     /// <inheritdoc/>
-    public bool IsSupersetOf(IEnumerable<T> other) => Others(other).All(Contains);
+    public bool IsSupersetOf(IEnumerable<T> other) => RequireNotNull(other).All(Contains);
 
     /// <inheritdoc/>
     public bool IsProperSupersetOf(IEnumerable<T> other) => Compare(other) is var (common, hasMore) && common < Count && !hasMore;
 
     /// <inheritdoc/>
-    public bool Overlaps(IEnumerable<T> other) => Others(other).Any(Contains);
+    public bool Overlaps(IEnumerable<T> other) => RequireNotNull(other).Any(Contains);
 
     /// <inheritdoc/>
     public bool SetEquals(IEnumerable<T> other) => Compare(other) is var (common, hasMore) && common == Count && !hasMore;
@@ -64,9 +64,9 @@ public sealed class SetSnapshot<T> : IReadOnlySet<T>
             .Select(static c => new SetChange<T>(ElementOf(c.After ?? c.Before!), c.After is not null)), // at most one is null
     ];
 
-    private static T ElementOf(StoredItem item) => Stored.Key<T>(item, 0);
+    private static T ElementOf(StoredItem item) => StoredItems.Key<T>(item, 0);
 
-    private static IEnumerable<T> Others(IEnumerable<T> other)
+    private static IEnumerable<T> RequireNotNull(IEnumerable<T> other)
     {
         ArgumentNullException.ThrowIfNull(other);
         return other;
@@ -79,9 +79,9 @@ public sealed class SetSnapshot<T> : IReadOnlySet<T>
     private (int Common, bool HasMore) Compare(IEnumerable<T> other)
     {
         var (common, hasMore) = (new HashSet<StoredItem>(ReferenceEqualityComparer.Instance), false);
-        foreach (var element in Others(other))
+        foreach (var element in RequireNotNull(other))
         {
-            if (element is not null && Stored.TryFind(_state.Items, element, out var item))
+            if (element is not null && StoredItems.TryFind(_state.Items, element, out var item))
                 common.Add(item);
             else
                 hasMore = true;

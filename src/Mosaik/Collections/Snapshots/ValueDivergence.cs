@@ -13,7 +13,7 @@ public sealed class ValueDivergence<T> : CollectionDivergence
         : base(report, missed)
     {
         if (report.Conflicts is [.., var last])
-            (IsContested, Old, New) = (true, Stored.SingleValue(last.Before, values), Stored.SingleValue(last.After, values));
+            (IsContested, Old, New) = (true, StoredItems.SingleValue(last.Before, values), StoredItems.SingleValue(last.After, values));
     }
 
     /// <summary>Gets whether both sides changed the value.</summary>

@@ -34,9 +34,9 @@ public sealed class VecSnapshot<T> : IReadOnlyList<T>
     /// <returns>False if the index is out of range.</returns>
     public bool TryGet(long index, [MaybeNullWhen(false)] out T element)
     {
-        var isThere = index >= 0 && index < Count;
-        element = isThere ? this[(int)index] : default;
-        return isThere;
+        var isFound = index >= 0 && index < Count;
+        element = isFound ? this[(int)index] : default;
+        return isFound;
     }
 
     /// <summary>Returns the index of the first element that equals the given one.</summary>
@@ -73,5 +73,5 @@ public sealed class VecSnapshot<T> : IReadOnlyList<T>
         before?._state.Items ?? default, _state.Items, static (a, b) => a.Bytes.SequenceEqual(b.Bytes));
 
     private T ElementOf(StoredItem item, int index) =>
-        Stored.TryGetValue(item, 0, _values, out var element) ? element : throw _values.Undecodable(item.Part(0), index);
+        StoredItems.TryGetValue(item, 0, _values, out var element) ? element : throw _values.Undecodable(item.Part(0), index);
 }

@@ -8,7 +8,7 @@ namespace Mosaik.Collections;
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct RowLifetime
 {
-    private RowLifetime(LifetimeKind kind, long milliseconds = 0) => (Kind, Milliseconds) = (kind, Math.Clamp(milliseconds, 0, AgreedClock.Latest));
+    private RowLifetime(LifetimeKind kind, long milliseconds = 0) => (Kind, Milliseconds) = (kind, Math.Clamp(milliseconds, 0, AgreedClock.MaxTimestamp));
 
     /// <summary>Gets the lifetime of a row that never expires. This is the default, and it removes an earlier time to live.</summary>
     public static RowLifetime Unlimited => default;

@@ -45,8 +45,8 @@ public sealed partial class Table<TKey, TValue>
                         (state, proposal, error) = Attempt(transaction, conflicts);
                 }
 
-                var obstacle = _driver.Contention.FindObstacle(proposal, hasTurn: turn is not null);
-                if (obstacle is null)
+                var contended = _driver.Contention.FindContendedKey(proposal, hasTurn: turn is not null);
+                if (contended is null)
                 {
                     var outcome = NeedsLog(state, proposal, rejected) ? await CommitAsync(proposal, Remaining(), discarded, cancellationToken).ConfigureAwait(false) : 0;
                     if (outcome is { } revision)
@@ -61,9 +61,9 @@ public sealed partial class Table<TKey, TValue>
 
                 if (conflicts > 0 && _context.Now >= deadline)
                     throw new TableConflictException(StoreId, _timeout);
-                if (obstacle is { Pause.Ticks: > 0 } yielding)
+                if (contended is { Pause.Ticks: > 0 } yielding)
                     await new Signal(_context.Scheduler, _context.TimeProvider).WaitAsync(yielding.Pause, cancellationToken).ConfigureAwait(false);
-                turn ??= _driver.Contention.Join(obstacle?.Key ?? FindStaleKey(proposal) ?? proposal.Conditions[0].From);
+                turn ??= _driver.Contention.Join(contended?.Key ?? FindStaleKey(proposal) ?? proposal.Conditions[0].From);
                 await turn.Place.Value.WaitAsync(cancellationToken).ConfigureAwait(false);
             }
         }

@@ -165,7 +165,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
         // On a replica that lags, a checkpoint of another member would look like one from before a restore.
         await When.Online().WaitAsync(cancellationToken).ConfigureAwait(false);
         await Instance.Barrier.WaitAsync(TimeSpan.FromDays(1), cancellationToken).ConfigureAwait(false);
-        await foreach (var (before, current) in StatesAsync(cancellationToken).ConfigureAwait(false))
+        await foreach (var (before, current) in WatchStatesAsync(cancellationToken).ConfigureAwait(false))
         {
             var state = TableState.Of(current);
             foreach (var (item, checkpoint) in state.ChangesAfter(after, before as TableState))

@@ -16,11 +16,11 @@ public sealed class TableRow<TKey, TValue>
     internal TableRow(TableItem item, ValueCodec<TValue> values, bool isPrivate) => (Item, _values) = (isPrivate ? new TableItem(item.Saved) : item, values);
 
     /// <summary>Gets the key.</summary>
-    public TKey Key => Stored.Key<TKey>(Item, 0);
+    public TKey Key => StoredItems.Key<TKey>(Item, 0);
 
     /// <summary>Gets the value. Local reads share this object, so modify it only if it came from a transaction or from <c>GetAsync</c>.</summary>
     /// <exception cref="CollectionDecodingException">This release cannot decode the value.</exception>
-    public TValue Value => Stored.TryGetValue(Item, 1, _values, out var value) ? value : throw _values.Undecodable(Item.Part(1), Key);
+    public TValue Value => StoredItems.TryGetValue(Item, 1, _values, out var value) ? value : throw _values.Undecodable(Item.Part(1), Key);
 
     /// <summary>Gets the revision of the row's last write, for compare-and-swap. It is 0 for a write that its transaction has not committed yet.</summary>
     public Revision Revision => new(Item.Revision);

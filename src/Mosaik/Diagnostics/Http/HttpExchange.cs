@@ -10,7 +10,7 @@ namespace Mosaik.Diagnostics.Http;
 /// <param name="stream">The connection.</param>
 internal sealed class HttpExchange(string method, string path, string host, Stream stream)
 {
-    private static readonly TimeSpan WriteLimit = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(30);
 
     public string Method => method;
 
@@ -34,10 +34,10 @@ internal sealed class HttpExchange(string method, string path, string host, Stre
     /// <param name="body">The body.</param>
     /// <param name="headers">Additional headers, each terminated by CRLF.</param>
     /// <param name="cancellationToken">Cancels the write.</param>
-    public async ValueTask AnswerAsync(
+    public async ValueTask RespondAsync(
         string status, string type, ReadOnlyMemory<byte> body, string headers = "", CancellationToken cancellationToken = default)
     {
-        await BeginAsync(
+        await WriteHeadersAsync(
             status, type, string.Create(CultureInfo.InvariantCulture, $"Content-Length: {body.Length}\r\n{headers}"), cancellationToken).ConfigureAwait(false);
         if (Method != "HEAD")
             await WriteAsync(body, cancellationToken).ConfigureAwait(false);
@@ -49,14 +49,14 @@ internal sealed class HttpExchange(string method, string path, string host, Stre
     /// <exception cref="OperationCanceledException">The write timed out, or the server is stopping.</exception>
     public async ValueTask WriteAsync(ReadOnlyMemory<byte> bytes, CancellationToken cancellationToken = default)
     {
-        using var limit = new CancellationTokenSource(WriteLimit, TimeProvider.System);
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, cancellationToken);
-        await stream.WriteAsync(bytes, end.Token).ConfigureAwait(false);
+        using var timeout = new CancellationTokenSource(WriteTimeout, TimeProvider.System);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
+        await stream.WriteAsync(bytes, linked.Token).ConfigureAwait(false);
     }
 
     /// <summary>Writes the headers of a streaming response, whose body continues until the connection closes.</summary>
-    /// <inheritdoc cref="AnswerAsync"/>
-    public ValueTask BeginAsync(string status, string type, string headers = "", CancellationToken cancellationToken = default) =>
+    /// <inheritdoc cref="RespondAsync"/>
+    public ValueTask WriteHeadersAsync(string status, string type, string headers = "", CancellationToken cancellationToken = default) =>
         WriteAsync(
             Encoding.Latin1.GetBytes(
                 $"HTTP/1.1 {status}\r\nContent-Type: {type}\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n"

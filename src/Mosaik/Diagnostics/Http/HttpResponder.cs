@@ -18,28 +18,28 @@ internal sealed class HttpResponder : IAsyncDisposable
     /// </summary>
     public const int MaxConnections = 64;
 
-    private const int MaxHead = 16 * 1024;
+    private const int MaxHeaderBytes = 16 * 1024;
 
-    private static readonly TimeSpan HeadLimit = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan Turn = TimeSpan.FromSeconds(1); // minimum age for eviction; also the bind retry interval
+    private static readonly TimeSpan HeaderTimeout = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan GracePeriod = TimeSpan.FromSeconds(1); // minimum age for eviction; also the bind retry interval
 
     private readonly TcpListener _listener;
-    private readonly Func<HttpExchange, CancellationToken, Task> _answer;
+    private readonly Func<HttpExchange, CancellationToken, Task> _handler;
     private readonly CancellationTokenSource _stop = new();
-    private readonly List<Caller> _serving = [];
+    private readonly List<ClientConnection> _connections = [];
     private readonly Task _loop;
     private readonly Lock _lock = new();
     private bool _isStopped;
 
     /// <summary>Starts to listen.</summary>
     /// <param name="endPoint">The local address. Port 0 selects a free port.</param>
-    /// <param name="answer">Handles a <c>GET</c> or <c>HEAD</c> request. The connection closes when it returns.</param>
+    /// <param name="handler">Handles a <c>GET</c> or <c>HEAD</c> request. The connection closes when it returns.</param>
     /// <param name="waitsForPort">Whether to retry in the background, instead of throwing, if the port is in use.</param>
     /// <exception cref="SocketException">The address cannot be bound.</exception>
-    public HttpResponder(IPEndPoint endPoint, Func<HttpExchange, CancellationToken, Task> answer, bool waitsForPort = false)
+    public HttpResponder(IPEndPoint endPoint, Func<HttpExchange, CancellationToken, Task> handler, bool waitsForPort = false)
     {
-        _answer = answer;
+        _handler = handler;
         _listener = new TcpListener(endPoint);
         try
         {
@@ -76,7 +76,7 @@ internal sealed class HttpResponder : IAsyncDisposable
     {
         _stop.Cancel();
         await _loop.ConfigureAwait(false);
-        await Task.WhenAll(_serving.Select(static caller => caller.Served)).ConfigureAwait(false);
+        await Task.WhenAll(_connections.Select(static connection => connection.ServeTask)).ConfigureAwait(false);
         _stop.Dispose();
     }
 
@@ -85,15 +85,15 @@ internal sealed class HttpResponder : IAsyncDisposable
         try
         {
             while (!IsListening && !TryListen())
-                await new Signal().WaitAsync(Turn, _stop.Token).ConfigureAwait(false);
+                await new Signal().WaitAsync(GracePeriod, _stop.Token).ConfigureAwait(false);
             while (true)
             {
                 if (await AcceptOneAsync().ConfigureAwait(false) is not { } client)
                     continue;
-                await MakeRoomAsync().ConfigureAwait(false);
-                var caller = new Caller(client, CancellationTokenSource.CreateLinkedTokenSource(_stop.Token));
-                caller.Served = TaskScheduler.Default.StartForApplication(() => ServeAsync(caller));
-                _serving.Add(caller);
+                await WaitForSlotAsync().ConfigureAwait(false);
+                var connection = new ClientConnection(client, CancellationTokenSource.CreateLinkedTokenSource(_stop.Token));
+                connection.ServeTask = TaskScheduler.Default.StartForApplication(() => ServeAsync(connection));
+                _connections.Add(connection);
             }
         }
         catch (Exception error) when (error is OperationCanceledException or InvalidOperationException)
@@ -124,18 +124,18 @@ internal sealed class HttpResponder : IAsyncDisposable
     }
 
     /// <summary>Waits for a free slot. Idle or long-lived connections delay a new request by at most the grace period.</summary>
-    private async Task MakeRoomAsync()
+    private async Task WaitForSlotAsync()
     {
         while (true)
         {
-            _serving.RemoveAll(static caller => caller.Served.IsCompleted);
-            if (_serving.Count < MaxConnections)
+            _connections.RemoveAll(static connection => connection.ServeTask.IsCompleted);
+            if (_connections.Count < MaxConnections)
                 return;
-            var first = _serving.Find(static caller => !caller.HasAsked) ?? _serving[0];
-            if (TimeProvider.System.GetElapsedTime(first.CameAt) >= Turn)
-                first.SendAway();
-            var ended = Task.WhenAny(_serving.Select(static caller => caller.Served));
-            await ((Task)ended).WaitAsync(Pause, TimeProvider.System).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // poll
+            var first = _connections.Find(static connection => !connection.HasRequest) ?? _connections[0];
+            if (TimeProvider.System.GetElapsedTime(first.AcceptedAt) >= GracePeriod)
+                first.Evict();
+            var ended = Task.WhenAny(_connections.Select(static connection => connection.ServeTask));
+            await ((Task)ended).WaitAsync(RetryDelay, TimeProvider.System).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // poll
         }
     }
 
@@ -149,26 +149,26 @@ internal sealed class HttpResponder : IAsyncDisposable
         catch (SocketException)
         {
             // The client has already disconnected, or the OS is out of sockets, so back off.
-            await new Signal().WaitAsync(Pause, _stop.Token).ConfigureAwait(false);
+            await new Signal().WaitAsync(RetryDelay, _stop.Token).ConfigureAwait(false);
             return null;
         }
     }
 
-    private async Task ServeAsync(Caller caller)
+    private async Task ServeAsync(ClientConnection connection)
     {
-        using var closing = caller;
-        var (client, end) = (caller.Client, caller.End);
+        using var closing = connection;
+        var (client, cancellation) = (connection.Client, connection.Token);
         try
         {
             client.NoDelay = true;
             var stream = client.GetStream();
-            if (await ReadAsync(stream, end).ConfigureAwait(false) is not { } exchange)
+            if (await ReadAsync(stream, cancellation).ConfigureAwait(false) is not { } exchange)
                 return;
-            caller.HasAsked = true;
+            connection.HasRequest = true;
             if (exchange.Method is "GET" or "HEAD")
-                await _answer(exchange, end).ConfigureAwait(false);
+                await _handler(exchange, cancellation).ConfigureAwait(false);
             else
-                await exchange.AnswerAsync("405 Method Not Allowed", "text/plain", "GET only\n"u8.ToArray(), "Allow: GET, HEAD\r\n", end).ConfigureAwait(false);
+                await exchange.RespondAsync("405 Method Not Allowed", "text/plain", "GET only\n"u8.ToArray(), "Allow: GET, HEAD\r\n", cancellation).ConfigureAwait(false);
         }
         catch (Exception error) when (error is IOException or SocketException or OperationCanceledException)
         {
@@ -178,13 +178,13 @@ internal sealed class HttpResponder : IAsyncDisposable
 
     private static async ValueTask<HttpExchange?> ReadAsync(NetworkStream stream, CancellationToken cancellationToken)
     {
-        using var limit = new CancellationTokenSource(HeadLimit, TimeProvider.System);
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, cancellationToken);
-        var head = new byte[MaxHead];
+        using var timeout = new CancellationTokenSource(HeaderTimeout, TimeProvider.System);
+        using var cancellation = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
+        var head = new byte[MaxHeaderBytes];
         var length = 0;
         while (length < head.Length)
         {
-            var read = await stream.ReadAsync(head.AsMemory(length), end.Token).ConfigureAwait(false);
+            var read = await stream.ReadAsync(head.AsMemory(length), cancellation.Token).ConfigureAwait(false);
             if (read == 0)
                 return null;
             length += read;
@@ -196,34 +196,34 @@ internal sealed class HttpResponder : IAsyncDisposable
         }
 
         await new HttpExchange("GET", "", "", stream)
-            .AnswerAsync("400 Bad Request", "text/plain", Encoding.ASCII.GetBytes("Invalid HTTP request.\n"), "", end.Token).ConfigureAwait(false);
+            .RespondAsync("400 Bad Request", "text/plain", Encoding.ASCII.GetBytes("Invalid HTTP request.\n"), "", cancellation.Token).ConfigureAwait(false);
         return null;
     }
 
     /// <summary>An accepted connection.</summary>
-    private sealed class Caller(TcpClient client, CancellationTokenSource end) : IDisposable
+    private sealed class ClientConnection(TcpClient client, CancellationTokenSource cancellation) : IDisposable
     {
-        private volatile bool _hasAsked;
+        private volatile bool _hasRequest;
 
         public TcpClient Client => client;
 
-        public CancellationToken End { get; } = end.Token;
+        public CancellationToken Token { get; } = cancellation.Token;
 
-        public long CameAt { get; } = TimeProvider.System.GetTimestamp();
+        public long AcceptedAt { get; } = TimeProvider.System.GetTimestamp();
 
-        public Task Served { get; set; } = Task.CompletedTask;
+        public Task ServeTask { get; set; } = Task.CompletedTask;
 
-        public bool HasAsked
+        public bool HasRequest
         {
-            get => _hasAsked;
-            set => _hasAsked = value;
+            get => _hasRequest;
+            set => _hasRequest = value;
         }
 
-        public void SendAway()
+        public void Evict()
         {
             try
             {
-                end.Cancel();
+                cancellation.Cancel();
             }
             catch (ObjectDisposedException)
             {
@@ -234,7 +234,7 @@ internal sealed class HttpResponder : IAsyncDisposable
         public void Dispose()
         {
             client.Dispose();
-            end.Dispose();
+            cancellation.Dispose();
         }
     }
 }

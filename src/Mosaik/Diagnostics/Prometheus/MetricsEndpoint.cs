@@ -16,12 +16,12 @@ namespace Mosaik.Diagnostics.Prometheus;
 /// </remarks>
 internal sealed class MetricsEndpoint : IAsyncDisposable
 {
-    private const string Label = "network", GroupLabel = "group";
+    private const string NetworkLabel = "network", GroupLabel = "group";
 
-    private static readonly Lock Sharing = new();
+    private static readonly Lock SharedLock = new();
     private static readonly Dictionary<IPEndPoint, MetricsEndpoint> Shared = [];
 
-    private readonly ConcurrentDictionary<string, Family> _families = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, MetricFamily> _families = new(StringComparer.Ordinal);
     private readonly Dictionary<string, int> _networks = []; // node counts; guarded by the lock
     private readonly Dictionary<(string Network, string Group), int> _groups = []; // member counts; guarded by the lock
     private readonly MeterListener _listener;
@@ -36,23 +36,23 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
             {
                 // Nodes with separate meters create instruments of the same name, which share one family.
                 if (instrument.Meter.Name == MosaikDiagnostics.Name)
-                    listener.EnableMeasurementEvents(instrument, _families.GetOrAdd(instrument.Name, static (_, i) => new Family(i), instrument));
+                    listener.EnableMeasurementEvents(instrument, _families.GetOrAdd(instrument.Name, static (_, i) => new MetricFamily(i), instrument));
             },
         };
-        _listener.SetMeasurementEventCallback<long>(static (_, value, labels, family) => ((Family)family!).Record(value, labels)); // set above
-        _listener.SetMeasurementEventCallback<double>(static (_, value, labels, family) => ((Family)family!).Record(value, labels)); // set above
+        _listener.SetMeasurementEventCallback<long>(static (_, value, labels, family) => ((MetricFamily)family!).Record(value, labels)); // set above
+        _listener.SetMeasurementEventCallback<double>(static (_, value, labels, family) => ((MetricFamily)family!).Record(value, labels)); // set above
         _isOnLoopback = IPAddress.IsLoopback(endPoint.Address);
-        _responder = new HttpResponder(endPoint, AnswerAsync, waitsForPort);
+        _responder = new HttpResponder(endPoint, HandleAsync, waitsForPort);
         _listener.Start();
     }
 
     /// <summary>Starts to serve the metrics of a network.</summary>
     /// <returns>A registration to dispose when the node stops.</returns>
     /// <exception cref="MetricsEndpointException">The address cannot be opened.</exception>
-    public static Share Open(IPEndPoint endPoint, NetworkId network, bool waitsForPort = false)
+    public static Registration Open(IPEndPoint endPoint, NetworkId network, bool waitsForPort = false)
     {
         var label = network.ToString("S", null);
-        lock (Sharing)
+        lock (SharedLock)
         {
             if (!Shared.TryGetValue(endPoint, out var endpoint))
             {
@@ -69,7 +69,7 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
             }
 
             endpoint._networks[label] = endpoint._networks.GetValueOrDefault(label) + 1;
-            return new Share(endpoint, label);
+            return new Registration(endpoint, label);
         }
     }
 
@@ -79,7 +79,7 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
     /// </summary>
     public static void OnMembership(string network, string group, bool isMember)
     {
-        lock (Sharing)
+        lock (SharedLock)
         {
             foreach (var endpoint in Shared.Values.Where(e => e._networks.ContainsKey(network)))
             {
@@ -89,7 +89,7 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
                     continue;
                 endpoint._groups.Remove((network, group));
                 foreach (var family in endpoint._families.Values)
-                    family.Remove(series => series.Has(Label, network) && series.Has(GroupLabel, group));
+                    family.Remove(series => series.Has(NetworkLabel, network) && series.Has(GroupLabel, group));
             }
         }
     }
@@ -103,13 +103,13 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
 
     private async ValueTask ReleaseAsync(string network)
     {
-        lock (Sharing)
+        lock (SharedLock)
         {
             if (--_networks[network] > 0)
                 return;
             _networks.Remove(network);
             foreach (var family in _families.Values)
-                family.Remove(series => series.Has(Label, network));
+                family.Remove(series => series.Has(NetworkLabel, network));
             if (_networks.Count > 0)
                 return;
             Shared.Remove(_responder.LocalEndPoint);
@@ -123,7 +123,7 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
     /// Whether a Host header is safe from DNS rebinding, by which a web page could read a loopback endpoint. Collectors in containers use
     /// names such as <c>host.docker.internal</c>, which are allowed.
     /// </summary>
-    private static bool IsOwnName(string host)
+    private static bool IsTrustedHost(string host)
     {
         if (IPEndPoint.TryParse(host, out _))
             return true;
@@ -132,30 +132,30 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
             || name.EndsWith(".localhost", StringComparison.OrdinalIgnoreCase) || name.EndsWith(".internal", StringComparison.OrdinalIgnoreCase);
     }
 
-    private async Task AnswerAsync(HttpExchange exchange, CancellationToken cancellationToken)
+    private async Task HandleAsync(HttpExchange exchange, CancellationToken cancellationToken)
     {
-        var (status, type, text) = _isOnLoopback && !IsOwnName(exchange.Host)
+        var (status, type, text) = _isOnLoopback && !IsTrustedHost(exchange.Host)
             ? ("421 Misdirected Request", "text/plain", "This endpoint serves local clients only. "
                 + "Use localhost or an IP address in the URL.\n")
             : ("200 OK", "text/plain; version=0.0.4; charset=utf-8", Text());
-        await exchange.AnswerAsync(status, type, Encoding.UTF8.GetBytes(text), "", cancellationToken).ConfigureAwait(false);
+        await exchange.RespondAsync(status, type, Encoding.UTF8.GetBytes(text), "", cancellationToken).ConfigureAwait(false);
     }
 
     private string Text()
     {
         HashSet<string> networks;
-        lock (Sharing)
+        lock (SharedLock)
             networks = [.. _networks.Keys];
         var text = new StringBuilder();
         foreach (var family in _families.Values.OrderBy(static f => f.Name, StringComparer.Ordinal))
-            family.WriteTo(text, series => series.Labels.Any(l => l.Key == Label && l.Value is string network && networks.Contains(network)));
+            family.WriteTo(text, series => series.Labels.Any(l => l.Key == NetworkLabel && l.Value is string network && networks.Contains(network)));
         return text.ToString();
     }
 
     /// <summary>One node's registration with a shared endpoint.</summary>
-    internal sealed class Share(MetricsEndpoint endpoint, string network) : IAsyncDisposable
+    internal sealed class Registration(MetricsEndpoint endpoint, string network) : IAsyncDisposable
     {
-        public IPEndPoint At => endpoint._responder.LocalEndPoint;
+        public IPEndPoint LocalEndPoint => endpoint._responder.LocalEndPoint;
 
         /// <summary>False while another process is using the port.</summary>
         public bool IsListening => endpoint._responder.IsListening;

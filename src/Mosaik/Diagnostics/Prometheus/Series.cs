@@ -1,6 +1,6 @@
 namespace Mosaik.Diagnostics.Prometheus;
 
-/// <summary>The values of an instrument for one set of labels. Guarded by the lock of its <see cref="Family"/>.</summary>
+/// <summary>The values of an instrument for one set of labels. Guarded by the lock of its <see cref="MetricFamily"/>.</summary>
 /// <param name="labels">The labels as they were recorded.</param>
 /// <param name="buckets">The upper bounds of a histogram's buckets, or empty for other instruments.</param>
 internal sealed class Series(KeyValuePair<string, object?>[] labels, ReadOnlyMemory<double> buckets)
@@ -24,8 +24,8 @@ internal sealed class Series(KeyValuePair<string, object?>[] labels, ReadOnlyMem
     {
         Value += value;
         Count++;
-        var ends = buckets.Span;
-        for (var i = ends.Length - 1; i >= 0 && value <= ends[i]; i--)
+        var bounds = buckets.Span;
+        for (var i = bounds.Length - 1; i >= 0 && value <= bounds[i]; i--)
             _counts[i]++;
     }
 

@@ -195,7 +195,7 @@ internal static class CatalogSync
 
     private static DiscoveryException InOtherNetwork(DiscoveryDriver driver, PeerId peer, NetworkId network)
     {
-        driver.Node.Note(new Happening(HappeningKind.OtherNetwork, peer));
+        driver.Node.Note(new NodeEvent(NodeEventKind.OtherNetwork, peer));
         driver.Node.Faults.Report(new ContactFault(ContactFaultKind.DifferentNetwork, driver.Node.PathTo(peer)?.ToString() ?? $"{peer:S}") { Peer = peer });
         return DiscoveryException.DifferentNetwork(driver.Node.NetworkId, network);
     }

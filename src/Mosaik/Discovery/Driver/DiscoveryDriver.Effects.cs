@@ -81,14 +81,14 @@ internal sealed partial class DiscoveryDriver
                 case PeerChangeKind.Added:
                     DiscoveryLog.Discovered(Logger, change.New!); // added ones have an entry
                     if (change.New!.StartedAt > _published.Entry.StartedAt) // the others were there before
-                        Node.Note(new Happening(HappeningKind.Joined, change.Id));
+                        Node.Note(new NodeEvent(NodeEventKind.Joined, change.Id));
                     break;
                 case PeerChangeKind.Updated:
                     DiscoveryLog.Updated(Logger, change.New!); // so have these
                     break;
                 default:
                     DiscoveryLog.Departed(Logger, change.Id);
-                    Node.Note(new Happening(change.IsPurge ? HappeningKind.Forgotten : HappeningKind.Left, change.Id));
+                    Node.Note(new NodeEvent(change.IsPurge ? NodeEventKind.Forgotten : NodeEventKind.Left, change.Id));
                     break;
             }
         }

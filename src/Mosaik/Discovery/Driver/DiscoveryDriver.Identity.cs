@@ -26,7 +26,7 @@ internal sealed partial class DiscoveryDriver
     {
         Twins.Publish(news.Twin);
         if (news.Verdict.IsOver)
-            Node.Faults.Clear(static fault => fault.IsAboutIdentity);
+            Node.Faults.Clear(static fault => fault.IsIdentityFault);
         else if (news.Twin is not null || news.Verdict.Report)
             Node.Faults.Report(new ContactFault(Twins.MustYield ? ContactFaultKind.IdentityTaken : ContactFaultKind.IdentityCopied, news.Twin?.Where ?? news.LookedAt));
         if (news.Verdict.Report && news.Twin is { WasFirst: true } first)
@@ -36,7 +36,7 @@ internal sealed partial class DiscoveryDriver
         if (news.Verdict.IsOver)
             DiscoveryLog.IdentityFree(Logger);
         if (news.Verdict.Report || news.Verdict.IsOver)
-            Node.Note(new Happening(news.Verdict.IsOver ? HappeningKind.IdentityFree : HappeningKind.IdentityShared) { Text = news.Twin?.Where ?? news.LookedAt });
+            Node.Note(new NodeEvent(news.Verdict.IsOver ? NodeEventKind.IdentityFree : NodeEventKind.IdentityShared) { Text = news.Twin?.Where ?? news.LookedAt });
 
         // The goodbye of the other process covers all that this one has signed before it.
         if (news.Verdict is { IsOver: true, Overtake: null })

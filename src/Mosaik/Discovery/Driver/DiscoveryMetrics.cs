@@ -39,8 +39,8 @@ internal sealed class DiscoveryMetrics
             "mosaik.discovery.announce.oversized", null,
                 "1 while this node's peer entry is too large for a gossip announcement, otherwise 0.");
         _rejected = meter.CreateCounter<long>("mosaik.discovery.entries.rejected", null, "Received peer entries that were rejected.");
-        GuardedCounter.Begin(_network, _discovered, _updated, _departed, _syncs, _syncsFailed);
-        _rejected.Begin(_network, "reason", [.. Reasons.Select(static r => r.Reason)]);
+        GuardedCounter.Initialize(_network, _discovered, _updated, _departed, _syncs, _syncsFailed);
+        _rejected.Initialize(_network, "reason", [.. Reasons.Select(static r => r.Reason)]);
         SetOversized(false);
     }
 

@@ -82,7 +82,7 @@ internal sealed class PeerClocks(DiscoveryDriver driver, TimeSpan tolerance)
                 return ahead;
         }
         DiscoveryLog.ClocksDiffer(driver.Logger, peer, Describe(ahead), TimeText.Of(tolerance));
-        driver.Node.Note(new Happening(HappeningKind.ClocksDiffer, peer) { Text = Describe(ahead) });
+        driver.Node.Note(new NodeEvent(NodeEventKind.ClocksDiffer, peer) { Text = Describe(ahead) });
         return ahead;
     }
 

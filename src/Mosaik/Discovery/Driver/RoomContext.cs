@@ -49,7 +49,7 @@ internal abstract class RoomContext(NetworkDiscovery discovery, WireProtocol pro
     public TimeSpan Now => TimeProvider.GetElapsedTime(_epoch);
 
     /// <summary>Something has happened that people may ask about later.</summary>
-    public void Note(Happening item) => _node.Note(item);
+    public void Note(NodeEvent item) => _node.Note(item);
 
     /// <summary>Opens a link of the room's protocol to a peer.</summary>
     public ValueTask<Link> OpenLinkAsync(EndpointAddress address, CancellationToken cancellationToken) =>

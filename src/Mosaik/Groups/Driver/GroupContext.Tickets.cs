@@ -12,7 +12,7 @@ internal sealed partial class GroupContext
     /// Returns whether all ticket validators accept a peer entry. Validators are user code, so they never run on the group's loop, and an
     /// exception counts as a rejection.
     /// </summary>
-    public bool IsValid(PeerEntry entry, out Expiration expires)
+    public bool HasValidTickets(PeerEntry entry, out Expiration expires)
     {
         Invariant.Holds(!Loop.IsCurrent);
         expires = Expiration.Never;
@@ -27,8 +27,8 @@ internal sealed partial class GroupContext
             if (Logger.IsEnabled(LogLevel.Information) && LogLimiter.TryPass(isOwn ? "own tickets" : "tickets of a peer", out _)
                 && entry.ExplainTickets(Options.Tickets, now) is { } reason)
             {
-                var who = isOwn ? "this node" : entry.Id.ToString("S", null);
-                GroupsLog.TicketRefused(Logger, GroupId, who, reason);
+                var subject = isOwn ? "this node" : entry.Id.ToString("S", null);
+                GroupsLog.TicketRefused(Logger, GroupId, subject, reason);
             }
 
             return false;

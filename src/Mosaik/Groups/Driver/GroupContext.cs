@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 using Mosaik.Discovery;
 using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Driver.Layouts;
-using Mosaik.Groups.Driver.Telling;
+using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Networking.Driver;
@@ -29,7 +29,7 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     public Safety Safety => Volatile.Read(ref _joined).Safety;
 
     /// <summary>Whether the group has a quorum because <c>Replicas</c> is set. All such groups run on the same nodes.</summary>
-    public bool FollowsReplicas => CountsVoters && Options.Safety == Node.DefaultSafety;
+    public bool FollowsReplicas => RequiresQuorum && Options.Safety == Node.DefaultSafety;
 
     /// <summary>Whether the group is suspended on this node and therefore creates no bonds. Only the group's loop uses it.</summary>
     public bool IsSuspended { get; set; }
@@ -38,7 +38,7 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     public UniqueId? Identity { get; init; }
 
     /// <summary>The content of the file <c>group</c> in its directory.</summary>
-    public GroupFile About => new(Label, Safety.Text, $"{Key.Secret.Hashed().Derive("folder")}")
+    public GroupFile Metadata => new(Label, Safety.Text, $"{Key.Secret.Hashed().Derive("folder")}")
     {
         Name = Options.Collection is { } collection ? collection.Name : Options.Name,
         Definition = $"{Definition.Family}",
@@ -58,13 +58,13 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     public Incarnation Incarnation { get; private set; } = Incarnation.Random(node.Random);
 
     /// <summary>A random id for this join if <see cref="Incarnation"/> is persisted; otherwise null.</summary>
-    public Incarnation? Start { get; private set; }
+    public Incarnation? StartId { get; private set; }
 
     /// <summary>A description of the group for operators who inspect its directory.</summary>
     public string Label { get; init; } = "";
 
     /// <summary>The statistics that the node reports to monitoring tools.</summary>
-    public GroupStatistics Account { get; } = new(node, definition.Id, options.Collection is { IsTold: false } ? null : definition.Id.Name);
+    public GroupStatistics Statistics { get; } = new(node, definition.Id, options.Collection is { IsTold: false } ? null : definition.Id.Name);
 
     /// <summary>A callback that runs on the loop before the state machine is first used.</summary>
     public Action? Prepare { get; set; }
@@ -72,16 +72,16 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     /// <summary>Created at this node's first conditional write to a collection with a quorum. Only the group's loop uses it.</summary>
     public RecentReplies? RecentReplies { get; set; }
 
-    public ApplyWatch ApplyWatch { get; } = new(node.TimeProvider, node.Logger, definition.Id);
+    public ApplyWatchdog ApplyWatchdog { get; } = new(node.TimeProvider, node.Logger, definition.Id);
 
     /// <summary>Whether the state machine requires peers to support the .NET extensions.</summary>
     public bool RequiresExtendedPeers { get; init; }
 
     /// <summary>Whether state sync messages are retained after they have been handled.</summary>
-    public bool KeepsStateSync { get; set; } = true;
+    public bool RetainsSyncMessages { get; set; } = true;
 
     /// <summary>Whether the safety mode requires a quorum of voters, so that peers must announce their role and incarnation.</summary>
-    public bool CountsVoters => Options.Safety.Digest is not null;
+    public bool RequiresQuorum => Options.Safety.Digest is not null;
 
     public NetworkId NetworkId => Node.NetworkId;
 
@@ -107,13 +107,13 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
         if (Definition.Id.Name is { } name)
             RecentNames.Note(id, name);
         Volatile.Write(ref _joined, new Resolution(id, safety));
-        Account.Group = id;
+        Statistics.Group = id;
         Metrics.MoveTo(id);
     }
 
     /// <summary>Creates a new incarnation, because the next Raft core does not retain the votes and log of the previous one.</summary>
-    public void Forget() => (Start, Incarnation) = (null, Incarnation.Random(Random));
+    public void ResetIncarnation() => (StartId, Incarnation) = (null, Incarnation.Random(Random));
 
     /// <summary>Adopts the incarnation that is stored on disk. It must be called before any bond exists.</summary>
-    public void Remember(Incarnation incarnation) => (Start, Incarnation) = (Incarnation, incarnation);
+    public void RestoreIncarnation(Incarnation incarnation) => (StartId, Incarnation) = (Incarnation, incarnation);
 }

@@ -1,5 +1,8 @@
 using Mosaik.Groups.Driver.Calls;
+using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Raft.Leading;
+using Mosaik.Groups.Protocol.Sync;
+using Mosaik.Primitives;
 using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver;
@@ -26,24 +29,36 @@ internal sealed partial class GroupDriver
         }
     }
 
-    public void Submit(CommandCall call) => _calls.Submit(call, _batches.Filling);
+    public void Submit(CommandCall call) => _calls.Submit(call, _batches.Current);
 
     /// <inheritdoc cref="Protocol.Raft.RaftCore.RequestLevel"/>
-    public LevelObstacle? RequestLevel(int level) => IsStalled || _context.IsSuspended ? null : _core.RequestLevel(level, _context.Now, _batches.Filling);
+    public LevelObstacle? RequestLevel(int level) => IsStalled || _context.IsSuspended ? null : _core.RequestLevel(level, _context.Now, _batches.Current);
 
     /// <summary>Starts a strong query.</summary>
-    public void Ask(StrongQueryCall call)
+    public void SubmitQuery(StrongQueryCall call)
     {
         _calls.Open(call);
-        _core.Query(call, call.Query, isStrong: true, _context.Now, _batches.Filling);
+        _core.Query(call, call.Query, isStrong: true, _context.Now, _batches.Current);
     }
 
     /// <summary>Holds back a weak query if the node does not have the group's state yet, and returns whether it did.</summary>
-    public bool MustWait(GroupCall query)
+    public bool TryDeferQuery(GroupCall query)
     {
         if (_context.Options.AnswersBeforeOnline || Status.Current.HasState)
             return false;
         _calls.AddEarly(query);
         return true;
+    }
+
+    public GroupContext Context => _context;
+
+    /// <summary>Whether the state machine has the leader's state in the current step.</summary>
+    public bool IsOnline => _core.Online;
+
+    /// <summary>Whether the log contains the original entry from which a re-execution id was derived.</summary>
+    public bool HasOriginalOf(UniqueId id)
+    {
+        Invariant.Holds(_loop.IsCurrent);
+        return ReexecutionId.IsInLog(id, GroupId, ((ISyncHost)_core).Log, _core.BootstrapLineage);
     }
 }

@@ -15,7 +15,7 @@ internal sealed partial class GroupDriver
     public Task<string?> RecoverAsync() => DecideAsync(gate =>
     {
         var last = _core.LogPosition;
-        var refusal = gate.Recover(_context.Random, WallTime, _context.Now, _batches.Filling);
+        var refusal = gate.Recover(_context.Random, WallTime, _context.Now, _batches.Current);
         if (refusal is null)
             HistoriesLog.Recovered(_context.Logger, GroupId, last);
         return refusal;
@@ -23,15 +23,15 @@ internal sealed partial class GroupDriver
 
     /// <inheritdoc cref="HistoryGate.Keep"/>
     public Task<string?> KeepHistoryAsync(IReadOnlyCollection<UniqueId> rivals) =>
-        DecideAsync(gate => gate.Keep(rivals, _context.Random, WallTime, _context.Now, _batches.Filling));
+        DecideAsync(gate => gate.Keep(rivals, _context.Random, WallTime, _context.Now, _batches.Current));
 
     private async Task<string?> DecideAsync(Func<HistoryGate, string?> decide)
     {
         var refusal = "it has no quorum setting, or is stopping or suspended on this node";
-        await _loop.AskAsync(() =>
+        await _loop.InvokeAsync(() =>
         {
             // A suspended member has no bonds, so it cannot tell whether a quorum exists.
-            if (Gate is { } gate && !_context.IsSuspended && !_ending.HasBegun && _core.Status.IsAuthorized)
+            if (Gate is { } gate && !_context.IsSuspended && !_shutdown.IsLeaving && _core.Status.IsAuthorized)
                 refusal = decide(gate);
             return true;
         }).ConfigureAwait(false);
@@ -43,11 +43,11 @@ internal sealed partial class GroupDriver
     {
         if (Gate is not { } gate)
             return;
-        gate.EndStep(WallTime, _context.Now, _batches.Filling);
-        if (gate.MustName)
-            gate.Name(_context.Random, WallTime, _context.Now, _batches.Filling);
+        gate.EndStep(WallTime, _context.Now, _batches.Current);
+        if (gate.NeedsId)
+            gate.AssignId(_context.Random, WallTime, _context.Now, _batches.Current);
         if (!_core.IsVoter && _membership.FindSecondLeader(_core, _bonds) is { } leader)
-            gate.OnSecondHistory(leader, _context.Now, _batches.Filling);
+            gate.OnSecondHistory(leader, _context.Now, _batches.Current);
         Journal?.History = gate.Claim.History;
     }
 
@@ -61,6 +61,6 @@ internal sealed partial class GroupDriver
         if (!_parts.Machine.TryReset())
             throw new GroupDivergedException(GroupId, LogCursor.Zero);
         if (yield.HasWrites)
-            _batches.Filling.Divergences.Add(new RaftDivergence(_core.Committed, LogCursor.Zero, yield.Peer, [], IsRebuilt: true));
+            _batches.Current.Divergences.Add(new RaftDivergence(_core.Committed, LogCursor.Zero, yield.Peer, [], IsRebuilt: true));
     }
 }

@@ -1,3 +1,4 @@
+using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Histories;
@@ -15,7 +16,7 @@ internal sealed partial class GroupDriver
     private JournalDriver? Journal => _membership.Journal;
 
     /// <summary>Whether the group accepts no input until the disk has caught up.</summary>
-    private bool IsStalled => Journal is { Outage: null } journal && (_isHeld || journal.IsBacklogged);
+    private bool IsStalled => Journal is { Outage: null } journal && (_awaitsSync || journal.IsBacklogged);
 
     private async Task RunAsync()
     {
@@ -26,14 +27,14 @@ internal sealed partial class GroupDriver
             {
                 await _membership.CloseAsync(null).ConfigureAwait(false);
                 var (settings, opened) = await _membership.StartAsync(_parts).ConfigureAwait(false);
-                Begin(settings, opened);
+                StartMember(settings, opened);
                 await RunStepsAsync().ConfigureAwait(false);
-                while (Journal is { } journal && !TrySettle(journal))
+                while (Journal is { } journal && !TryDrain(journal))
                     await _membership.WaitForDiskAsync(TimeUntil(journal.NextDeadline)).ConfigureAwait(false);
             }
-            while (!_ending.IsDue);
+            while (!_shutdown.ShouldStopLoop);
         }
-        catch (DiskHangsException) when (_ending.HasBegun)
+        catch (DiskHangsException) when (_shutdown.IsLeaving)
         {
             // Closing the directory logs the hung disk.
         }
@@ -44,13 +45,13 @@ internal sealed partial class GroupDriver
             GroupsLog.GroupFailed(_context.Logger, error, GroupId);
         }
 
-        End(cause);
+        Terminate(cause);
         await _membership.CloseAsync(cause).ConfigureAwait(false);
     }
 
     private async Task RunStepsAsync()
     {
-        while (!_ending.IsDue)
+        while (!_shutdown.ShouldStopLoop)
         {
             var batch = Step();
             var hasWork = batch is null ? _loop.HasItems : Finish(batch);
@@ -61,7 +62,7 @@ internal sealed partial class GroupDriver
         }
     }
 
-    private void Begin(RaftSettings settings, OpenedJournal? opened)
+    private void StartMember(RaftSettings settings, OpenedJournal? opened)
     {
         _loop.Enter();
         try
@@ -71,20 +72,20 @@ internal sealed partial class GroupDriver
             if (Gate?.Yield is { } yield)
                 DiscardState(yield);
             _core = new RaftCore(settings, _parts.Log, _parts.Machine, _context.Random, _parts.Sync);
-            _calls.Attach(_core, _batches.Filling);
+            _calls.Attach(_core, _batches.Current);
             opened?.Load(_parts.Sync?.State);
             if (opened is null)
-                _core.Start(_context.Now, _batches.Filling);
+                _core.Start(_context.Now, _batches.Current);
             else
-                _core.Start(opened.HardState, opened.VoterSet, _context.Now, _batches.Filling);
+                _core.Start(opened.HardState, opened.VoterSet, _context.Now, _batches.Current);
             _membership.Gate = settings.IsMajority ? new HistoryGate(_core, settings.Member, _parts.Log, _parts.Machine, opened?.History) : null;
-            Gate?.Refresh(_context.Now, _batches.Filling);
+            Gate?.Refresh(_context.Now, _batches.Current);
 
             // A node does not participate until its own tickets have been validated.
             if (_context.Options.Tickets.Count > 0)
-                _core.SetAuthorized(isAuthorized: false, _context.Now, _batches.Filling);
+                _core.SetAuthorized(isAuthorized: false, _context.Now, _batches.Current);
             _bonds.Start();
-            _membership.Apply(_bonds);
+            _membership.UpdateSuspension(_bonds);
         }
         finally
         {
@@ -96,21 +97,26 @@ internal sealed partial class GroupDriver
     private void EndMemberStep()
     {
         _membership.ApplyHistory();
-        _membership.Apply(_bonds);
+        _membership.UpdateSuspension(_bonds);
         if (_membership.MustRestart)
-            _core.Retire(_context.Now, _batches.Filling);
+            _core.Retire(_context.Now, _batches.Current);
     }
 
-    private bool TrySettle(JournalDriver journal)
+    private bool TryDrain(JournalDriver journal)
     {
         _loop.Enter();
         try
         {
-            return journal.TrySettle();
+            return journal.TryDrain();
         }
         finally
         {
             _loop.Leave();
         }
     }
+
+    public GroupStatistics Statistics => _context.Statistics;
+
+    /// <summary>The size of the log in bytes, or 0 if the log is not in memory.</summary>
+    public long LogBytes => (_parts.Log as InMemoryLogStore)?.Size ?? 0;
 }

@@ -2,7 +2,7 @@ using Mosaik.Discovery;
 using Mosaik.Groups.Driver.Bonds;
 using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Driver.Definitions;
-using Mosaik.Groups.Driver.Telling;
+using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Groups.Driver.Traces;
 using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Groups.Protocol.Bonds;
@@ -21,13 +21,13 @@ namespace Mosaik.Groups.Driver;
 /// <summary>The event loop of one group. It owns the <see cref="RaftCore"/>, the bonds and all other state of the group.</summary>
 /// <remarks>
 /// <para>Each step handles a bounded amount of every kind of input: posted work, catalog changes, the messages of each bond, and calls. It then runs
-/// the timers, flushes the core once, passes the write request to the journal, and carries out the effects (<see cref="CarryOut"/>). The loop never
+/// the timers, flushes the core once, passes the write request to the journal, and carries out the effects (<see cref="ApplyEffects"/>). The loop never
 /// waits for a peer, and runs user code only to apply commands and answer queries.</para>
 /// <para>A failure stops only this group. The loop keeps running until all bonds are closed, because they report to it.</para>
 /// </remarks>
 internal sealed partial class GroupDriver : IBondObserver
 {
-    private const int MessagesPerTurn = 64;
+    private const int MaxMessagesPerStep = 64;
 
     private readonly GroupContext _context;
     private readonly GroupLoop _loop;
@@ -40,28 +40,28 @@ internal sealed partial class GroupDriver : IBondObserver
     private readonly VoterPromotion _promotion = new();
     private readonly StatusPublisher _publisher;
     private readonly RaftEventLog _log;
-    private readonly GroupEnding _ending;
-    private readonly Action<GroupDriver> _failed;
+    private readonly GroupShutdown _shutdown;
+    private readonly Action<GroupDriver> _onFailed;
     private RaftCore _core;
     private Task _running = Task.CompletedTask;
-    private long _heardAt;
+    private long _lastLeaderReadAt;
 
     // Whether the effects of the last step are held back until the term and the vote are durable.
-    private bool _isHeld;
+    private bool _awaitsSync;
 
     /// <param name="context">The group's context.</param>
     /// <param name="parts">The settings, log, state machine and catch-up scheme for the Raft core.</param>
     /// <param name="listing">The group's registration on this node.</param>
     /// <param name="data">The node's data directory, or null if the group is in memory.</param>
-    /// <param name="failed">Is called when the group has stopped because of a failure.</param>
-    public GroupDriver(GroupContext context, CoreParts parts, GroupListing listing, DataFolder? data, Action<GroupDriver> failed)
+    /// <param name="onFailed">Is called when the group has stopped because of a failure.</param>
+    public GroupDriver(GroupContext context, CoreParts parts, GroupListing listing, DataFolder? data, Action<GroupDriver> onFailed)
     {
         var (settings, log, machine, sync) = _parts = parts;
         _context = context;
-        _ending = new GroupEnding(context.Scheduler);
-        _membership = new GroupMembership(context, listing, data, () => _ending.HasBegun);
+        _shutdown = new GroupShutdown(context.Scheduler);
+        _membership = new GroupMembership(context, listing, data, () => _shutdown.IsLeaving);
         _loop = context.Loop;
-        _failed = failed;
+        _onFailed = onFailed;
         _core = new RaftCore(settings, log, machine, context.Random, sync); // a placeholder until the first member has started
         _bonds = new BondManager(context, this);
         _calls = new GroupCalls(context, _core);
@@ -95,12 +95,12 @@ internal sealed partial class GroupDriver : IBondObserver
     public CancellationToken LeadershipToken => _publisher.LeadershipToken;
 
     /// <summary>Completes when the group has stopped on this node, and faults with the cause if the group failed.</summary>
-    public Task Completion => _ending.Completion;
+    public Task Completion => _shutdown.Completion;
 
-    /// <inheritdoc cref="GroupEnding.Failure"/>
-    public Exception? Failure => _ending.Failure;
+    /// <inheritdoc cref="GroupShutdown.Failure"/>
+    public Exception? Failure => _shutdown.Failure;
 
-    public Type? MachineType => _context.ApplyWatch.Machine;
+    public Type? MachineType => _context.ApplyWatchdog.Machine;
 
     /// <summary>The tracing spans of applied commands. Only the loop uses them.</summary>
     public GroupTraces Traces { get; }
@@ -154,10 +154,10 @@ internal sealed partial class GroupDriver : IBondObserver
     {
         Invariant.Holds(_loop.IsCurrent);
         var isVoter = bond.Extension?.Role == GroupRole.Voter && _context.Options.Safety.Admits(bond.PeerId);
-        if (Gate?.Admit(bond.Number, bond.Member, isVoter, bond.Extension?.History, _context.Now, _batches.Filling) == false)
+        if (Gate?.Admit(bond.Number, bond.Member, isVoter, bond.Extension?.History, _context.Now, _batches.Current) == false)
             return;
         var traits = (bond.Extension?.Traits ?? BondTraits.None) | (bond.Pulse is null ? BondTraits.None : BondTraits.Pulsed);
-        _core.BondUp(bond.Number, bond.Member, bond.IsExtended, isVoter, _context.Now, _batches.Filling, traits, bond.Extension?.Profile ?? default);
+        _core.BondUp(bond.Number, bond.Member, bond.IsExtended, isVoter, _context.Now, _batches.Current, traits, bond.Extension?.Profile ?? default);
     }
 
     /// <inheritdoc/>
@@ -168,19 +168,19 @@ internal sealed partial class GroupDriver : IBondObserver
         // Messages that arrived before the bond closed are still processed.
         while (bond.TryTake(out var message))
             Receive(bond, message);
-        _core.BondDown(bond.PeerId, bond.HasDeparted, _context.Now, _batches.Filling, bond.HeardAt);
-        Gate?.BondDown(bond.PeerId, _context.Now, _batches.Filling);
+        _core.BondDown(bond.PeerId, bond.HasDeparted, _context.Now, _batches.Current, bond.LastHeardAt);
+        Gate?.BondDown(bond.PeerId, _context.Now, _batches.Current);
     }
 
     /// <inheritdoc/>
     void IBondObserver.OnAuthorized(bool isAuthorized)
     {
         Invariant.Holds(_loop.IsCurrent);
-        _core.SetAuthorized(isAuthorized, _context.Now, _batches.Filling);
+        _core.SetAuthorized(isAuthorized, _context.Now, _batches.Current);
     }
 
     /// <inheritdoc/>
-    void IBondObserver.OnShutOut(bool isShutOut) => _core.SetShutOut(isShutOut, _context.Now, _batches.Filling);
+    void IBondObserver.OnExcluded(bool isExcluded) => _core.SetExcluded(isExcluded, _context.Now, _batches.Current);
 
     /// <summary>Runs one step and returns its effects, or null while they are held back until the term and the vote are durable.</summary>
     private RaftEffects? Step()
@@ -188,28 +188,28 @@ internal sealed partial class GroupDriver : IBondObserver
         _loop.Enter();
         try
         {
-            TakePulses();
+            PollPulses();
             if (Journal?.Advance() is { } durable)
-                _core.OnDurable(durable, _context.Now, _batches.Filling);
-            _membership.Apply(_bonds);
+                _core.OnDurable(durable, _context.Now, _batches.Current);
+            _membership.UpdateSuspension(_bonds);
             _loop.RunItems();
-            TakeCatalog();
+            ProcessCatalogChanges();
             if (IsStalled)
                 _bonds.Advance();
             else
-                TakeInputs();
+                ProcessInputs();
             var before = _core.LogPosition.Index;
-            _core.Flush(_context.Now, _batches.Filling, moreFollows: Calls.HasCommandNext);
+            _core.Flush(_context.Now, _batches.Current, moreFollows: Calls.HasCommandNext);
             if (_core.Role == RaftRole.Leader && _core.LogPosition.Index > before)
                 _calls.OnBatch(_core.LogPosition.Index);
             UpdateHistory();
             Journal?.Record(_core.VoterRecords);
 
             // This is the only place where effects are made to wait for the disk.
-            Journal?.Persist(_batches.Filling.Write);
+            Journal?.Persist(_batches.Current.Write);
             EndMemberStep();
-            _isHeld = Journal?.MustSync == true;
-            return _isHeld ? null : _batches.HandOver(_bonds.WithLevelRefusal(_membership.Publish(_core)));
+            _awaitsSync = Journal?.MustSync == true;
+            return _awaitsSync ? null : _batches.Complete(_bonds.WithLevelRefusal(_membership.Publish(_core)));
         }
         finally
         {
@@ -217,21 +217,21 @@ internal sealed partial class GroupDriver : IBondObserver
         }
     }
 
-    private void TakeInputs()
+    private void ProcessInputs()
     {
-        RunBonds();
+        ProcessMessages();
         if (_promotion.IsDue(_core, _context.Now))
         {
             _core.BecomeVoter();
-            _bonds.Renew(GroupRole.Voter);
+            _bonds.ReconnectWithRole(GroupRole.Voter);
         }
 
-        _calls.Begin(this, _calls.MustHold(_core, _promotion), _batches.Filling);
+        _calls.Begin(this, _calls.MustHold(_core, _promotion), _batches.Current);
         PollLeaderActivity();
         _bonds.Advance();
         _membership.Advance(_core, _bonds);
-        _core.SetExpectsNobody(_core.MayStartEarly && _membership.MayBootstrap && _bonds.ExpectsNobody(), _context.Now, _batches.Filling);
-        _core.Advance(_context.Now, _batches.Filling);
+        _core.SetAllMembersBonded(_core.MayStartEarly && _membership.MayBootstrap && _bonds.AreAllMembersBonded(), _context.Now, _batches.Current);
+        _core.Advance(_context.Now, _batches.Current);
     }
 
     /// <summary>Carries out the effects of a step. Returns whether more work is ready.</summary>
@@ -240,12 +240,12 @@ internal sealed partial class GroupDriver : IBondObserver
         _loop.Enter();
         try
         {
-            CarryOut(batch);
+            ApplyEffects(batch);
             _batches.Return(batch);
             Traces.Advance();
             if (IsStalled)
                 return _loop.HasItems;
-            return _calls.HasWork(_calls.MustHold(_core, _promotion)) || _loop.HasItems || _bonds.HaveMessages;
+            return _calls.HasWork(_calls.MustHold(_core, _promotion)) || _loop.HasItems || _bonds.HasMessages;
         }
         finally
         {
@@ -256,7 +256,7 @@ internal sealed partial class GroupDriver : IBondObserver
     /// <summary>
     /// Carries out the effects of a step, and publishes the status at its end. This is the group's only output, and the order matters.
     /// </summary>
-    private void CarryOut(RaftEffects batch)
+    private void ApplyEffects(RaftEffects batch)
     {
         // 1. Send the messages, because peers are waiting for them. Callers tend to write again when their call completes, so a step that
         // completes calls lets their next entries share a packet with the commit index.
@@ -271,9 +271,9 @@ internal sealed partial class GroupDriver : IBondObserver
 
         // 2. Publish rollbacks before the commits that followed them. Publish the status before the closed bonds, so that a reader who no longer
         // finds a bond sees a status that does not count on it.
-        _publisher.Tell(batch.Divergences);
-        _publisher.Tell(batch.Status, _bonds.All.Length);
-        _bonds.TellEnded();
+        _publisher.Publish(batch.Divergences);
+        _publisher.Publish(batch.Status, _bonds.All.Length);
+        _bonds.PublishClosed();
 
         // 3. Complete the calls, whose callers now see the new status.
         _calls.Complete(batch, this);
@@ -282,25 +282,25 @@ internal sealed partial class GroupDriver : IBondObserver
         foreach (var item in batch.Events)
             _log.Write(item, _context.IsSuspended || batch.Status.Suspension is not null);
         if (batch.Termination is { } reason)
-            throw batch.IsStaleRestore && Journal is not null ? Journal.OldCopy(reason) : new InvalidOperationException(reason);
+            throw batch.IsStaleRestore && Journal is not null ? Journal.CreateStaleCopyError(reason) : new InvalidOperationException(reason);
     }
 
     /// <summary>Polls the heartbeats of an idle group. They do not wake the loop, so it reads them when something else does.</summary>
-    private void TakePulses()
+    private void PollPulses()
     {
         if (!_core.IsQuiescent)
             return;
         foreach (var bond in _bonds.All)
         {
             if (bond.Pulse is { } pulse)
-                _core.OnPulse(bond.PeerId, CoveredBy(pulse.HeardAt), CoveredBy(pulse.AnsweredAt), _context.Now, _batches.Filling);
+                _core.OnPulse(bond.PeerId, CoveredBy(pulse.HeardAt), CoveredBy(pulse.AcknowledgedAt), _context.Now, _batches.Current);
         }
 
         // The timeout starts when the next shared heartbeat is due. Otherwise an idle group would tolerate shorter pauses than a busy one.
         TimeSpan CoveredBy(TimeSpan pulse) => new(Math.Min((pulse + _parts.Settings.HeartbeatInterval).Ticks, _context.Now.Ticks));
     }
 
-    private void TakeCatalog()
+    private void ProcessCatalogChanges()
     {
         if (!_catalog.TryTake(out var peers))
             return;
@@ -308,16 +308,16 @@ internal sealed partial class GroupDriver : IBondObserver
         _bonds.OnOwnEntryPublished();
     }
 
-    private void RunBonds()
+    private void ProcessMessages()
     {
         foreach (var bond in _bonds.All)
         {
-            for (var i = 0; i < MessagesPerTurn && bond.TryTake(out var message); i++)
+            for (var i = 0; i < MaxMessagesPerStep && bond.TryTake(out var message); i++)
                 Receive(bond, message);
             if (bond.TakeProgress())
-                _core.Moving(bond.PeerId, _context.Now, _batches.Filling);
+                _core.OnTransferProgress(bond.PeerId, _context.Now, _batches.Current);
             if (bond.Pulse is { Connection.IsPortClosed: true })
-                _core.OnPortClosed(bond.PeerId, _context.Now, _batches.Filling);
+                _core.OnPortClosed(bond.PeerId, _context.Now, _batches.Current);
         }
     }
 
@@ -326,9 +326,9 @@ internal sealed partial class GroupDriver : IBondObserver
         if (!_membership.MustRestart) // the next member needs the state machine in its initial state
         {
             if (Gate is { } gate)
-                gate.Receive(bond.PeerId, bond.Number, message.Bytes, _context.Now, _batches.Filling);
+                gate.Receive(bond.PeerId, bond.Number, message.Bytes, _context.Now, _batches.Current);
             else
-                _core.Receive(bond.PeerId, message.Bytes, _context.Now, _batches.Filling);
+                _core.Receive(bond.PeerId, message.Bytes, _context.Now, _batches.Current);
         }
 
         message.Release();
@@ -340,10 +340,10 @@ internal sealed partial class GroupDriver : IBondObserver
         if (!_core.IsCatchingUp || _core.Leader is not { } leader || !_bonds.TryGet(leader, out var bond))
             return;
         var at = bond.LastReadAt;
-        if (at == _heardAt)
+        if (at == _lastLeaderReadAt)
             return;
-        _heardAt = at;
-        _core.Heard(leader, _context.Now, _batches.Filling);
+        _lastLeaderReadAt = at;
+        _core.OnBytesReceived(leader, _context.Now, _batches.Current);
     }
 
     private TimeSpan TimeToNextDeadline()
@@ -357,12 +357,12 @@ internal sealed partial class GroupDriver : IBondObserver
             next = due;
         if (_membership.NextDeadline is var retry && retry < next)
             next = retry;
-        if (Traces.NextDeadline is var unclaimed && unclaimed < next)
-            next = unclaimed;
+        if (Traces.NextDeadline is var traces && traces < next)
+            next = traces;
 
         // A later deadline needs no timer: the next heartbeat wakes the loop if that deadline still applies.
-        if (_core.QuiescenceDeadline is var rest && rest < next && rest <= _context.Now + _parts.Settings.HeartbeatInterval)
-            next = rest;
+        if (_core.QuiescenceDeadline is var quiescence && quiescence < next && quiescence <= _context.Now + _parts.Settings.HeartbeatInterval)
+            next = quiescence;
         if (_calls.NextDeadline(_promotion) is var waiting && waiting < next)
             next = waiting;
         return TimeUntil(next);
@@ -372,7 +372,7 @@ internal sealed partial class GroupDriver : IBondObserver
     {
         if (next == TimeSpan.MaxValue)
             return Timeout.InfiniteTimeSpan;
-        var left = next - _context.Now;
-        return left > TimeSpan.Zero ? left : TimeSpan.Zero;
+        var remaining = next - _context.Now;
+        return remaining > TimeSpan.Zero ? remaining : TimeSpan.Zero;
     }
 }

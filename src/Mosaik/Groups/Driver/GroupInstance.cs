@@ -1,6 +1,6 @@
 using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Driver.Definitions;
-using Mosaik.Groups.Driver.Telling;
+using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
@@ -34,7 +34,7 @@ internal sealed class GroupInstance<TCommand, TQuery, TResult> : GroupInstance
     public GroupInstance(GroupDriver driver, GroupListing listing, GroupOptions options, GroupMachine<TCommand, TQuery, TResult> machine)
         : base(driver, listing, options)
     {
-        (Machine, MachineType, machine.NeedsAllLost) = (machine, machine.MachineType, options.ReexecuteLostCommands);
+        (Machine, MachineType, machine.NeedsAllLostCommands) = (machine, machine.MachineType, options.ReexecuteLostCommands);
         if (options.ReexecuteLostCommands)
             Reexecutor<TCommand, TQuery, TResult>.Start(driver, machine);
     }

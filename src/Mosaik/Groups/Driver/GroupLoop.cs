@@ -10,19 +10,19 @@ namespace Mosaik.Groups.Driver;
 internal sealed class GroupLoop(TaskScheduler scheduler, TimeProvider timeProvider)
 {
     private const int Capacity = 1024;
-    private const int ItemsPerTurn = 64;
-    private const int Nobody = 0;
+    private const int MaxItemsPerStep = 64;
+    private const int NoThread = 0;
 
     private readonly Mailbox<LoopItem> _items = new(Capacity, scheduler);
     private readonly Signal _wake = new(scheduler, timeProvider);
-    private int _thread = Nobody;
-    private bool _hasEnded;
+    private int _thread = NoThread;
+    private bool _isStopped;
     private long _timeoutsStartAt;
 
     /// <summary>Whether the current thread is running a step of this loop.</summary>
     public bool IsCurrent => Volatile.Read(ref _thread) == Environment.CurrentManagedThreadId;
 
-    public bool HasEnded => Volatile.Read(ref _hasEnded);
+    public bool IsStopped => Volatile.Read(ref _isStopped);
 
     /// <summary>
     /// The last time at which an unresponsive peer delayed the bootstrap. Call timeouts start no earlier than this. Otherwise a program
@@ -43,12 +43,12 @@ internal sealed class GroupLoop(TaskScheduler scheduler, TimeProvider timeProvid
     }
 
     /// <summary>Runs a function on the loop and returns its result, or false if the loop has stopped.</summary>
-    public async ValueTask<bool> AskAsync(Func<bool> question)
+    public async ValueTask<bool> InvokeAsync(Func<bool> function)
     {
-        var answer = new Completion<bool>(scheduler);
-        var posting = _items.PostAsync(new LoopItem(() => answer.TrySetResult(question()), answer));
+        var result = new Completion<bool>(scheduler);
+        var posting = _items.PostAsync(new LoopItem(() => result.TrySetResult(function()), result));
         Wake();
-        return await posting.ConfigureAwait(false) && await answer.WaitAsync().ConfigureAwait(false);
+        return await posting.ConfigureAwait(false) && await result.WaitAsync().ConfigureAwait(false);
     }
 
     public void Wake() => _wake.Set();
@@ -57,32 +57,32 @@ internal sealed class GroupLoop(TaskScheduler scheduler, TimeProvider timeProvid
     public void WakeNext() => _wake.SetNext();
 
     /// <summary>For the loop: waits until it is woken, or until the timeout.</summary>
-    public ValueTask<bool> WaitAsync(TimeSpan longest) => _wake.WaitAsync(longest);
+    public ValueTask<bool> WaitAsync(TimeSpan timeout) => _wake.WaitAsync(timeout);
 
     /// <summary>For the loop: starts a step.</summary>
     public void Enter()
     {
-        Invariant.Holds(_thread == Nobody);
+        Invariant.Holds(_thread == NoThread);
         Volatile.Write(ref _thread, Environment.CurrentManagedThreadId);
     }
 
     /// <summary>For the loop: ends the step.</summary>
-    public void Leave() => Volatile.Write(ref _thread, Nobody);
+    public void Leave() => Volatile.Write(ref _thread, NoThread);
 
     /// <summary>For the loop: runs a bounded number of posted actions.</summary>
     public void RunItems()
     {
         Invariant.Holds(IsCurrent);
-        for (var i = 0; i < ItemsPerTurn && _items.TryRead(out var item); i++)
+        for (var i = 0; i < MaxItemsPerStep && _items.TryRead(out var item); i++)
             item.Run();
     }
 
     /// <summary>For the loop: closes the mailbox, and abandons the actions in it.</summary>
     public void Close()
     {
-        Volatile.Write(ref _hasEnded, true);
+        Volatile.Write(ref _isStopped, true);
         _items.Complete();
-        while (_items.TryRead(out var left))
-            left.Abandon();
+        while (_items.TryRead(out var pending))
+            pending.Abandon();
     }
 }

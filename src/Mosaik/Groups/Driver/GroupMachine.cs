@@ -21,16 +21,16 @@ namespace Mosaik.Groups.Driver;
 internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
 {
     private readonly Func<IStateMachine<TCommand, TQuery, TResult>>? _factory;
-    private readonly List<(int Offset, UniqueId Id)> _firstTimes = [];
+    private readonly List<(int Offset, UniqueId Id)> _newCallIds = [];
     private GroupContext? _context;
-    private MachineUse _use;
+    private StateMachineUsage _usage;
     private TCommand[] _batch = [];
 
     public GroupMachine(
         IStateMachine<TCommand, TQuery, TResult> machine, Func<IStateMachine<TCommand, TQuery, TResult>>? factory, DatumFormat format)
     {
         Machine = machine;
-        _use = MachineUse.Of(machine);
+        _usage = StateMachineUsage.Of(machine);
         _factory = factory;
         Format = MachineFormat.Of(machine, format);
         Commands = machine.CommandCodec ?? (machine is IFeatureLevels<TCommand> && Format.IsPostcard
@@ -58,7 +58,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     public GroupLoop? Loop { get; set; }
 
     /// <summary>Is notified of the command type that is being applied, and of the state machine's type.</summary>
-    public ApplyWatch? Watch
+    public ApplyWatchdog? Watchdog
     {
         get;
         set
@@ -80,7 +80,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     }
 
     /// <summary>The deduplication table, or null if the group does not deduplicate calls.</summary>
-    public DeduplicationTable? Once { get; set; }
+    public DeduplicationTable? Deduplication { get; set; }
 
     /// <summary>The agreed clock, or null if the group has none.</summary>
     public GroupTime? Time { get; set; }
@@ -89,7 +89,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     public LeadershipPreference Preference => Machine.Preference;
 
     /// <inheritdoc/>
-    public bool NeedsAllLost { get; set; }
+    public bool NeedsAllLostCommands { get; set; }
 
     /// <summary>The state machine, if it filters the commands that are re-executed.</summary>
     public IReconsidering<TCommand>? Reconsidering => Machine as IReconsidering<TCommand>;
@@ -101,16 +101,16 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     public MachineStore CreateStore(ILogger logger) => new(
         () =>
         {
-            _use.HasState = true;
-            return WithOwnState((ISnapshotable)Machine);
+            _usage.HasState = true;
+            return WithGroupState((ISnapshotable)Machine);
         },
         logger,
         GroupId);
 
     /// <summary>Wraps a state machine so that its snapshots start with the group's own state: the agreed time and the deduplication ids.</summary>
-    public ISnapshotable WithOwnState(ISnapshotable machine)
+    public ISnapshotable WithGroupState(ISnapshotable machine)
     {
-        machine = Once?.With(machine) ?? machine;
+        machine = Deduplication?.With(machine) ?? machine;
         return Time?.With(machine) ?? machine;
     }
 
@@ -132,19 +132,19 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     /// Attaches the state machine to a group. If it has the state of an earlier group, the loop resets it before doing anything else.
     /// </summary>
     /// <exception cref="MosaikConfigurationException">The state machine has state, and is still in use or cannot be reset.</exception>
-    public void Enter(GroupContext context)
+    public void Attach(GroupContext context)
     {
-        if (_use.HasState && _use.IsInGroup)
+        if (_usage.HasState && _usage.IsInGroup)
             throw Unusable("is still used by another group, or by one that is being left. Give each group its own "
                 + "state machine, and await DisposeAsync before rejoining");
-        if (_use.HasState && Machine is not IResettable)
+        if (_usage.HasState && Machine is not IResettable)
             throw Unusable("still has the state of an earlier group. Pass a new state machine or a factory, or "
                 + "implement IResettable");
-        if (_use.IsInGroup)
+        if (_usage.IsInGroup)
             GroupsLog.MachineIsShared(context.Logger, context.GroupId, MachineType.Name);
-        (_context, Loop, _use.Loop) = (context, context.Loop, context.Loop);
-        if (_use.HasState)
-            context.Prepare = Renew;
+        (_context, Loop, _usage.Loop) = (context, context.Loop, context.Loop);
+        if (_usage.HasState)
+            context.Prepare = ResetForReuse;
     }
 
     /// <summary>Answers a local query without serializing it.</summary>
@@ -158,11 +158,11 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     public void ApplyBatch(ReadOnlySpan<ReadOnlyMemory<byte>> commands, in RaftApplyContext context)
     {
         Invariant.Holds(Loop is { IsCurrent: true });
-        _use.HasState = true;
+        _usage.HasState = true;
         if (_batch.Length < commands.Length)
             _batch = new TCommand[Math.Max(commands.Length, 2 * _batch.Length)];
         var next = context.Committed.Index.Value + 1;
-        DateTimeOffset? begunAt = Tracing.IsOn ? Tracing.Now : null;
+        DateTimeOffset? startedAt = Tracing.IsOn ? Tracing.Now : null;
         var first = 0;
         for (int i = 0, end = AppliesInPlace ? 0 : commands.Length; i < end; i++)
         {
@@ -179,9 +179,9 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
 
             if (id is not { } call)
                 continue;
-            if (Once!.TryAdd(call)) // only a group with the table has commands with ids
+            if (Deduplication!.TryAdd(call)) // only a group with the table has commands with ids
             {
-                _firstTimes.Add((i, call));
+                _newCallIds.Add((i, call));
                 continue;
             }
 
@@ -191,15 +191,15 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         }
 
         ApplyRun(commands, first, commands.Length, context);
-        foreach (var (offset, id) in _firstTimes)
+        foreach (var (offset, id) in _newCallIds)
         {
-            if (Once!.Find(id) is { } call) // these commands had ids, so the table exists
+            if (Deduplication!.Find(id) is { } call) // these commands had ids, so the table exists
                 call.Applied = new AppliedCommand(new LogIndex(next + (ulong)offset), ReplyTo(offset));
         }
 
-        _firstTimes.Clear();
-        if (begunAt is { } from)
-            Traces?.Applied(LogRange.Of(next, next + (ulong)commands.Length - 1), context.Term, from, Tracing.Now);
+        _newCallIds.Clear();
+        if (startedAt is { } from)
+            Traces?.OnApplied(LogRange.Of(next, next + (ulong)commands.Length - 1), context.Term, from, Tracing.Now);
         EndBatch(commands.Length, next, context.Awaited);
         Array.Clear(_batch, 0, commands.Length);
     }
@@ -219,10 +219,10 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     public ReadOnlySpan<ReadOnlyMemory<byte>> Stamp(ReadOnlySpan<ReadOnlyMemory<byte>> commands) => Time is null ? commands : Time.Stamp(commands);
 
     /// <inheritdoc/>
-    public virtual void Answer(object call, LogRange assigned)
+    public virtual void DeliverReplies(object call, LogRange assigned)
     {
         if (((CommandCall)call).Trace is { } trace) // handles submit only this type
-            Traces?.Executed(trace, assigned);
+            Traces?.OnExecuted(trace, assigned);
     }
 
     /// <inheritdoc/>
@@ -232,21 +232,21 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     public bool TryReset()
     {
         Invariant.Holds(Loop is { IsCurrent: true });
-        Once?.Reset();
+        Deduplication?.Reset();
         Time?.Reset();
         if (_factory is not null)
         {
             var fresh = _factory();
             if (ReferenceEquals(fresh, Machine) || fresh is null)
-                return !_use.HasState; // the same instance has the old state
+                return !_usage.HasState; // the same instance has the old state
             Machine = fresh;
-            _use = MachineUse.Of(fresh);
-            _use.Loop = Loop;
+            _usage = StateMachineUsage.Of(fresh);
+            _usage.Loop = Loop;
             return true;
         }
 
         if (Machine is not IResettable resettable)
-            return !_use.HasState;
+            return !_usage.HasState;
         resettable.Reset();
         return true;
     }
@@ -310,24 +310,24 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     private bool TryUnwrap(ref ReadOnlySpan<byte> entry, out UniqueId? id)
     {
         id = null;
-        return (Time is null || AgreedClock.TryRead(ref entry, out _)) && (Once is null || CallEnvelope.TryRead(ref entry, out id));
+        return (Time is null || AgreedClock.TryRead(ref entry, out _)) && (Deduplication is null || CallEnvelope.TryRead(ref entry, out id));
     }
 
-    private void Renew()
+    private void ResetForReuse()
     {
         ((IResettable)Machine).Reset(); // Attach has checked the type
-        _use.HasState = false;
+        _usage.HasState = false;
     }
 
     private void ApplyRun(ReadOnlySpan<ReadOnlyMemory<byte>> entries, int first, int end, in RaftApplyContext context)
     {
         if (first == end)
             return;
-        Watch?.Begin(_batch[first]?.GetType() ?? typeof(TCommand), end - first);
+        Watchdog?.Begin(_batch[first]?.GetType() ?? typeof(TCommand), end - first);
         var start = new ApplyContext(GroupId, _context?.NetworkId ?? default, context.Committed, context.Term, context.LogPosition) { FeatureLevel = context.Level };
         if (Time is not null)
             start = start with { Time = Time.Current };
         Apply(_batch.AsSpan(first, end - first), entries[first..end], first, start.After(first));
-        Watch?.End();
+        Watchdog?.End();
     }
 }

@@ -76,20 +76,20 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
     /// <returns>The settings of the new member, and its replayed journal if it has one.</returns>
     public async Task<(RaftSettings Settings, OpenedJournal? Journal)> StartAsync(CoreParts parts)
     {
-        var seedOf = _definition.Bootstrap is { Converts: true } ? context.GroupId : (GroupId?)null;
+        var seedOf = _definition.Bootstrap is { ConvertsSeed: true } ? context.GroupId : (GroupId?)null;
         if (_hasStarted)
-            context.Forget();
+            context.ResetIncarnation();
         _followed = null;
         (_hasStarted, MustRestart, _fault) = (true, false, context.Now < _retry.Deadline ? _fault : null);
         _jobs = data is null ? null : new DiskJobs(context, data.Workers, isLeaving);
-        await SurveyAsync().ConfigureAwait(false);
+        await ScanDirectoryAsync().ConfigureAwait(false);
         _definition.Prepare();
         context.Layouts?.Prepare();
         var settings = parts.Settings with
         {
             Incarnation = context.Incarnation,
-            Voters = context.Safety.RosterSize,
-            MayFound = parts.Settings.MayFound && _yield is not { AwaitsData: true },
+            Voters = context.Safety.VoterCount,
+            AllowBootstrap = parts.Settings.AllowBootstrap && _yield is not { AwaitsData: true },
             Members = (context.Safety as Safety.MajorityProfile)?.Members ?? 0,
         };
         if (data is null || _jobs is null || _definition.Conflict is not null || (_fault is not null && !_mustSetAside))
@@ -102,8 +102,8 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
             _mustSetAside &= journal is null;
             if (journal is null)
                 await CloseAsync(null).ConfigureAwait(false);
-            else if (journal.IsNew && seed is null && _definition.Survey?.Relatives.Where(id => id != context.GroupId).ToList() is [var other, ..])
-                StorageLog.BeginsBesideRelative(context.Logger, context.GroupId, context.Label, data.PathOf(other));
+            else if (journal.IsNew && seed is null && _definition.Scan?.RelatedGroups.Where(id => id != context.GroupId).ToList() is [var other, ..])
+                StorageLog.StartsEmptyWithRelatedGroup(context.Logger, context.GroupId, context.Label, data.PathOf(other));
             return (settings, journal);
         }
         catch (StorageException error) when (error.Problem == StorageProblem.Full)
@@ -120,13 +120,13 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
         context.Layouts?.Advance(core, bonds);
         _definition.Advance(core, bonds);
         core.Permit(_definition.Bootstrap?.Permit ?? BootstrapPermit.Bounded);
-        MustRestart |= !isLeaving() && (_definition.Resolution.Id != context.GroupId || _definition.Bootstrap is { Converts: true }
+        MustRestart |= !isLeaving() && (_definition.Resolution.Id != context.GroupId || _definition.Bootstrap is { ConvertsSeed: true }
             || (_fault is null ? data is not null && Journal is null && Conflict is null : context.Now >= _retry.Deadline));
-        Apply(bonds);
+        UpdateSuspension(bonds);
     }
 
     /// <summary>Suspends or resumes the bonds, depending on definition conflicts and the state of the disk.</summary>
-    public void Apply(BondManager bonds)
+    public void UpdateSuspension(BondManager bonds)
     {
         var suspension = Conflict ?? _fault ?? Journal?.Outage;
         if (!ReferenceEquals(suspension, Suspension))
@@ -164,7 +164,7 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
     /// </summary>
     public PeerId? FindSecondLeader(RaftCore core, BondManager bonds)
     {
-        if (!context.CountsVoters || !core.Online || core.Leader is not { } leader || !bonds.TryGet(leader, out var bond))
+        if (!context.RequiresQuorum || !core.Online || core.Leader is not { } leader || !bonds.TryGet(leader, out var bond))
             return null;
         var before = _followed;
         _followed = (core.Term, bond.Member);
@@ -193,7 +193,7 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
 
     /// <summary>Waits until the disk has completed a job, or until the timeout.</summary>
     /// <exception cref="DiskHangsException">The disk does not respond.</exception>
-    public ValueTask WaitForDiskAsync(TimeSpan longest) => _jobs?.WaitAsync(longest, isEnding: true) ?? ValueTask.CompletedTask;
+    public ValueTask WaitForDiskAsync(TimeSpan timeout) => _jobs?.WaitAsync(timeout, isClosing: true) ?? ValueTask.CompletedTask;
 
     /// <summary>Releases the directory of the current member.</summary>
     /// <param name="cause">Why the member has stopped; null if it has not failed.</param>
@@ -204,17 +204,17 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
         Journal = null;
     }
 
-    private async Task SurveyAsync()
+    private async Task ScanDirectoryAsync()
     {
-        if (data is null || _jobs is null || _definition.Survey is not null)
+        if (data is null || _jobs is null || _definition.Scan is not null)
             return;
         try
         {
-            await _jobs.RunAsync(() => _definition.Survey = FolderSurvey.Take(data, context, listing)).ConfigureAwait(false);
+            await _jobs.RunAsync(() => _definition.Scan = DirectoryScan.Run(data, context, listing)).ConfigureAwait(false);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            throw data.Explain(data.Groups.Path, error);
+            throw data.ToStorageException(data.Groups.Path, error);
         }
     }
 

@@ -13,20 +13,20 @@ internal sealed class GroupsAcceptor(GroupsContext context, NetworkGroups groups
     public async ValueTask ServeAsync(InboundConnection inbound, CancellationToken termination)
     {
         var peer = inbound.RemoteId;
-        if (CheckCaller(inbound, out var caller) is { } stranger)
+        if (CheckCaller(inbound, out var caller) is { } rejection)
         {
-            GroupsLog.HandshakeFailed(context.Logger, peer, $"rejected with {stranger}");
-            await inbound.Connection.CloseAsync(stranger, stranger.Name).ConfigureAwait(false);
+            GroupsLog.HandshakeFailed(context.Logger, peer, $"rejected with {rejection}");
+            await inbound.Connection.CloseAsync(rejection, rejection.Name).ConfigureAwait(false);
             return;
         }
 
         if (await ReadStartAsync(inbound, termination).ConfigureAwait(false) is not var (link, payload))
             return;
-        var isKept = false;
+        var keepLink = false;
         try
         {
-            var (code, group) = await JudgeAsync(link, payload, caller!).ConfigureAwait(false); // CheckCaller has found the peer entry
-            isKept = code is null;
+            var (code, group) = await DispatchAsync(link, payload, caller!).ConfigureAwait(false); // CheckCaller has found the peer entry
+            keepLink = code is null;
             if (code is { } refusal)
             {
                 GroupsLog.HandshakeRefused(context.Logger, group, peer, refusal);
@@ -39,12 +39,12 @@ internal sealed class GroupsAcceptor(GroupsContext context, NetworkGroups groups
         }
         finally
         {
-            if (!isKept)
+            if (!keepLink)
                 await link.DisposeAsync().ConfigureAwait(false);
         }
     }
 
-    private async ValueTask<(CloseCode? Code, GroupId Group)> JudgeAsync(
+    private async ValueTask<(CloseCode? Code, GroupId Group)> DispatchAsync(
         Link link, ReadOnlyMemory<byte> payload, SignedPeerEntry caller)
     {
         if (!BondHandshake.TryReadStart(payload, out var start))
@@ -63,7 +63,7 @@ internal sealed class GroupsAcceptor(GroupsContext context, NetworkGroups groups
             return CloseCode.GroupNotFound; // another process with this node's identity is the member
         if (caller is null)
             return CloseCode.UnknownPeer;
-        return context.IsTooFar(inbound.RemoteId, inbound.Connection.Rtt) ? CloseCode.GroupNotAllowed : null;
+        return context.ExceedsMaxRtt(inbound.RemoteId, inbound.Connection.Rtt) ? CloseCode.GroupNotAllowed : null;
     }
 
     /// <summary>

@@ -54,15 +54,15 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     public DefinitionRegistry Definitions { get; } = new(discovery, discovery.Driver.TimeProvider);
 
     /// <summary>The peer entries that one group has already sent, so that other groups need not repeat them.</summary>
-    public ToldEntries Told { get; } = new();
+    public SentPeerEntries SentEntries { get; } = new();
 
     /// <summary>Makes this node known to peers that do not know it.</summary>
-    public Introductions Introductions { get; } = new();
+    public CatalogExchangeCoalescer CatalogExchanges { get; } = new();
 
     /// <summary>Sends the trace context of commands to other members; null if that is disabled.</summary>
-    public TraceTeller? Traces { get; set; }
+    public TraceRecordSender? Traces { get; set; }
 
     /// <summary>Whether the round-trip time to a peer exceeds the configured limit.</summary>
-    public bool IsTooFar(PeerId peer, TimeSpan? rtt) =>
+    public bool ExceedsMaxRtt(PeerId peer, TimeSpan? rtt) =>
         (MaxRtt is { } limit && rtt > limit) || !Discovery.Catalog.State.PassesMaxRtt(peer);
 }

@@ -73,8 +73,8 @@ internal static partial class GroupsLog
         "Group {Group:N}: member {Peer:N} has reached its limit of group connections from this node, so this node "
         + "cannot connect to it and will not become leader on its own. This passes by itself if hundreds of groups "
         + "are starting at once, especially on a slow disk. If it lasts, share fewer groups with that member, or update it if it "
-        + "runs an earlier version of Mosaik, which accepts 256 per peer.")]
-    public static partial void NoRoom(ILogger logger, GroupId group, PeerId peer);
+        + "runs an earlier version of Mosaik, which accepts 256 per peer.", EventName = "NoRoom")]
+    public static partial void ConnectionLimitReached(ILogger logger, GroupId group, PeerId peer);
 
     [LoggerMessage(4031, LogLevel.Debug, "Group {Group:N}: started an election in term {Term}.")]
     public static partial void ElectionStarted(ILogger logger, GroupId group, Term term);
@@ -194,6 +194,6 @@ internal static partial class GroupsLog
     public static partial void LeaderClockIsWrong(ILogger logger, GroupId group);
 
     [LoggerMessage(4047, LogLevel.Debug,
-        "Could not send the trace context of commands to {Peer:N}; will retry later: {Reason}")]
-    public static partial void TracesNotTaken(ILogger logger, PeerId peer, string reason);
+        "Could not send the trace context of commands to {Peer:N}; will retry later: {Reason}", EventName = "TracesNotTaken")]
+    public static partial void TraceContextNotSent(ILogger logger, PeerId peer, string reason);
 }

@@ -36,7 +36,7 @@ internal sealed class GroupsSubsystem : ISubsystem
         context.Pulses = new Pulses(context);
         context.Cluster = new ClusterDriver(context);
         if (context.Options.SharesTraces)
-            context.Traces = new TraceTeller(local, context);
+            context.Traces = new TraceRecordSender(local, context);
     }
 
     /// <inheritdoc/>
@@ -51,10 +51,10 @@ internal sealed class GroupsSubsystem : ISubsystem
         if (_context.Options.SharesConnections)
             _local.Router.Register(WireProtocol.SharedGroups, _context.Connections);
         if (_context.Traces is not null)
-            _local.Router.Register(WireProtocol.Traces, new TraceNotesHandler(_context, Groups));
+            _local.Router.Register(WireProtocol.Traces, new TraceRecordHandler(_context, Groups));
         _context.Discovery.Driver.Twins.Changed = Groups.WakeAll;
         _context.Discovery.Driver.Contacts.Changed = Groups.WakeAll;
-        _context.Discovery.Driver.Clocks.Differs = new LeaderClockWatch(_context, Groups).OnDifferenceAsync;
+        _context.Discovery.Driver.Clocks.Differs = new LeaderClockMonitor(_context, Groups).OnClockSkewAsync;
         _watch = _context.Scheduler.Start(WatchAsync);
         var stored = _context.Data is { } data && new ClosedGroups(_context, data) is var closed && closed.AnnounceAtStart() ? closed : null;
         if (stored is not null)

@@ -10,7 +10,7 @@ internal static class MachineFormat
     /// so that a node's format does not change the id of such a group.
     /// </summary>
     public static DatumFormat Of<TCommand, TQuery, TResult>(IStateMachine<TCommand, TQuery, TResult> machine, DatumFormat format) =>
-        !format.IsPostcard && (Needs(machine.CommandCodec) || Needs(machine.QueryCodec) || Needs(machine.ResultCodec)) ? format : DatumFormat.Postcard;
+        !format.IsPostcard && (NeedsDefaultCodec(machine.CommandCodec) || NeedsDefaultCodec(machine.QueryCodec) || NeedsDefaultCodec(machine.ResultCodec)) ? format : DatumFormat.Postcard;
 
     /// <summary>The codec of a type for which the state machine has none.</summary>
     public static IDatumCodec<T> CodecOf<T>(DatumFormat format) =>
@@ -26,12 +26,12 @@ internal static class MachineFormat
     /// <summary>
     /// Returns the state sync with <paramref name="machineName"/> in place of the state machine's class name. Null keeps the class name.
     /// </summary>
-    public static IStateSync Renamed(IStateSync sync, string? machineName) => (machineName, sync) switch
+    public static IStateSync WithMachineName(IStateSync sync, string? machineName) => (machineName, sync) switch
     {
         ({ } name, LogReplaySync replay) => replay with { MachineName = name },
         ({ } name, SnapshotSync snapshots) => snapshots with { MachineName = name },
         _ => sync,
     };
 
-    private static bool Needs<T>(IDatumCodec<T>? own) => own is null && typeof(T) != typeof(Unit);
+    private static bool NeedsDefaultCodec<T>(IDatumCodec<T>? custom) => custom is null && typeof(T) != typeof(Unit);
 }

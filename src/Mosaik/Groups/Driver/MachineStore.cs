@@ -8,20 +8,20 @@ namespace Mosaik.Groups.Driver;
 internal sealed class MachineStore(Func<ISnapshotable> machine, ILogger logger, GroupId group) : IStateStore
 {
     /// <inheritdoc/>
-    public ISnapshotReader Save() => new Saved(machine(), logger, group);
+    public ISnapshotReader Save() => new SnapshotReader(machine(), logger, group);
 
     /// <inheritdoc/>
     public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => machine().Load(pieces);
 
     public void Consume(Queue<ReadOnlyMemory<byte>> pieces) => machine().Consume(pieces);
 
-    private sealed class Saved : ISnapshotReader
+    private sealed class SnapshotReader : ISnapshotReader
     {
         private readonly ILogger _logger;
         private readonly GroupId _group;
         private readonly IEnumerator<ReadOnlyMemory<byte>>? _pieces;
 
-        public Saved(ISnapshotable machine, ILogger logger, GroupId group)
+        public SnapshotReader(ISnapshotable machine, ILogger logger, GroupId group)
         {
             (_logger, _group) = (logger, group);
             try

@@ -21,9 +21,9 @@ internal sealed class ReplyingMachine<TCommand, TQuery, TResult, TReply>(
     private protected override bool AppliesInPlace { get; } = machine is IInPlaceMachine<TReply>;
 
     /// <inheritdoc/>
-    public override void Answer(object call, LogRange assigned)
+    public override void DeliverReplies(object call, LogRange assigned)
     {
-        base.Answer(call, assigned);
+        base.DeliverReplies(call, assigned);
         if (call is not ReplyCall<TReply> waiting)
             return;
         var (first, last) = (assigned.Start.Value, assigned.End.Value);
@@ -34,7 +34,7 @@ internal sealed class ReplyingMachine<TCommand, TQuery, TResult, TReply>(
 
     private protected override void Apply(ReadOnlySpan<TCommand> commands, ReadOnlySpan<ReadOnlyMemory<byte>> entries, int offset, in ApplyContext context)
     {
-        MakeRoom(offset + commands.Length);
+        EnsureCapacity(offset + commands.Length);
         var replies = _replies.AsSpan(offset, commands.Length);
         if (AppliesInPlace)
             ((IInPlaceMachine<TReply>)Machine).ApplyInPlace(entries, replies, context);
@@ -46,14 +46,14 @@ internal sealed class ReplyingMachine<TCommand, TQuery, TResult, TReply>(
 
     private protected override void EndBatch(int count, ulong first, LogRange? awaited)
     {
-        MakeRoom(count);
+        EnsureCapacity(count);
         Keep(_replies.AsSpan(0, count), first, awaited);
         if (RecentReplies is { } recent && _replies is bool[] outcomes)
             recent.Add(first, outcomes.AsSpan(0, count));
         Array.Clear(_replies, 0, count);
     }
 
-    private void MakeRoom(int count)
+    private void EnsureCapacity(int count)
     {
         if (_replies.Length < count)
             Array.Resize(ref _replies, Math.Max(count, 2 * _replies.Length));

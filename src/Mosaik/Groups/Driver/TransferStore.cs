@@ -12,31 +12,31 @@ namespace Mosaik.Groups.Driver;
 /// the state itself.
 /// </summary>
 /// <param name="machine">The state machine. It is never replaced, because only groups that keep their whole log rebuild it.</param>
-/// <param name="withOwnState">Prepends the group's own state to the chunks of a snapshot.</param>
-/// <param name="whole">The store that saves and loads full snapshots.</param>
+/// <param name="withGroupState">Prepends the group's own state to the chunks of a snapshot.</param>
+/// <param name="fullStore">The store that saves and loads full snapshots.</param>
 /// <param name="node">Provides the clock, the scheduler and the shutdown token.</param>
 /// <param name="logger">The logger for failures.</param>
 /// <param name="group">The group id, for log messages.</param>
 internal sealed partial class TransferStore(
-    IStateTransfer machine, Func<ISnapshotable, ISnapshotable> withOwnState, IStateStore whole, LinkContext node, ILogger logger, GroupId group)
+    IStateTransfer machine, Func<ISnapshotable, ISnapshotable> withGroupState, IStateStore fullStore, LinkContext node, ILogger logger, GroupId group)
     : IFetchingStore
 {
     /// <summary>
     /// A fetch that is not polled for this long is canceled. A catch-up stops polling without notice when the leader changes or the node
     /// leaves the group.
     /// </summary>
-    private static readonly TimeSpan Unwatched = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan PollTimeout = TimeSpan.FromSeconds(10);
 
     private StateFetch? _last;
 
     /// <summary>Creates the store of a state machine with snapshots, whether or not it implements <see cref="IStateTransfer"/>.</summary>
     public static IStateStore Of<TCommand, TQuery, TResult>(object machine, GroupMachine<TCommand, TQuery, TResult> adapter, GroupsContext context)
     {
-        var whole = adapter.CreateStore(context.Logger);
-        return machine is not IStateTransfer fetcher ? whole : new TransferStore(
+        var fullStore = adapter.CreateStore(context.Logger);
+        return machine is not IStateTransfer fetcher ? fullStore : new TransferStore(
             fetcher,
-            adapter.WithOwnState,
-            whole,
+            adapter.WithGroupState,
+            fullStore,
             context.Discovery.Driver.Node.Links,
             context.Logger,
             adapter.GroupId);
@@ -54,13 +54,13 @@ internal sealed partial class TransferStore(
                 + $"{nameof(IStateTransfer)}");
 
     /// <inheritdoc/>
-    public ISnapshotReader Save() => whole.Save();
+    public ISnapshotReader Save() => fullStore.Save();
 
     /// <inheritdoc/>
-    public ISnapshotReader Offer() => new MachineStore(() => withOwnState(new Offered(machine)), logger, group).Save();
+    public ISnapshotReader Offer() => new MachineStore(() => withGroupState(new OfferSnapshot(machine)), logger, group).Save();
 
     /// <inheritdoc/>
-    public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => whole.Load(pieces);
+    public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => fullStore.Load(pieces);
 
     /// <inheritdoc/>
     public IStateFetch Fetch(PeerId source, IReadOnlyList<ReadOnlyMemory<byte>> pieces)
@@ -74,14 +74,14 @@ internal sealed partial class TransferStore(
 
     [LoggerMessage(4090, LogLevel.Warning,
         "Group {Group:N}: the state machine failed to fetch the state that {Peer:N} offered. The state will be "
-        + "requested from another member.")]
-    private static partial void NotFetched(ILogger logger, Exception error, GroupId group, PeerId peer);
+        + "requested from another member.", EventName = "NotFetched")]
+    private static partial void FetchFailed(ILogger logger, Exception error, GroupId group, PeerId peer);
 
     private async Task RunAsync(StateFetch fetch, PeerId source, ReadOnlyMemory<byte>[] pieces)
     {
         IReadOnlyList<ReadOnlyMemory<byte>>? state = null;
-        using var unwanted = CancellationTokenSource.CreateLinkedTokenSource(node.Termination);
-        var watch = fetch.WatchAsync(unwanted);
+        using var cancellation = CancellationTokenSource.CreateLinkedTokenSource(node.Termination);
+        var watch = fetch.WatchAsync(cancellation);
         try
         {
             if (pieces.Length == 0)
@@ -92,27 +92,27 @@ internal sealed partial class TransferStore(
                 "Fetching a snapshot",
                 source,
                 token => new(machine.FetchAsync(source, pieces[^1], token).WaitAsync(token)),
-                unwanted.Token).ConfigureAwait(false);
+                cancellation.Token).ConfigureAwait(false);
             state = [.. pieces[..^1], .. fetched];
         }
         catch (Exception error)
         {
-            if (!unwanted.IsCancellationRequested)
-                NotFetched(logger, error, group, source);
+            if (!cancellation.IsCancellationRequested)
+                FetchFailed(logger, error, group, source);
         }
 
-        fetch.End(state);
+        fetch.Complete(state);
         try
         {
             await watch.ConfigureAwait(false);
         }
         catch (AggregateException error)
         {
-            NotFetched(logger, error, group, source); // a cancellation callback has thrown
+            FetchFailed(logger, error, group, source); // a cancellation callback has thrown
         }
     }
 
-    private sealed class Offered(IStateTransfer machine) : ISnapshotable
+    private sealed class OfferSnapshot(IStateTransfer machine) : ISnapshotable
     {
         public IEnumerable<ReadOnlyMemory<byte>> Save() => [machine.Offer()];
 
@@ -121,15 +121,15 @@ internal sealed partial class TransferStore(
 
     private sealed class StateFetch(LinkContext node) : IStateFetch
     {
-        private readonly Signal _looked = new(node.Scheduler, node.TimeProvider);
+        private readonly Signal _polled = new(node.Scheduler, node.TimeProvider);
         private volatile IReadOnlyList<ReadOnlyMemory<byte>>? _state;
-        private volatile bool _hasEnded, _isAbandoned;
+        private volatile bool _isCompleted, _isAbandoned;
 
-        public FetchProgress Look(out IReadOnlyList<ReadOnlyMemory<byte>> pieces)
+        public FetchProgress Poll(out IReadOnlyList<ReadOnlyMemory<byte>> pieces)
         {
-            _looked.Set();
+            _polled.Set();
             pieces = [];
-            if (!_hasEnded)
+            if (!_isCompleted)
                 return FetchProgress.Running;
             var state = _state;
             Abandon();
@@ -139,25 +139,25 @@ internal sealed partial class TransferStore(
             return FetchProgress.Done;
         }
 
-        public void End(IReadOnlyList<ReadOnlyMemory<byte>>? state)
+        public void Complete(IReadOnlyList<ReadOnlyMemory<byte>>? state)
         {
             _state = state;
-            _hasEnded = true;
+            _isCompleted = true;
         }
 
         public void Abandon()
         {
             _isAbandoned = true;
-            _looked.Set();
+            _polled.Set();
         }
 
         /// <summary>Cancels the fetch when it is abandoned or no longer polled, and releases the fetched state.</summary>
-        public async Task WatchAsync(CancellationTokenSource unwanted)
+        public async Task WatchAsync(CancellationTokenSource cancellation)
         {
-            while (!_isAbandoned && await _looked.WaitAsync(Unwatched).ConfigureAwait(false))
+            while (!_isAbandoned && await _polled.WaitAsync(PollTimeout).ConfigureAwait(false))
                 continue;
             _state = null;
-            unwanted.Cancel();
+            cancellation.Cancel();
         }
     }
 }

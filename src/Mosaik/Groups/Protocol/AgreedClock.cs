@@ -16,7 +16,7 @@ internal sealed class AgreedClock
     public const int Length = sizeof(long);
 
     /// <summary>The end of the year 9999, beyond which .NET has no dates.</summary>
-    public const long Latest = 253_402_300_799_999;
+    public const long MaxTimestamp = 253_402_300_799_999;
 
     // A lower bound for the agreed time, and the local monotonic time at which it was observed.
     private long _known;
@@ -31,7 +31,7 @@ internal sealed class AgreedClock
     /// <summary>Reads the timestamp at the start of an entry, and advances past it.</summary>
     public static bool TryRead(ref ReadOnlySpan<byte> entry, out long stamp)
     {
-        if (!BinaryPrimitives.TryReadInt64LittleEndian(entry, out stamp) || stamp is < 0 or > Latest)
+        if (!BinaryPrimitives.TryReadInt64LittleEndian(entry, out stamp) || stamp is < 0 or > MaxTimestamp)
             return false;
         entry = entry[Length..];
         return true;
@@ -43,7 +43,7 @@ internal sealed class AgreedClock
     /// <param name="now">This node's monotonic time.</param>
     public ReadOnlyMemory<byte>[] Stamp(ReadOnlySpan<ReadOnlyMemory<byte>> commands, long wall, TimeSpan now)
     {
-        var stamp = Math.Min(Math.Max(wall, Floor(now)), Latest);
+        var stamp = Math.Min(Math.Max(wall, Floor(now)), MaxTimestamp);
         var stamped = new ReadOnlyMemory<byte>[commands.Length];
         for (var i = 0; i < stamped.Length; i++)
         {

@@ -114,7 +114,7 @@ public sealed class InMemoryLogStore : ILogStore
         }
 
         if (boundary > _origin)
-            _segments[0].Forget((int)(boundary - _origin));
+            _segments[0].ReleasePrefix((int)(boundary - _origin));
     }
 
     /// <inheritdoc/>

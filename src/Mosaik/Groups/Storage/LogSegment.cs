@@ -15,8 +15,8 @@ internal sealed class LogSegment(LogSegment? before)
     public const int Length = 256;
 
     // Keeps blocks out of the large object heap, which only a full garbage collection frees.
-    private const int LargestCopied = 256;
-    private const int SmallestBlock = 512;
+    private const int MaxCopiedBytes = 256;
+    private const int MinBlockBytes = 512;
 
     // The end offset of each entry in the block. A large entry is not copied, so its range is empty.
     private readonly int[] _ends = new int[Length];
@@ -34,7 +34,7 @@ internal sealed class LogSegment(LogSegment? before)
     {
         var start = BlockLength;
         var end = start;
-        if (entry.Length > LargestCopied)
+        if (entry.Length > MaxCopiedBytes)
         {
             _large ??= new ReadOnlyMemory<byte>[Length];
             _large[_count] = entry;
@@ -43,7 +43,7 @@ internal sealed class LogSegment(LogSegment? before)
         {
             end += entry.Length;
             if (end > _block.Length)
-                MoveBlock(start, 2 * end);
+                Reallocate(start, 2 * end);
             entry.Span.CopyTo(_block.AsSpan(start));
         }
 
@@ -74,16 +74,16 @@ internal sealed class LogSegment(LogSegment? before)
     {
         _large?.AsSpan(from).Clear();
         _count = from;
-        MoveBlock(BlockLength, BlockLength);
+        Reallocate(BlockLength, BlockLength);
     }
 
     /// <summary>Releases the large entries before a slot, which have been pruned.</summary>
-    public void Forget(int before) => _large?.AsSpan(0, before).Clear();
+    public void ReleasePrefix(int before) => _large?.AsSpan(0, before).Clear();
 
     private static byte[] NewBlock(int length) =>
-        GC.AllocateUninitializedArray<byte>(Math.Clamp(length, SmallestBlock, Length * LargestCopied));
+        GC.AllocateUninitializedArray<byte>(Math.Clamp(length, MinBlockBytes, Length * MaxCopiedBytes));
 
-    private void MoveBlock(int used, int length)
+    private void Reallocate(int used, int length)
     {
         var block = NewBlock(length);
         _block.AsSpan(0, used).CopyTo(block);

@@ -36,7 +36,7 @@ internal sealed partial class JobDriver
             await worker.Stopped.WaitAsync(CancellationToken.None).ConfigureAwait(false);
         if (worker.IsRejected)
             throw TooManyGroups();
-        if (Volatile.Read(ref _end) is { } failure and not ObjectDisposedException)
+        if (Volatile.Read(ref _closeReason) is { } failure and not ObjectDisposedException)
             throw failure;
     }
 
@@ -64,7 +64,7 @@ internal sealed partial class JobDriver
         {
             _session.Settle(attempt, outcome, delay, error);
             _session.OnHandlerReturned(attempt);
-            if (_end is not null)
+            if (_closeReason is not null)
                 Advance(Context.Now); // the loop has exited
         }
 
@@ -83,21 +83,21 @@ internal sealed partial class JobDriver
     private async ValueTask<int> CallAsync(Call call, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        var isFutile = Options.WriteTimeout <= RetrySettings.DefaultTimeout && Group.IsAwaitingReplicas;
-        bool wakes;
+        var failsFast = Options.WriteTimeout <= RetrySettings.DefaultTimeout && Group.IsAwaitingReplicas;
+        bool shouldWake;
         lock (_lock)
         {
             ThrowIfClosed();
-            if (isFutile)
+            if (failsFast)
                 throw Offline(OfflineOutcome.NotSubmitted);
             _session.Submit(call, Context.Now);
             _lastCall = call.Done;
 
             // While a command is in flight, the loop has nothing to do for a new call.
-            wakes = !_isSending || call.Result is not null || Options.WriteTimeout < CheckInterval;
+            shouldWake = !_isSending || call.Result is not null || Options.WriteTimeout < CheckInterval;
         }
 
-        if (wakes)
+        if (shouldWake)
             _signal.Set();
         await call.Done.WaitAsync(cancellationToken).ConfigureAwait(false);
         if (call.Result is >= 0 and int result)
@@ -110,14 +110,14 @@ internal sealed partial class JobDriver
             JobReply.TooManyGroups => TooManyGroups(),
             JobReply.GroupInUse => new InvalidOperationException(
                 $"The consumer group \"{call.Operation?.Name}\" of the work queue \"{Name}\" still has workers. Stop them before you remove it."),
-            _ => Volatile.Read(ref _end) ?? Offline(OfflineOutcome.NotSubmitted),
+            _ => Volatile.Read(ref _closeReason) ?? Offline(OfflineOutcome.NotSubmitted),
         };
     }
 
     private void ThrowIfClosed()
     {
-        if (_isDisposing || _end is not null)
-            throw _end is null or ObjectDisposedException ? Disposed() : _end;
+        if (_isDisposing || _closeReason is not null)
+            throw _closeReason is null or ObjectDisposedException ? Disposed() : _closeReason;
     }
 
     private GroupOfflineException<Unit> Offline(OfflineOutcome outcome) =>

@@ -27,7 +27,7 @@ internal sealed partial class JobDriver : IAsyncDisposable
     private readonly Task _loop, _watch;
     private Task _sending = Task.CompletedTask;
     private bool _isSending, _isDisposing;
-    private Exception? _end;
+    private Exception? _closeReason;
     private TimeSpan _checkAt;
 
     public JobDriver(NetworkGroups groups, QueueIdentity identity, WorkQueueOptions options, GroupOptions group, ILogger logger)
@@ -61,7 +61,7 @@ internal sealed partial class JobDriver : IAsyncDisposable
 
     public Group<JobCommand, Unit, Unit> Group { get; }
 
-    public bool IsClosed => Volatile.Read(ref _end) is not null;
+    public bool IsClosed => Volatile.Read(ref _closeReason) is not null;
 
     public long WallTime => Context.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds();
 
@@ -112,7 +112,7 @@ internal sealed partial class JobDriver : IAsyncDisposable
     private void Close(Exception? failure)
     {
         lock (_lock)
-            _end ??= failure ?? Disposed();
+            _closeReason ??= failure ?? Disposed();
         _signal.Set();
     }
 
@@ -145,7 +145,7 @@ internal sealed partial class JobDriver : IAsyncDisposable
         {
             var now = Context.Now;
             Advance(now);
-            if (_end is not null)
+            if (_closeReason is not null)
                 return null;
             var command = _isSending ? TimeSpan.MaxValue : _session.NextCommand;
             var sends = command <= now;
@@ -159,7 +159,7 @@ internal sealed partial class JobDriver : IAsyncDisposable
     private void Advance(TimeSpan now)
     {
         _session.Postpone(Group.Loop.TimeoutsStartAt);
-        if (_end is null)
+        if (_closeReason is null)
             _session.Advance(now, Group.IsLeader);
         else
             _session.Close();

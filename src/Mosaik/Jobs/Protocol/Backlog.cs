@@ -27,7 +27,7 @@ internal sealed class Backlog(GroupTotals totals)
     public long NextDue => DueOf(_delayed);
 
     /// <summary>When the longest-waiting job became due, or <see cref="long.MaxValue"/>.</summary>
-    public long OldestDue => _blocked.Values.Select(static line => line.Peek().DueAt).Append(DueOf(_ready)).Append(Interrupted.Min?.DueAt ?? long.MaxValue).Min();
+    public long OldestDue => _blocked.Values.Select(static waiters => waiters.Peek().DueAt).Append(DueOf(_ready)).Append(Interrupted.Min?.DueAt ?? long.MaxValue).Min();
 
     public void Add(StoredJob job, long now)
     {
@@ -50,12 +50,12 @@ internal sealed class Backlog(GroupTotals totals)
     /// <summary>Passes the key of a completed or dead job to the next job that waits for it.</summary>
     public void ReleaseKey(StoredJob job)
     {
-        if (!HasKey(job) || !_ownedKeys.Remove(job.Body) || !_blocked.Remove(job.Body, out var line))
+        if (!HasKey(job) || !_ownedKeys.Remove(job.Body) || !_blocked.Remove(job.Body, out var waiters))
             return;
-        var next = line.Dequeue();
+        var next = waiters.Dequeue();
         _blockedCount--;
-        if (line.Count > 0)
-            _blocked.Add(next.Body, line); // the old entry would keep the finished job's body alive
+        if (waiters.Count > 0)
+            _blocked.Add(next.Body, waiters); // the old entry would keep the finished job's body alive
         Admit(next);
     }
 
@@ -67,7 +67,7 @@ internal sealed class Backlog(GroupTotals totals)
     [
         (JobPlace.Delayed, [.. _delayed.UnorderedItems.Select(static item => item.Element)]),
         (JobPlace.Ready, [.. _ready.UnorderedItems.Select(static item => item.Element), .. Interrupted]),
-        (JobPlace.Blocked, [.. _blocked.Values.SelectMany(static line => line)]),
+        (JobPlace.Blocked, [.. _blocked.Values.SelectMany(static waiters => waiters)]),
         (JobPlace.Dead, [.. Dead.Values]),
     ];
 
@@ -116,9 +116,9 @@ internal sealed class Backlog(GroupTotals totals)
 
     private void Block(StoredJob job)
     {
-        if (!_blocked.TryGetValue(job.Body, out var line))
-            _blocked.Add(job.Body, line = new Queue<StoredJob>(1));
-        line.Enqueue(job);
+        if (!_blocked.TryGetValue(job.Body, out var waiters))
+            _blocked.Add(job.Body, waiters = new Queue<StoredJob>(1));
+        waiters.Enqueue(job);
         _blockedCount++;
     }
 }

@@ -9,7 +9,7 @@ internal sealed partial class JobSessionCore
     private readonly List<LocalAttempt> _attempts = [];
     private readonly HashSet<long> _tokens = [];
     private readonly Queue<LocalAttempt> _settling = [];
-    private bool _hasNews;
+    private bool _hasTableChanged;
 
     public IReadOnlyList<LocalWorker> Workers => _workers;
 
@@ -45,7 +45,7 @@ internal sealed partial class JobSessionCore
 
     private void AdvanceWorkers(TimeSpan now)
     {
-        if (_hasNews)
+        if (_hasTableChanged)
             ReadAssignments();
         var (isValid, isFresh) = (now < _leases.ValidUntil, now < _leases.FreshUntil);
         foreach (var attempt in _attempts)
@@ -69,7 +69,7 @@ internal sealed partial class JobSessionCore
 
     private void ReadAssignments()
     {
-        _hasNews = false;
+        _hasTableChanged = false;
         var running = Table.FindHolder(_id)?.Running;
         foreach (var attempt in _attempts)
             attempt.IsHeld = running?.ContainsKey(attempt.Assignment.Token) == true;

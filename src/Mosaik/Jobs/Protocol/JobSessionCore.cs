@@ -74,7 +74,7 @@ internal sealed partial class JobSessionCore
     /// <summary>Replaces the local replica with one that was loaded from a snapshot.</summary>
     public void Install(JobTableCore table, TimeSpan now)
     {
-        (Table, _appliedAt, _hasNews) = (table, now, true);
+        (Table, _appliedAt, _hasTableChanged) = (table, now, true);
         _leases.Clear();
         foreach (var holder in table.Holders)
             Track(holder.Session, now);
@@ -138,7 +138,7 @@ internal sealed partial class JobSessionCore
 
     private void Track(ulong session, TimeSpan now)
     {
-        _hasNews = true;
+        _hasTableChanged = true;
         if (Table.FindHolder(session)?.Presence is { } presence)
             _leases.OnRenewed(session, TimeSpan.FromTicks(presence.Renewal), TimeSpan.FromMilliseconds(presence.LeaseMs), now);
         else

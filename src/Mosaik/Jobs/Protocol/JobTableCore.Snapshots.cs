@@ -6,7 +6,7 @@ namespace Mosaik.Jobs.Protocol;
 // Snapshots (docs/protocol/jobs.md#snapshots).
 internal sealed partial class JobTableCore
 {
-    private const int PieceBytes = 256 * 1024;
+    private const int ChunkBytes = 256 * 1024;
 
     /// <summary>Copies the references to all jobs now, and serializes them as the chunks are read.</summary>
     public IEnumerable<ReadOnlyMemory<byte>> Save()
@@ -43,7 +43,7 @@ internal sealed partial class JobTableCore
     {
         for (var (start, end) = (0, 0); start < items.Length; start = end)
         {
-            for (var bytes = 0L; end < items.Length && bytes < PieceBytes; end++)
+            for (var bytes = 0L; end < items.Length && bytes < ChunkBytes; end++)
                 bytes += bytesOf(items[end]);
             yield return items[start..end];
         }

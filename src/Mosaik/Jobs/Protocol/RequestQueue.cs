@@ -40,11 +40,11 @@ internal sealed class RequestQueue(long maxBytes, TimeSpan timeout, List<JobRequ
     public (NewJob[] Jobs, Operation[] Operations) Take(JobTableCore table, TimeSpan now)
     {
         // The first job is sent even if it does not seem to fit, because only the state machine can decide that.
-        var (room, bytes) = (maxBytes - table.Bytes, 0);
+        var (freeBytes, bytes) = (maxBytes - table.Bytes, 0);
         while (_sent.Count < JobLimits.BatchItems && bytes < BatchBytes && _jobs.First?.Value is { } request)
         {
-            room -= table.BytesOf(request.Job);
-            if (room < 0 && (_sent.Count > 0 || now < _probeAt))
+            freeBytes -= table.BytesOf(request.Job);
+            if (freeBytes < 0 && (_sent.Count > 0 || now < _probeAt))
                 break;
             bytes += request.Bytes;
             Send(_jobs, request);

@@ -26,13 +26,13 @@ internal sealed class SharedWatcher(LocalNode node, Func<WatchSettings, Watcher>
             _usedAt = node.Now;
             if (_watcher is not null)
                 return _watcher;
-            var watcher = _watcher = watch(new WatchSettings { ShowsItself = true });
-            node.Own(() => KeepAsync(watcher));
+            var watcher = _watcher = watch(new WatchSettings { IncludesSelf = true });
+            node.Own(() => DisposeWhenIdleAsync(watcher));
             return watcher;
         }
     }
 
-    private async Task KeepAsync(Watcher watcher)
+    private async Task DisposeWhenIdleAsync(Watcher watcher)
     {
         await using var ending = watcher.ConfigureAwait(false);
         var pause = new Signal(node.Links.Scheduler, node.Links.TimeProvider);

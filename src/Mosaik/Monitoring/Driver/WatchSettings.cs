@@ -7,7 +7,7 @@ internal sealed record WatchSettings
     public TimeSpan Interval { get; init; } = TimeSpan.FromMilliseconds(500);
 
     /// <summary>Whether the overview includes the local node, as it does in an application.</summary>
-    public bool ShowsItself { get; init; }
+    public bool IncludesSelf { get; init; }
 
     /// <summary>Whether the nodes should probe their peers, which costs each node one connection per peer.</summary>
     public bool Probes { get; init; } = true;
@@ -16,5 +16,5 @@ internal sealed record WatchSettings
     public IReadOnlyList<string> Names { get; init; } = [];
 
     /// <summary>The maximum number of nodes to poll. Further nodes are shown with their discovery data only.</summary>
-    public int MaxAsked { get; init; } = 256;
+    public int MaxPolledNodes { get; init; } = 256;
 }

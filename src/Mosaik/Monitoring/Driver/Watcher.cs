@@ -8,45 +8,45 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Monitoring.Driver;
 
-/// <summary>Monitors a network: polls the nodes in the catalog and periodically publishes a <see cref="Picture"/>. Thread-safe.</summary>
+/// <summary>Monitors a network: polls the nodes in the catalog and periodically publishes a <see cref="Overview"/>. Thread-safe.</summary>
 internal sealed class Watcher : IAsyncDisposable
 {
-    private static readonly TimeSpan LongestTurn = TimeSpan.FromMilliseconds(500), MuteInterval = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2.5), KnockAfter = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan MaxRefreshInterval = TimeSpan.FromMilliseconds(500), ReconnectInterval = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(2.5), PortProbeDelay = TimeSpan.FromMilliseconds(500);
 
     private readonly Lock _lock = new();
     private readonly NetworkDiscovery _discovery;
     private readonly LocalNode _node;
-    private readonly FiguresSource _source;
+    private readonly StatusSource _source;
     private readonly WatchSettings _settings;
-    private readonly Func<IPEndPoint, Func<bool>, CancellationToken, Task<bool>>? _isClosed;
+    private readonly Func<IPEndPoint, Func<bool>, CancellationToken, Task<bool>>? _isPortClosed;
     private readonly WatchCore _core;
-    private readonly Dictionary<PeerId, Asked> _asked = [];
+    private readonly Dictionary<PeerId, PolledPeer> _polled = [];
     private readonly CancellationTokenSource _stop;
-    private readonly TimeSpan _beganAt;
+    private readonly TimeSpan _startedAt;
     private readonly Task _loop;
-    private Picture _picture;
-    private Completion _painted;
+    private NetworkOverview _overview;
+    private Completion _updated;
 
     /// <summary>Starts monitoring immediately.</summary>
     /// <param name="discovery">The local node's discovery.</param>
     /// <param name="source">Provides the local node's status.</param>
     /// <param name="settings">The options.</param>
-    /// <param name="isClosed">Probes whether a UDP port is closed, or null if probing is unavailable.</param>
+    /// <param name="isPortClosed">Probes whether a UDP port is closed, or null if probing is unavailable.</param>
     public Watcher(
-        NetworkDiscovery discovery, FiguresSource source, WatchSettings settings, Func<IPEndPoint, Func<bool>, CancellationToken, Task<bool>>? isClosed)
+        NetworkDiscovery discovery, StatusSource source, WatchSettings settings, Func<IPEndPoint, Func<bool>, CancellationToken, Task<bool>>? isPortClosed)
     {
-        (_discovery, _node, _source, _settings, _isClosed) = (discovery, discovery.Driver.Node, source, settings, isClosed);
+        (_discovery, _node, _source, _settings, _isPortClosed) = (discovery, discovery.Driver.Node, source, settings, isPortClosed);
         _core = new WatchCore(_node.NetworkId, _node.Id, _node.Name, settings.Names);
         _stop = CancellationTokenSource.CreateLinkedTokenSource(_node.Termination);
-        _painted = new Completion(_node.Links.Scheduler);
-        _beganAt = _node.Now;
-        _picture = Look();
+        _updated = new Completion(_node.Links.Scheduler);
+        _startedAt = _node.Now;
+        _overview = Refresh();
         _loop = _node.Links.Scheduler.Start(RunAsync);
     }
 
     /// <summary>The latest overview of the network.</summary>
-    public Picture Picture => Volatile.Read(ref _picture);
+    public NetworkOverview Overview => Volatile.Read(ref _overview);
 
     /// <summary>The last ten minutes of all time series, oldest value first.</summary>
     public IReadOnlyList<(string Key, double?[] Values)> History
@@ -59,23 +59,23 @@ internal sealed class Watcher : IAsyncDisposable
     }
 
     /// <summary>How long nodes should keep probing their peers: somewhat beyond the next request.</summary>
-    private TimeSpan ProbeFor => _settings.Probes ? (2 * _settings.Interval) + MuteInterval : TimeSpan.Zero;
+    private TimeSpan ProbeFor => _settings.Probes ? (2 * _settings.Interval) + ReconnectInterval : TimeSpan.Zero;
 
     /// <summary>Waits for the next overview.</summary>
     /// <exception cref="NetworkClosedException">The watcher or its node has stopped.</exception>
-    public async ValueTask<Picture> NextAsync(CancellationToken cancellationToken)
+    public async ValueTask<NetworkOverview> NextAsync(CancellationToken cancellationToken)
     {
-        await Volatile.Read(ref _painted).WaitAsync(cancellationToken).ConfigureAwait(false);
-        return Picture;
+        await Volatile.Read(ref _updated).WaitAsync(cancellationToken).ConfigureAwait(false);
+        return Overview;
     }
 
     /// <summary>Waits until the overview is settled, or until <paramref name="wait"/> has elapsed since the watcher started.</summary>
-    public async ValueTask<Picture> SettleAsync(TimeSpan wait, CancellationToken cancellationToken)
+    public async ValueTask<NetworkOverview> SettleAsync(TimeSpan wait, CancellationToken cancellationToken)
     {
-        var picture = Picture;
-        while (!picture.IsSettled && _node.Now - _beganAt < wait)
-            picture = await NextAsync(cancellationToken).ConfigureAwait(false);
-        return picture;
+        var overview = Overview;
+        while (!overview.IsSettled && _node.Now - _startedAt < wait)
+            overview = await NextAsync(cancellationToken).ConfigureAwait(false);
+        return overview;
     }
 
     public async ValueTask DisposeAsync()
@@ -88,14 +88,14 @@ internal sealed class Watcher : IAsyncDisposable
     private async Task RunAsync()
     {
         var pause = new Signal(_node.Links.Scheduler, _node.Links.TimeProvider);
-        Exception end = new NetworkClosedException();
+        Exception stopReason = new NetworkClosedException();
         try
         {
             while (true)
             {
-                await pause.WaitAsync(_settings.Interval < LongestTurn ? _settings.Interval : LongestTurn, _stop.Token).ConfigureAwait(false);
-                Volatile.Write(ref _picture, Look());
-                Interlocked.Exchange(ref _painted, new Completion(_node.Links.Scheduler)).TrySetResult();
+                await pause.WaitAsync(_settings.Interval < MaxRefreshInterval ? _settings.Interval : MaxRefreshInterval, _stop.Token).ConfigureAwait(false);
+                Volatile.Write(ref _overview, Refresh());
+                Interlocked.Exchange(ref _updated, new Completion(_node.Links.Scheduler)).TrySetResult();
             }
         }
         catch (OperationCanceledException)
@@ -104,104 +104,104 @@ internal sealed class Watcher : IAsyncDisposable
         }
         catch (Exception error)
         {
-            end = error; // fail the waiters, so that a stale overview is not mistaken for a current one
+            stopReason = error; // fail the waiters, so that a stale overview is not mistaken for a current one
         }
 
-        foreach (var asked in _asked.Values)
-            asked.Inquiry.Dispose();
-        _painted.TrySetException(end);
+        foreach (var polled in _polled.Values)
+            polled.Poller.Dispose();
+        _updated.TrySetException(stopReason);
     }
 
-    private Picture Look()
+    private NetworkOverview Refresh()
     {
         var peers = _discovery.Catalog.Peers.OrderBy(static peer => peer.Id).ToList();
         var listed = peers.Select(static peer => peer.Id).ToHashSet();
-        foreach (var gone in _asked.Keys.Where(id => !listed.Contains(id)).Order().ToList())
+        foreach (var gone in _polled.Keys.Where(id => !listed.Contains(id)).Order().ToList())
         {
-            _asked.Remove(gone, out var asked);
-            asked?.Inquiry.Dispose();
+            _polled.Remove(gone, out var polled);
+            polled?.Poller.Dispose();
         }
 
-        var seen = peers.Select(peer => new Sighting(peer.Entry, Follow(peer)?.Look(), _node.PathTo(peer.Id), peer.Rtt)).ToList();
-        var own = _settings.ShowsItself
-            ? _source.ReadDetails(QuestionTo(_node.Id))
+        var observations = peers.Select(peer => new PeerObservation(peer.Entry, EnsurePoller(peer)?.GetReachability(), _node.PathTo(peer.Id), peer.Rtt)).ToList();
+        var own = _settings.IncludesSelf
+            ? _source.ReadDetails(RequestFor(_node.Id))
             : _source.ReadName() with
             {
-                Details = new NodeDetails { Events = _source.EventsAfter(QuestionTo(_node.Id).EventsAfter), Configuration = _source.ReadConfiguration() },
+                Details = new NodeDetails { Events = _source.EventsAfter(RequestFor(_node.Id).EventsAfter), Configuration = _source.ReadConfiguration() },
             };
         var now = _node.Now;
-        if (_settings.ShowsItself)
-            seen.Add(new Sighting(_discovery.Driver.Local.Entry, new Reach(Patience).Heard(now), null, null));
+        if (_settings.IncludesSelf)
+            observations.Add(new PeerObservation(_discovery.Driver.Local.Entry, new PollReachability(ResponseTimeout).WithResponse(now), null, null));
         lock (_lock)
         {
-            _core.OnFigures(own, now);
-            return _core.Look(seen, now, _node.Links.TimeProvider.GetUtcNow(), _discovery.Driver.Poller?.Catalogs);
+            _core.OnReport(own, now);
+            return _core.BuildOverview(observations, now, _node.Links.TimeProvider.GetUtcNow(), _discovery.Driver.Poller?.Catalogs);
         }
     }
 
     /// <summary>Gets or starts the poller of a peer. Returns null if too many peers are being polled.</summary>
-    private Inquiry? Follow(PeerInfo peer)
+    private StatusPoller? EnsurePoller(PeerInfo peer)
     {
-        if (_asked.TryGetValue(peer.Id, out var asked) && asked.Entry.StartedAt != peer.StartedAt)
+        if (_polled.TryGetValue(peer.Id, out var polled) && polled.Entry.StartedAt != peer.StartedAt)
         {
-            asked.Inquiry.Dispose(); // it may still be connecting to the previous process's address
-            _asked.Remove(peer.Id);
-            asked = null;
+            polled.Poller.Dispose(); // it may still be connecting to the previous process's address
+            _polled.Remove(peer.Id);
+            polled = null;
         }
 
-        if (asked is null)
+        if (polled is null)
         {
-            if (_asked.Count >= _settings.MaxAsked)
+            if (_polled.Count >= _settings.MaxPolledNodes)
                 return null;
-            var pace = new InquiryPace(_settings.Interval, MuteInterval, Patience);
-            _asked[peer.Id] = asked = new Asked(new Inquiry(_node, peer.Id, pace, () => QuestionTo(peer.Id), Take), peer.Entry);
-            asked.Inquiry.Start();
+            var timing = new PollTiming(_settings.Interval, ReconnectInterval, ResponseTimeout);
+            _polled[peer.Id] = polled = new PolledPeer(new StatusPoller(_node, peer.Id, timing, () => RequestFor(peer.Id), OnReport), peer.Entry);
+            polled.Poller.Start();
         }
 
-        if (asked.Entry.Version != peer.Version)
-            asked.Inquiry.Hurry();
-        asked.Entry = peer.Entry;
-        Knock(asked);
-        return asked.Inquiry;
+        if (polled.Entry.Version != peer.Version)
+            polled.Poller.RetryNow();
+        polled.Entry = peer.Entry;
+        ProbePort(polled);
+        return polled.Poller;
     }
 
     /// <summary>Probes for a closed port once per outage, at the last working address or else at all of the peer's addresses.</summary>
-    private void Knock(Asked asked)
+    private void ProbePort(PolledPeer polled)
     {
-        if (_isClosed is null || asked.Inquiry.Look().AskedAt is not { } since || _node.Now - since < KnockAfter || asked.KnockedFor == since)
+        if (_isPortClosed is null || polled.Poller.GetReachability().PendingSince is not { } since || _node.Now - since < PortProbeDelay || polled.ProbedOutage == since)
             return;
-        asked.KnockedFor = since;
-        var path = _node.PathTo(asked.Entry.Id);
-        IPEndPoint[] ports = path is TransportAddress.Ip direct ? [direct.ToEndPoint()] : path is null ? [.. asked.Entry.Address.EndPoints] : [];
+        polled.ProbedOutage = since;
+        var path = _node.PathTo(polled.Entry.Id);
+        IPEndPoint[] ports = path is TransportAddress.Ip direct ? [direct.ToEndPoint()] : path is null ? [.. polled.Entry.Address.EndPoints] : [];
         _node.Own(async () =>
         {
-            var areClosed = await Task.WhenAll(ports.Select(port => _isClosed(port, GoesOn, _node.Termination))).ConfigureAwait(false);
-            if (areClosed.Length > 0 && !areClosed.Contains(false) && GoesOn())
-                asked.Inquiry.Explain(Silence.PortClosed);
+            var areClosed = await Task.WhenAll(ports.Select(port => _isPortClosed(port, IsStillNeeded, _node.Termination))).ConfigureAwait(false);
+            if (areClosed.Length > 0 && !areClosed.Contains(false) && IsStillNeeded())
+                polled.Poller.RecordFailure(OutageReason.PortClosed);
         });
 
-        bool GoesOn() => asked.Inquiry.Look().AskedAt == since && !_stop.IsCancellationRequested;
+        bool IsStillNeeded() => polled.Poller.GetReachability().PendingSince == since && !_stop.IsCancellationRequested;
     }
 
-    private Question QuestionTo(PeerId peer)
+    private StatusRequest RequestFor(PeerId peer)
     {
         lock (_lock)
-            return new Question(QuestionDepth.Details, ProbeFor, _core.LastEventOf(peer));
+            return new StatusRequest(StatusDepth.Details, ProbeFor, _core.LastEventOf(peer));
     }
 
-    private bool Take(NodeFigures figures)
+    private bool OnReport(NodeFigures report)
     {
         lock (_lock)
-            _core.OnFigures(figures, _node.Now);
+            _core.OnReport(report, _node.Now);
         return true;
     }
 
-    private sealed class Asked(Inquiry inquiry, PeerEntry entry)
+    private sealed class PolledPeer(StatusPoller poller, PeerEntry entry)
     {
-        public Inquiry Inquiry => inquiry;
+        public StatusPoller Poller => poller;
 
         public PeerEntry Entry { get; set; } = entry;
 
-        public TimeSpan? KnockedFor { get; set; }
+        public TimeSpan? ProbedOutage { get; set; }
     }
 }

@@ -13,11 +13,11 @@ internal static class BondsCodec
     private const int MaxPeers = 1024, MaxBonds = 16 * 1024;
 
     /// <summary>Omits the section if there are too many peers or bonds for one response.</summary>
-    public static void Write(ref PostcardWriter writer, NodeFigures figures)
+    public static void Write(ref PostcardWriter writer, NodeFigures report)
     {
-        var lists = figures.Groups.Take(FiguresCodec.MaxListed).Select(g => figures.Bonds.GetValueOrDefault(g.Id, [])).ToList();
+        var lists = report.Groups.Take(StatusCodec.MaxListed).Select(g => report.Bonds.GetValueOrDefault(g.Id, [])).ToList();
         var peers = lists.SelectMany(static list => list).Distinct().Order().ToList();
-        if (figures.Bonds.Count == 0 || peers.Count > MaxPeers || lists.Sum(static list => list.Count) > MaxBonds)
+        if (report.Bonds.Count == 0 || peers.Count > MaxPeers || lists.Sum(static list => list.Count) > MaxBonds)
             return;
         writer.WriteByte(Mark);
         writer.WriteCount(peers.Count);

@@ -209,7 +209,7 @@ internal sealed partial class KeyedTransport(ITransport below, NetworkKey key, L
     /// <summary>A node that was restarted with the right key may have a new identity at the same address.</summary>
     private ITransportConnection Proven(ITransportConnection connection)
     {
-        faults.Clear(fault => fault.IsAboutKey && (fault.Peer == connection.RemoteId || fault.Target == connection.RemoteAddress.ToString()));
+        faults.Clear(fault => fault.IsKeyFault && (fault.Peer == connection.RemoteId || fault.Target == connection.RemoteAddress.ToString()));
         return connection;
     }
 

@@ -18,7 +18,7 @@ internal abstract class FileCalls
     public abstract void Flush(SafeFileHandle file, string path);
 
     /// <summary>Makes the entries of a directory durable.</summary>
-    public abstract void FlushNames(string folder);
+    public abstract void FlushDirectory(string folder);
 
     /// <summary>Renames a file, replacing any existing target.</summary>
     public abstract void Rename(string from, string to);

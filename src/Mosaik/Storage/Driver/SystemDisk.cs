@@ -22,32 +22,32 @@ internal sealed class SystemDisk : IDisk
     public IReadOnlyList<string> ListFolders() => NamesOf(Directory.EnumerateDirectories(Path));
 
     /// <inheritdoc/>
-    public IDisposable? TryLock() => SystemFiles.Calls.TryLock(Of(LockName));
+    public IDisposable? TryLock() => SystemFiles.Calls.TryLock(PathOf(LockName));
 
     /// <inheritdoc/>
     public bool IsFull(IOException error) => SystemFiles.Calls.IsFull(error);
 
     /// <inheritdoc/>
-    public IDisk Open(string folder) => new SystemDisk(Of(folder));
+    public IDisk Open(string folder) => new SystemDisk(PathOf(folder));
 
     /// <inheritdoc/>
-    public IDiskFile OpenFile(string name) => new SystemFile(Of(name), FileAccess.ReadWrite);
+    public IDiskFile OpenFile(string name) => new SystemFile(PathOf(name), FileAccess.ReadWrite);
 
     /// <inheritdoc/>
     public IDiskFile CreateFile(string name)
     {
-        SystemFiles.Calls.CreateFile(Of(name));
+        SystemFiles.Calls.CreateFile(PathOf(name));
         return OpenFile(name);
     }
 
     /// <inheritdoc/>
     public bool TryReserveFile(string name, long length)
     {
-        SystemFiles.Calls.CreateFile(Of(name)); // sets the permissions
+        SystemFiles.Calls.CreateFile(PathOf(name)); // sets the permissions
         try
         {
             using var handle = File.OpenHandle(
-                Of(name), FileMode.Create, FileAccess.Write, FileShare.ReadWrite | FileShare.Delete, preallocationSize: length);
+                PathOf(name), FileMode.Create, FileAccess.Write, FileShare.ReadWrite | FileShare.Delete, preallocationSize: length);
             RandomAccess.SetLength(handle, length);
             return true;
         }
@@ -58,13 +58,13 @@ internal sealed class SystemDisk : IDisk
     }
 
     /// <inheritdoc/>
-    public void Rename(string from, string to) => SystemFiles.Calls.Rename(Of(from), Of(to));
+    public void Rename(string from, string to) => SystemFiles.Calls.Rename(PathOf(from), PathOf(to));
 
     /// <inheritdoc/>
-    public void Delete(string name) => SystemFiles.Calls.Delete(Of(name));
+    public void Delete(string name) => SystemFiles.Calls.Delete(PathOf(name));
 
     /// <inheritdoc/>
-    public void FlushNames() => SystemFiles.Calls.FlushNames(Path);
+    public void FlushDirectory() => SystemFiles.Calls.FlushDirectory(Path);
 
     /// <summary>Creates the directories one at a time, because each survives a power failure only if its parent was fsynced.</summary>
     private static void Create(string path)
@@ -73,11 +73,11 @@ internal sealed class SystemDisk : IDisk
             return;
         Create(parent);
         SystemFiles.Calls.CreateFolder(path);
-        SystemFiles.Calls.FlushNames(parent);
+        SystemFiles.Calls.FlushDirectory(parent);
     }
 
     private static string[] NamesOf(IEnumerable<string> paths) =>
         [.. paths.Select(System.IO.Path.GetFileName).OfType<string>().Order(StringComparer.Ordinal)];
 
-    private string Of(string name) => System.IO.Path.Combine(Path, name);
+    private string PathOf(string name) => System.IO.Path.Combine(Path, name);
 }

@@ -37,14 +37,14 @@ internal abstract class UnixFiles : FileCalls
             ThrowUnlessInterrupted(path);
     }
 
-    public override void FlushNames(string folder)
+    public override void FlushDirectory(string folder)
     {
         using var handle = OpenFolder(folder);
         if (handle.IsInvalid)
             throw Error(folder);
 
         // Some file systems cannot fsync a directory and return EINVAL. They offer no other way to make its entries durable.
-        while (FlushFolder(handle) < 0 && Marshal.GetLastPInvokeError() != InvalidArgument)
+        while (SyncDirectory(handle) < 0 && Marshal.GetLastPInvokeError() != InvalidArgument)
             ThrowUnlessInterrupted(folder);
     }
 
@@ -79,7 +79,7 @@ internal abstract class UnixFiles : FileCalls
 
     protected abstract int FlushContent(SafeFileHandle file);
 
-    protected abstract int FlushFolder(SafeFileHandle folder);
+    protected abstract int SyncDirectory(SafeFileHandle folder);
 
     protected abstract int Lock(SafeFileHandle file, int operation);
 

@@ -233,7 +233,7 @@ internal sealed partial class IncomingSubscription<T>
     }
 
     private void NoteUndecodable() => _context.Note(
-        new Happening(HappeningKind.Undecodable, ProducerId) { Subject = _consumer.StreamId, SubjectName = _consumer.StreamId.Name ?? "" });
+        new NodeEvent(NodeEventKind.Undecodable, ProducerId) { Subject = _consumer.StreamId, SubjectName = _consumer.StreamId.Name ?? "" });
 
     /// <summary>Why the type does not accept a datum, in its own words where it has some.</summary>
     private string ReasonOf(Exception? failure, ReadOnlySpan<byte> payload) =>

@@ -23,6 +23,6 @@ internal sealed partial class ProducerDriver<T>
     private void NoteMissed(PeerId consumer, long missed)
     {
         if (missed > 0 && _lags.Add(consumer, missed, _context.Now))
-            _context.Note(new Happening(HappeningKind.TooSlow, consumer) { Subject = StreamId, SubjectName = StreamId.Name ?? "" });
+            _context.Note(new NodeEvent(NodeEventKind.TooSlow, consumer) { Subject = StreamId, SubjectName = StreamId.Name ?? "" });
     }
 }

@@ -66,7 +66,7 @@ internal sealed class StreamMetrics
         _bytesTotal = meter.CreateCounter<long>("mosaik.streams.bytes.total", "By", "Payload bytes sent and received on the wire.");
         _consumersConnected = meter.CreateGauge<long>("mosaik.streams.producer.consumers", null, "Connected consumers.");
         _producersConnected = meter.CreateGauge<long>("mosaik.streams.consumer.producers", null, "Connected producers.");
-        GuardedCounter.Begin(_network, _producersActive, _connectionsAccepted, _connectionsRejected);
+        GuardedCounter.Initialize(_network, _producersActive, _connectionsAccepted, _connectionsRejected);
     }
 
     /// <summary>Labels of one stream; built once per producer or consumer.</summary>
@@ -78,7 +78,7 @@ internal sealed class StreamMetrics
     /// <summary>The series of a stream that is produced here exist from now on.</summary>
     public void BeginProducing(StreamId stream, in TagList labels)
     {
-        GuardedCounter.Begin(
+        GuardedCounter.Initialize(
             labels, _consumersAccepted, _consumersRejected, _itemsSent, _bytesSent, _itemsDropped, _itemsUndelivered, _itemsCutShort,
             _datumsTotal, _bytesTotal);
         ConsumersConnected(stream, labels, 0);
@@ -89,7 +89,7 @@ internal sealed class StreamMetrics
     public void ConsumerOpened(StreamId stream, in TagList labels)
     {
         _consumersActive.Add(1, labels);
-        GuardedCounter.Begin(labels, _itemsReceived, _bytesReceived, _itemsDiscarded, _itemsUndecodable, _datumsTotal, _bytesTotal);
+        GuardedCounter.Initialize(labels, _itemsReceived, _bytesReceived, _itemsDiscarded, _itemsUndecodable, _datumsTotal, _bytesTotal);
         ProducersConnected(stream, labels, 0);
     }
 

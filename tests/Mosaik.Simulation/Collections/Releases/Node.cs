@@ -75,7 +75,7 @@ internal sealed class Node(ReleasesWorld world, int index, int slowestFlush)
         KnowsNotes |= world.Now - process.WroteNoteAt >= ReleasesWorld.FlushTime;
         if ((process.IsRefusedAtOnce && state.Items.Count > 0) || (!process.IsCompatible && handle.When.Online().IsMet))
             world.FailWithState(ReleasesWorld.Refusal, $"{process} has joined the map or loaded its items");
-        else if (process.IsCompatible && !ReferenceEquals(state, _inspected) && handle.Shared.ReadObstacle is null)
+        else if (process.IsCompatible && !ReferenceEquals(state, _inspected) && handle.Shared.BlockingSuspension is null)
             world.Ledger.Inspect(process);
         _inspected = state;
     }

@@ -81,7 +81,7 @@ internal sealed class MergeFixture(Func<CollectionCore> createCore)
         {
             if (minute > 8)
                 throw new InvalidOperationException("The merge does not finish.");
-            var commands = Merge.Next(TimeSpan.FromMinutes(minute), 0);
+            var commands = Merge.NextCommands(TimeSpan.FromMinutes(minute), 0);
             Commit(commands);
             if (commands.Count > 0)
                 Merge.OnProposalEnded(isCommitted: true);

@@ -13,8 +13,8 @@ internal sealed class MergeRacesWorldKind : IWorld
     private const ulong LaterSide = 11;
 
     private static readonly byte[] Put = RegisterCommands<string>.Put("job");
-    private static readonly byte[] Clear = RegisterCommands<string>.Empty(default);
-    private static readonly byte[] MergedAppend = MergeMarker.Tag(VecCommands<string>.AllBack(["a"]));
+    private static readonly byte[] Clear = RegisterCommands<string>.ClearValue(default);
+    private static readonly byte[] MergedAppend = MergeMarker.Tag(VecCommands<string>.AppendAll(["a"]));
 
     private static readonly (string Rule, Func<bool> Holds)[] Scripts =
     [
@@ -111,7 +111,7 @@ internal sealed class MergeRacesWorldKind : IWorld
     {
         var vec = Vec();
         vec.Commit(vec.Marker(MergeMarkerKind.Claim), MergedAppend, vec.Marker(MergeMarkerKind.Done), [(byte)VecCore.Command.Clear]);
-        vec.Start([VecCommands<string>.Back("a")]);
+        vec.Start([VecCommands<string>.Append("a")]);
         return vec.Finish();
     }
 

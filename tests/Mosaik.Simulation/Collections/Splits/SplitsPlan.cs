@@ -111,7 +111,7 @@ internal sealed class SplitsPlan
     {
         (MapSubject, CausalModel.Absent) => MapCommands<ulong, ulong>.RemoveOne(key),
         (QueueSubject, CausalModel.Absent) => QueueCommands<ulong, ulong, ulong>.RemoveOne(key),
-        (ValueSubject, CausalModel.Absent) => RegisterCommands<ulong>.Empty(default),
+        (ValueSubject, CausalModel.Absent) => RegisterCommands<ulong>.ClearValue(default),
         (SetSubject, CausalModel.Absent) => SetCommands<ulong>.RemoveOne(key),
         (SetSubject, _) => SetCommands<ulong>.AddOne(key),
         _ => null,

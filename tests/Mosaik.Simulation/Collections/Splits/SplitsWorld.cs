@@ -1,7 +1,7 @@
 using System.Net;
 using Mosaik.Collections;
 using Mosaik.Groups;
-using Mosaik.Groups.Driver.Telling;
+using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Primitives;
 using Mosaik.Simulation.Collections.Kinds;
 using Mosaik.Testing;
@@ -328,7 +328,7 @@ internal sealed class SplitsWorld : NodeWorld
     };
 
     private static bool MayBeResent(GroupStatus before, GroupStatus after) =>
-        before.IsOnline ? after.Core.Term != before.Core.Term : after.Arrivals > before.Arrivals + 1;
+        before.IsOnline ? after.Core.Term != before.Core.Term : after.TimesOnline > before.TimesOnline + 1;
 
     private GroupStatus StatusOf(int node) => _nodes[node]!.Collections.StatusOf(_handles[node].GroupId); // callers pass running nodes
 

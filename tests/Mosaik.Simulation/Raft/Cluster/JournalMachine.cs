@@ -56,7 +56,7 @@ internal sealed class JournalMachine : IRaftMachine
     /// <summary>For which calls replies were taken, and of which commands.</summary>
     public Dictionary<object, LogRange> Answered { get; } = [];
 
-    public void Answer(object call, LogRange assigned) => Answered.Add(call, assigned);
+    public void DeliverReplies(object call, LogRange assigned) => Answered.Add(call, assigned);
 
     public void ApplyBatch(ReadOnlySpan<ReadOnlyMemory<byte>> commands, in RaftApplyContext context)
     {

@@ -114,7 +114,7 @@ internal sealed partial class RaftCluster
     {
         var sender = this[from];
         Turn(this[to], new ClusterEvent(new ClusterInput(InputKind.Bytes) { What = $"bytes of {from}", From = sender },
-            n => n.Core.Heard(sender.Peer, n.Now, n.Effects)));
+            n => n.Core.OnBytesReceived(sender.Peer, n.Now, n.Effects)));
     }
 
     /// <summary>Delivers everything, one message per link at a time, until nothing is under way.</summary>

@@ -329,5 +329,5 @@ internal sealed partial class RaftCluster(ulong seed = 1)
 
     private string Fingerprint() => string.Join('|', Nodes.Select(n =>
         $"{n.Name}{n.Core.Role}{n.Core.Term}{n.Core.LogPosition}{n.Core.Committed}{n.Core.Online}{n.Core.Leader}{n.Core.IsCatchingUp}"
-        + $"{n.Core.VotersInForce.Count}"));
+        + $"{n.Core.CurrentVoters.Count}"));
 }

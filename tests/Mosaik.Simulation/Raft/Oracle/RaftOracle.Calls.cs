@@ -234,7 +234,7 @@ internal sealed partial class RaftOracle
         long bytes = 0;
         foreach (var entry in answer.Entries)
             bytes += entry.Bytes.Length;
-        Require(isPlain || answer.Entries.Count == 1 || bytes <= view.Node.Settings.ReplayAnswerBytes, "limits", view, $"serves {bytes} bytes at once");
+        Require(isPlain || answer.Entries.Count == 1 || bytes <= view.Node.Settings.ReplayResponseBytes, "limits", view, $"serves {bytes} bytes at once");
         Require(view.Inputs > 1 || core.Role == RaftRole.Leader || (core.Online && answer.Range.End <= core.Committed.Index), "serving", view,
             $"serves {answer.Range}, which it may not");
         var index = answer.Range.Start.Value;

@@ -66,7 +66,7 @@ internal sealed partial class RaftOracle
         for (long bytes = 0; next <= end; next++)
         {
             bytes += view.Log[(int)next - 1].Bytes.Length;
-            if (next > start && bytes > settings.ReplayAnswerBytes)
+            if (next > start && bytes > settings.ReplayResponseBytes)
                 break;
         }
 

@@ -199,12 +199,12 @@ internal sealed partial class RaftOracle
                 case RaftMessageKind.AppendEntries when AppendEntries.TryRead(message, true, out var entries):
                     CheckEntries(view, entries);
                     if (entries.Entries.Count == 0)
-                        CheckPart(view, entries.Tail.Part, entries.LeaderCommit);
+                        CheckPart(view, entries.Tail.Side, entries.LeaderCommit);
                     break;
                 case RaftMessageKind.RequestVote when RequestVote.TryRead(message, true, out var request):
                     view.Campaigns.Add(request.Term);
                     CheckRequest(view, to, request);
-                    CheckPart(view, request.Part, view.Committed.Index);
+                    CheckPart(view, request.Side, view.Committed.Index);
                     break;
                 case RaftMessageKind.Forward when to is { } caller:
                     CheckForwardAnswer(view, caller, message);

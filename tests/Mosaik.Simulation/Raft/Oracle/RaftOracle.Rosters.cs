@@ -16,7 +16,7 @@ internal sealed partial class RaftOracle
             return;
         }
 
-        Require(IsList(core.VotersInForce, view.RosterAt(ulong.MaxValue)?.VoterSet), "ROSTER", view, "counts by another roster than its log has");
+        Require(IsList(core.CurrentVoters, view.RosterAt(ulong.MaxValue)?.VoterSet), "ROSTER", view, "counts by another roster than its log has");
         var committed = view.RosterAt(core.Committed.Index.Value)?.VoterSet;
         Require(IsList(core.Voters, committed), "ROSTER", view, "publishes other voters than its committed log has");
         Require(core.IsEffectiveVoter == (committed?.Contains(view.Node.Member) == true), "ROSTER", view, "is mistaken about its own role");

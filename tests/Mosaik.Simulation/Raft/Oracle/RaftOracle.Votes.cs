@@ -30,7 +30,7 @@ internal sealed partial class RaftOracle
                 NoteFounded(view, from, entries.EndIndex);
                 NoteHeard(view, from, entries);
                 if (entries.Entries.Count == 0)
-                    view.Parts[from.Peer] = entries.Tail.Part;
+                    view.Parts[from.Peer] = entries.Tail.Side;
                 view.Precedence = view.Inputs > 1 ? 0 : Precedence(view, view.Parts.GetValueOrDefault(from.Peer), entries.Tail.Lineage);
                 if (entries.Entries.Count > 0)
                     _movedAt[view.Node] = view.Node.Now;
@@ -83,7 +83,7 @@ internal sealed partial class RaftOracle
         if (request.Term < view.Term)
             return new ExpectedVote(view.Term, Vote.Denied, IsRecorded: false);
         var vote = request.Term > view.Term ? null : view.Vote;
-        var precedence = Precedence(view, request.Part, request.Lineage);
+        var precedence = Precedence(view, request.Side, request.Lineage);
         var givesWay = core.State == RaftState.Diverged || precedence > 0;
         var isBehind = (vote is null || vote == view.Seen(from)) && (request.Last < view.Last || precedence < 0) && !givesWay;
         Vote answer;

@@ -110,7 +110,7 @@ internal sealed class RaftTrace(IClusterObserver next, TextWriter? log) : IClust
         RaftRole Role, Term Term, GroupMember? Vote, PeerId? Leader, bool Online, LogCursor Committed, LogCursor Last, int VoterSet, int Divergences)
     {
         public static State Of(ClusterNode node) => new(node.Core.Role, node.Core.Term, node.Core.VotedFor, node.Core.Leader, node.Core.Online,
-            node.Core.Committed, node.Core.LogPosition, node.Core.VotersInForce.Count, node.Divergences.Count);
+            node.Core.Committed, node.Core.LogPosition, node.Core.CurrentVoters.Count, node.Divergences.Count);
 
         public string To(State after)
         {

@@ -17,7 +17,7 @@ public sealed class CacheCoreTests
         net.Write(0, 0, 0);
         for (var key = 1; key < 20; key++)
         {
-            net[0].Table.Find(CoreNet.Key(0))!.Use(net.Now); // it is to stay
+            net[0].Table.Find(CoreNet.Key(0))!.RecordRead(net.Now); // it is to stay
             net.Write(0, key, key);
         }
 
@@ -180,11 +180,11 @@ public sealed class CacheCoreTests
     [Fact]
     public void A_removal_that_was_missed_is_undone_neither_by_an_answer_nor_by_a_maker()
     {
-        var net = new CoreNet(CoreNet.Usual with { LoggedWrites = 1, ForgetWithin = TimeSpan.Zero }).With(3);
+        var net = new CoreNet(CoreNet.Usual with { LoggedWrites = 1, InvalidationSpread = TimeSpan.Zero }).With(3);
         net.Write(0, 1, 1);
         var making = net.Ask(1, 2, makes: true);
         net.Run(0.1);
-        Assert.Equal(LookupState.Making, making.State);
+        Assert.Equal(LookupState.Computing, making.State);
 
         net.Delays = static (from, _) => from == 0 ? [] : [1];
         net.Write(0, 1, null);
@@ -194,7 +194,7 @@ public sealed class CacheCoreTests
         net.Run(0.3);
         var lookup = net.Ask(1, 1);
         net.Run(0.1);
-        Assert.Equal((1, LookupState.Missing, LookupState.Overtaken), (net.Peek(2, 1), lookup.State, making.State));
+        Assert.Equal((1, LookupState.Missing, LookupState.Superseded), (net.Peek(2, 1), lookup.State, making.State));
     }
 
     [Fact]
@@ -221,8 +221,8 @@ public sealed class CacheCoreTests
         net.Write(0, 1, null);
         net.Run(0.0005);
         var entry = net[1].Table.Find(CoreNet.Key(1))!; // the removal is on its way
-        Assert.True(entry.Use(net.Now));
-        net[1].OnUsed(entry, net.Now);
+        Assert.True(entry.RecordRead(net.Now));
+        net[1].QueueRenewal(entry, net.Now);
         net.Flush(1);
         net.Run(0.1);
         Assert.Equal((null, null), (net.Peek(0, 1), net.Peek(1, 1)));
@@ -253,7 +253,7 @@ public sealed class CacheCoreTests
         var second = net[0].Write(CoreNet.Key(1), null, default, net.Now, isAwaited: true);
         net.Run(2);
         Assert.Equal((second, false, true), (net[0].Delivered, net[0].FindUnconfirmed(first) is not null, net[0].FindUnconfirmed(second) is not null));
-        net[0].Part(static _ => true, hasLeft: true, net.Now);
+        net[0].Disconnect(static _ => true, hasLeft: true, net.Now);
         Assert.Null(net[0].FindUnconfirmed(second));
     }
 
@@ -310,7 +310,7 @@ public sealed class CacheCoreTests
                 core = new CacheCore(1, CoreNet.Usual, 0);
             message.Assembled = chunks.Add(node, message);
             core.Receive(node, message, now);
-            core.OnBeat(now);
+            core.OnTick(now);
             core.Write(CoreNet.Key(1), CoreNet.Value(1), CoreNet.Forever, now);
             while (core.TakeMessage(now) is not null)
                 Assert.True(core.Table.Bytes > 0);

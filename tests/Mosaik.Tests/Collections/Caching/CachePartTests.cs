@@ -17,8 +17,8 @@ public sealed class CachePartTests
     public void Who_is_making_a_value_comes_before_an_earlier_claim(bool isMaking)
     {
         var lookups = new LookupSet(Self, Usual, _writers, new CacheClock(1000)) { IsSettled = isMaking };
-        lookups.Begin(CoreNet.Key(1), makes: true, 0, default);
-        Assert.Equal(isMaking, lookups.ComesFirst(CoreNet.Key(1), claim: 1, Other));
+        lookups.Start(CoreNet.Key(1), hasFactory: true, 0, default);
+        Assert.Equal(isMaking, lookups.HasPriority(CoreNet.Key(1), claim: 1, Other));
     }
 
     [Fact]
@@ -26,22 +26,22 @@ public sealed class CachePartTests
     {
         var lookups = new LookupSet(Self, Usual, _writers, new CacheClock(1000));
         for (var key = 0; key <= CacheSettings.MaxPending; key++)
-            lookups.Begin(CoreNet.Key(key), makes: false, 0, default);
-        Assert.Equal(CoreNet.Key(CacheSettings.MaxPending), Assert.Single(lookups.Decided).Key);
+            lookups.Start(CoreNet.Key(key), hasFactory: false, 0, default);
+        Assert.Equal(CoreNet.Key(CacheSettings.MaxPending), Assert.Single(lookups.Completed).Key);
     }
 
     [Fact]
     public void A_copy_takes_only_the_next_page_of_a_source_that_knows_enough_and_begins_anew_when_that_stays_away()
     {
         var (refill, source) = (new Refill(Usual, _writers, new CacheTable(1024, static _ => { })), _writers.Add(Other));
-        (source.Node, source.HeardAt, source.HearsUs, source.Values) = (Node, 0, true, 10);
-        refill.Want();
+        (source.Node, source.LastReceivedAt, source.ReceivesFromUs, source.ValueCount) = (Node, 0, true, 10);
+        refill.Schedule();
         refill.Advance(0);
         Assert.Equal((false, false, true), (Takes(0, isVouchedFor: false), Takes(1, isVouchedFor: true), Takes(0, isVouchedFor: true)));
 
-        refill.Advance(Usual.SilenceBeats);
+        refill.Advance(Usual.SilenceTicks);
         Assert.Equal(1, refill.Request?.Number);
-        refill.Advance(Usual.SilenceBeats + 1);
+        refill.Advance(Usual.SilenceTicks + 1);
         Assert.Equal(0, refill.Request?.Number);
 
         bool Takes(long page, bool isVouchedFor) => refill.OnPage(source, new CachePage(Self, page, IsLast: false, []), isVouchedFor, 0);
@@ -51,7 +51,7 @@ public sealed class CachePartTests
     public void Sixteen_nodes_copy_at_a_time()
     {
         var (table, served) = (new CacheTable(Usual.MaxBytes, _writers.OnDropped), 0);
-        var copies = new Copies(Usual, table, new Transfers(Usual, table, _writers));
+        var copies = new RefillServer(Usual, table, new Transfers(Usual, table, _writers));
         for (var node = 0UL; node < 20; node++)
             copies.OnRequest(_writers.Add(node), 0, 0);
         while (copies.Recipient is { } to && copies.TakeDue(to, default) is not null)
@@ -63,7 +63,7 @@ public sealed class CachePartTests
     public void The_writer_that_was_heard_longest_ago_makes_room()
     {
         for (var id = 0; id <= WriterSet.MaxWriters; id++)
-            _writers.Add(100 + (ulong)id).HeardAt = id == 7 ? 0 : 1;
+            _writers.Add(100 + (ulong)id).LastReceivedAt = id == 7 ? 0 : 1;
         Assert.Equal((WriterSet.MaxWriters, null), (_writers.All.Count, _writers.Find(107)));
     }
 

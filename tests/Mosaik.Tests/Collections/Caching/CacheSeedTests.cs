@@ -66,7 +66,7 @@ public sealed class CacheSeedTests
                 LoggedWrites = _hasRoom ? 65_536 : 1 << Below(6),
                 MessageBytes = 1 << (5 + Below(5)),
                 ChunkBytes = _hasRoom || Below(2) == 0 ? 1024 : 1,
-                ForgetWithin = TimeSpan.FromSeconds(Below(6)),
+                InvalidationSpread = TimeSpan.FromSeconds(Below(6)),
             };
             _net = new CoreNet(_settings) { Delays = Delays, Received = OnReceived, Stepped = Check };
         }
@@ -152,9 +152,9 @@ public sealed class CacheSeedTests
         {
             var core = _net[place];
             if (core.Table.Find(CoreNet.Key(key)) is not { } entry || !entry.IsLiveAt(_net.Now))
-                _lookups.Add((core, core.Ask(CoreNet.Key(key), makes, _net.Now)));
-            else if (entry.Use(_net.Now))
-                core.OnUsed(entry, _net.Now);
+                _lookups.Add((core, core.StartLookup(CoreNet.Key(key), makes, _net.Now)));
+            else if (entry.RecordRead(_net.Now))
+                core.QueueRenewal(entry, _net.Now);
             _net.Flush(place);
         }
 
@@ -200,9 +200,9 @@ public sealed class CacheSeedTests
                 See(core, key, version);
             }
 
-            while (core.Decided.TryDequeue(out var lookup))
+            while (core.Completed.TryDequeue(out var lookup))
             {
-                if (lookup.State == LookupState.Making)
+                if (lookup.State == LookupState.Computing)
                     Make(core, lookup);
             }
 
@@ -221,7 +221,7 @@ public sealed class CacheSeedTests
         {
             var (key, since) = (KeyOf(lookup.Key), _net.Now);
             if (_weather == Weather.Calm)
-                Assert.DoesNotContain(_lookups, l => l.Core != core && l.Lookup.State == LookupState.Making && KeyOf(l.Lookup.Key) == key);
+                Assert.DoesNotContain(_lookups, l => l.Core != core && l.Lookup.State == LookupState.Computing && KeyOf(l.Lookup.Key) == key);
             _net.Later(TimeSpan.FromMilliseconds(Below(700)), () =>
             {
                 _lookups.RemoveAll(l => l.Lookup == lookup);
@@ -234,8 +234,8 @@ public sealed class CacheSeedTests
                 }
 
                 var value = _versionOf.Count;
-                core.OnMade(lookup, CoreNet.Value(value), Expiry(), _net.Now);
-                if (lookup.State == LookupState.Making)
+                core.OnComputed(lookup, CoreNet.Value(value), Expiry(), _net.Now);
+                if (lookup.State == LookupState.Computing)
                     OnWritten(core, key, value, since);
                 _net.Flush(_net.Cores.First(c => c.Value == core).Key);
             });

@@ -19,7 +19,7 @@ internal sealed class CoreNet(CacheSettings settings)
     private long _order;
     private ulong _writers;
 
-    public static CacheSettings Usual { get; } = new() { MaxBytes = 1 << 20, AnswerBeats = 4, MakeBeats = 120, ForgetWithin = TimeSpan.FromSeconds(5) };
+    public static CacheSettings Usual { get; } = new() { MaxBytes = 1 << 20, ResponseTicks = 4, FactoryTicks = 120, InvalidationSpread = TimeSpan.FromSeconds(5) };
 
     public TimeSpan Now { get; private set; }
 
@@ -59,11 +59,11 @@ internal sealed class CoreNet(CacheSettings settings)
         Beat();
         return core;
 
-        void Beat() => Later(CacheSettings.Beat, () =>
+        void Beat() => Later(CacheSettings.TickInterval, () =>
         {
             if (Cores.GetValueOrDefault(place) != core)
                 return;
-            Forgotten += core.OnBeat(Now);
+            Forgotten += core.OnTick(Now);
             Flush(place);
             Beat();
         });
@@ -89,7 +89,7 @@ internal sealed class CoreNet(CacheSettings settings)
 
     public Lookup Ask(int place, int key, bool makes = false)
     {
-        var lookup = this[place].Ask(Key(key), makes, Now);
+        var lookup = this[place].StartLookup(Key(key), makes, Now);
         Flush(place);
         return lookup;
     }

@@ -23,7 +23,7 @@ internal static class TreeChecks
     private static (int Count, ulong Rank) Check(TreeNode node, int depth, bool isFirst, bool isLast, HashSet<int> heights)
     {
         if (!isFirst && !isLast)
-            Assert.InRange(node.Length, TreeNode.Least, TreeNode.Capacity);
+            Assert.InRange(node.Length, TreeNode.MinLength, TreeNode.Capacity);
         if (node is not InnerNode inner)
         {
             heights.Add(depth);

@@ -34,7 +34,7 @@ public sealed class ByteOrderTests
         Ascends(new Special(1, 9), new Special(2, 0));
         Ascends(new Place { Street = 1, Number = 9 }, new Place { Street = 2, Number = 0 });
         Assert.Equal(sizeof(ulong), new Orders<Due>().Of(new Due(1)).Order?.Length); // computed members have no say
-        Assert.Null(KeyRules.WhyNot<Due>());
+        Assert.Null(KeyRules.FindProblem<Due>());
     }
 
     [Fact]
@@ -49,15 +49,15 @@ public sealed class ByteOrderTests
     [Fact]
     public void Keys_have_one_encoding_for_each_value()
     {
-        Assert.Null(KeyRules.WhyNot<string>());
-        Assert.Null(KeyRules.WhyNot<(int, byte[])>());
-        Assert.Null(KeyRules.WhyNot<Ticket>());
-        Assert.Null(KeyRules.WhyNot<Mosaik.Primitives.PeerId>());
-        Assert.Null(KeyRules.WhyNot<SortedSet<int>>());
-        Assert.NotNull(KeyRules.WhyNot<double>());
-        Assert.NotNull(KeyRules.WhyNot<List<(int, float)>>());
-        Assert.NotNull(KeyRules.WhyNot<Dictionary<string, int>>());
-        Assert.NotNull(KeyRules.WhyNot<(int, HashSet<int>)>());
+        Assert.Null(KeyRules.FindProblem<string>());
+        Assert.Null(KeyRules.FindProblem<(int, byte[])>());
+        Assert.Null(KeyRules.FindProblem<Ticket>());
+        Assert.Null(KeyRules.FindProblem<Mosaik.Primitives.PeerId>());
+        Assert.Null(KeyRules.FindProblem<SortedSet<int>>());
+        Assert.NotNull(KeyRules.FindProblem<double>());
+        Assert.NotNull(KeyRules.FindProblem<List<(int, float)>>());
+        Assert.NotNull(KeyRules.FindProblem<Dictionary<string, int>>());
+        Assert.NotNull(KeyRules.FindProblem<(int, HashSet<int>)>());
     }
 
     private static string Refused<T>() => Assert.Throws<NotSupportedException>(static () => ByteOrders.Of<T>()).Message;
@@ -79,7 +79,7 @@ public sealed class ByteOrderTests
 
         public (ulong Rank, byte[]? Order) Of(T value)
         {
-            var order = _form.PlaceOf(ValueForm<T>.Instance.Converter.Encode(in value), out var rank);
+            var order = _form.SortKeyOf(ValueForm<T>.Instance.Converter.Encode(in value), out var rank);
             return (rank, order);
         }
     }

@@ -25,15 +25,15 @@ public sealed class CommandTests
         [("Map", "RemoveMany([\"a\", \"bc\"])")] = MapCommands<string, ulong>.RemoveAll(["a", "bc"]),
         [("Map", "SetMany([(\"a\", 1), (\"b\", 2)])")] = MapCommands<string, ulong>.SetAll([new("a", 1), new("b", 2)]),
         [("Vec", "Clear()")] = VecCommands<ulong>.ClearAll(default),
-        [("Vec", "Swap(0, 300)")] = VecCommands<ulong>.Exchange((0, 300)),
-        [("Vec", "Insert(2, 25)")] = VecCommands<ulong>.Put((2, 25)),
-        [("Vec", "PushBack(300)")] = VecCommands<ulong>.Back(300),
-        [("Vec", "PushFront(1)")] = VecCommands<ulong>.Front(1),
+        [("Vec", "Swap(0, 300)")] = VecCommands<ulong>.SwapElements((0, 300)),
+        [("Vec", "Insert(2, 25)")] = VecCommands<ulong>.InsertAt((2, 25)),
+        [("Vec", "PushBack(300)")] = VecCommands<ulong>.Append(300),
+        [("Vec", "PushFront(1)")] = VecCommands<ulong>.Prepend(1),
         [("Vec", "PopBack()")] = VecCommands<ulong>.RemoveBack(default),
         [("Vec", "PopFront()")] = VecCommands<ulong>.RemoveFront(default),
         [("Vec", "RemoveAt(128)")] = VecCommands<ulong>.RemoveOne(128),
-        [("Vec", "Truncate(10)")] = VecCommands<ulong>.Shorten(10),
-        [("Vec", "PushBackMany([1, 2, 300])")] = VecCommands<ulong>.AllBack([1, 2, 300]),
+        [("Vec", "Truncate(10)")] = VecCommands<ulong>.TruncateTo(10),
+        [("Vec", "PushBackMany([1, 2, 300])")] = VecCommands<ulong>.AppendAll([1, 2, 300]),
         [("Set", "Clear()")] = SetCommands<string>.ClearAll(default),
         [("Set", "Add(\"node-1\")")] = SetCommands<string>.AddOne("node-1"),
         [("Set", "Remove(\"node-1\")")] = SetCommands<string>.RemoveOne("node-1"),
@@ -44,14 +44,14 @@ public sealed class CommandTests
         [("Register", "CompareExchange(none, \"x\")")] = Exchanges.OfRegister<string>(default, "x"),
         [("Register", "CompareExchange(\"x\", none)")] = Exchanges.OfRegister<string>("x", default),
         [("Register", "CompareExchange(none, none)")] = Exchanges.OfRegister<string>(default, default),
-        [("Register", "Clear()")] = RegisterCommands<string>.Empty(default),
+        [("Register", "Clear()")] = RegisterCommands<string>.ClearValue(default),
         [("Once", "Write(\"genesis\")")] = OnceCommands<string>.Put("genesis"),
         [("PriorityQueue", "Clear()")] = QueueCommands<ulong, string, ulong>.ClearAll(default),
         [("PriorityQueue", "Set(100, \"k\", 7)")] = QueueCommands<ulong, string, ulong>.SetOne(new(100, "k", 7)),
         [("PriorityQueue", "SetMany([(100, \"a\", 1), (200, \"b\", 2)])")] =
             QueueCommands<ulong, string, ulong>.SetAll([new(100, "a", 1), new(200, "b", 2)]),
-        [("PriorityQueue", "UpdatePriority(\"k\", 150)")] = QueueCommands<ulong, string, ulong>.Move(("k", 150)),
-        [("PriorityQueue", "UpdateValue(\"k\", 8)")] = QueueCommands<ulong, string, ulong>.Change(("k", 8)),
+        [("PriorityQueue", "UpdatePriority(\"k\", 150)")] = QueueCommands<ulong, string, ulong>.SetPriority(("k", 150)),
+        [("PriorityQueue", "UpdateValue(\"k\", 8)")] = QueueCommands<ulong, string, ulong>.SetValue(("k", 8)),
         [("PriorityQueue", "CompareExchangeValue(\"k\", 7, 9)")] = Exchanges.OfQueue("k", 7, 9),
         [("PriorityQueue", "CompareExchangeValue(\"k\", 9, none)")] =
             Exchanges.OfQueue("k", 9, default),
@@ -74,14 +74,14 @@ public sealed class CommandTests
         { "Remove(\"alice\")", Hex(MapCommands<string, ulong>.RemoveOne("alice")) },
         { "CompareExchange(\"bob\", 1, 2)", Hex(Exchange("bob", 1, 2)) },
         { "Extend([(\"x\", 1), (\"y\", 2)])", Hex(MapCommands<string, ulong>.SetAll([new("x", 1), new("y", 2)])) },
-        { "PushFront(7)", Hex(VecCommands<ulong>.Front(7)) },
-        { "Insert(1, 8)", Hex(VecCommands<ulong>.Put((1, 8))) },
-        { "Swap(0, 1)", Hex(VecCommands<ulong>.Exchange((0, 1))) },
+        { "PushFront(7)", Hex(VecCommands<ulong>.Prepend(7)) },
+        { "Insert(1, 8)", Hex(VecCommands<ulong>.InsertAt((1, 8))) },
+        { "Swap(0, 1)", Hex(VecCommands<ulong>.SwapElements((0, 1))) },
         { "PopBack()", Hex(VecCommands<ulong>.RemoveBack(default)) },
         { "PopFront()", Hex(VecCommands<ulong>.RemoveFront(default)) },
         { "Remove(2)", Hex(VecCommands<ulong>.RemoveOne(2)) },
-        { "Truncate(3)", Hex(VecCommands<ulong>.Shorten(3)) },
-        { "Extend([1, 2, 3])", Hex(VecCommands<ulong>.AllBack([1, 2, 3])) },
+        { "Truncate(3)", Hex(VecCommands<ulong>.TruncateTo(3)) },
+        { "Extend([1, 2, 3])", Hex(VecCommands<ulong>.AppendAll([1, 2, 3])) },
         { "Remove(3)", Hex(SetCommands<ulong>.RemoveOne(3)) },
         { "Extend([100, 101])", Hex(SetCommands<ulong>.AddAll([100, 101])) },
     };
@@ -116,7 +116,7 @@ public sealed class CommandTests
             .Where(v => v.Text("operation") == "Clear()"))
         {
             var expected = recorded.Text("type").StartsWith("Cell", StringComparison.Ordinal)
-                ? RegisterCommands<string>.Empty(default)
+                ? RegisterCommands<string>.ClearValue(default)
                 : MapCommands<string, ulong>.ClearAll(default);
             Assert.Equal(expected, EntryOf(recorded.Hex("appendEntries")));
         }

@@ -51,7 +51,7 @@ public sealed class ItemFormTests
             var value = new byte[size];
             new Random(size).NextBytes(value);
             var bytes = MapCommands<ulong, byte[]>.SetOne(new(7, value))[1..];
-            var reader = new CommandReader(bytes, isCheck: false);
+            var reader = new CommandReader(bytes, validateOnly: false);
             var item = core.ReadItem(ref reader, out _)!; // it is well formed
             Assert.Equal(bytes, item.Bytes.ToArray());
             Assert.Equal(bytes.Length > 255, item is ArrayItem);

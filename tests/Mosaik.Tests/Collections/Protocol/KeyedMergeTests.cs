@@ -11,7 +11,7 @@ public sealed class KeyedMergeTests
 {
     private static readonly byte[] Add = [(byte)SetCore.Command.Add, 1, 5];
     private static readonly byte[] Remove = [(byte)SetCore.Command.Remove, 1, 1, 5];
-    private static readonly byte[] Clear = RegisterCommands<string>.Empty(default);
+    private static readonly byte[] Clear = RegisterCommands<string>.ClearValue(default);
 
     private readonly MergeFixture _set = new(static () => CollectionVectors.CoreOf("Set<ulong>"));
     private readonly MergeFixture _cell = new(static () => CollectionVectors.CoreOf("Cell<string>"));
@@ -23,7 +23,7 @@ public sealed class KeyedMergeTests
         var first = OnceCommands<string>.Put("first");
         once.Start([first]);
         once.Write(OnceCommands<string>.Put("second"));
-        Assert.False(once.State.IsDone);
+        Assert.False(once.State.LastCommandSucceeded);
         once.Finish();
         Assert.Equal(first[1..], once.State.FreezeItems()[0].Bytes.ToArray());
         Assert.Empty(once.Merge.Report.Conflicts);
@@ -34,8 +34,8 @@ public sealed class KeyedMergeTests
     public void A_delayed_merge_command_that_undoes_a_later_write_is_repaired(bool isAddedAgain)
     {
         _set.Start([Add]);
-        _set.Commit(_set.Merge.Next(default, 0));
-        var delayed = _set.Merge.Next(default, 0);
+        _set.Commit(_set.Merge.NextCommands(default, 0));
+        var delayed = _set.Merge.NextCommands(default, 0);
         _set.Write(Remove);
         _set.Commit(delayed);
         _set.Merge.OnProposalEnded(isCommitted: true);

@@ -63,11 +63,11 @@ public sealed class PackedItemsTests
         foreach (var again in new[] { tree[0], tree[count - 1] })
         {
             var items = new OrderedItems(NewMap());
-            var reader = new CommandReader((byte[])[.. BytesOf(tree), .. again.Bytes], isCheck: false);
+            var reader = new CommandReader((byte[])[.. BytesOf(tree), .. again.Bytes], validateOnly: false);
             for (var i = 0; i < count; i++)
                 Assert.True(items.TryRead(ref reader));
             Assert.False(items.TryRead(ref reader));
-            Assert.True(reader.IsGood);
+            Assert.True(reader.IsValid);
         }
     }
 
@@ -99,7 +99,7 @@ public sealed class PackedItemsTests
     private static Tree<StoredItem> Load(Tree<StoredItem> source)
     {
         var items = new OrderedItems(NewMap());
-        var reader = new CommandReader(BytesOf(source), isCheck: false);
+        var reader = new CommandReader(BytesOf(source), validateOnly: false);
         while (items.Count < source.Count)
             Assert.True(items.TryRead(ref reader));
         return Assert.NotNull(items.Build());

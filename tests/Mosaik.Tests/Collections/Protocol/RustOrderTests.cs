@@ -86,7 +86,7 @@ public sealed class RustOrderTests
             var core = isText ? new SetCore(ValueForm<string>.Instance) : new SetCore(ValueForm<ulong>.Instance);
             foreach (var key in vector.Texts("keys"))
                 core.Apply(isText ? SetCommands<string>.AddOne(key) : SetCommands<ulong>.AddOne(ulong.Parse(key, null)));
-            var sorted = new RustOrder(core.Keys.InRust!).Sort(core.Freeze(1).Items, out _);
+            var sorted = new RustOrder(core.Keys.RustHashInput!).Sort(core.Freeze(1).Items, out _);
             Assert.Equal(vector.Texts("order"), sorted.Select(i => isText
                 ? ValueForm<string>.Instance.Decode(i.Part(0)) : $"{ValueForm<ulong>.Instance.Decode(i.Part(0))}"));
         }
@@ -100,15 +100,15 @@ public sealed class RustOrderTests
             var core = CollectionVectors.CoreOf(vector.Text("type"));
             var response = vector.Hex("response");
             var chunk = Assert.IsType<SnapshotMessage.Chunk>(SnapshotMessage.Read(response.AsMemory(1), isExtended: false));
-            var reader = new CommandReader(chunk.Items.ToArray(), isCheck: false);
+            var reader = new CommandReader(chunk.Items.ToArray(), validateOnly: false);
             FetchedItems fetched = core.IsKeyed ? new RustItems(core) : new OrderedItems(core);
             for (var i = 0; i < chunk.Count; i++)
                 Assert.True(fetched.TryRead(ref reader));
 
             var snapshot = new RetainedSnapshot(chunk.Anchor, fetched.Build()!.Value);
             if (core.Keys is { } keys)
-                Assert.True(snapshot.OrderForRust(new RustOrder(keys.InRust!), Batch));
-            var items = snapshot.Cut(0, chunk.Count, int.MaxValue, isForRust: true);
+                Assert.True(snapshot.OrderForRust(new RustOrder(keys.RustHashInput!), Batch));
+            var items = snapshot.GetChunk(0, chunk.Count, int.MaxValue, isForRust: true);
             Assert.Equal(response, SnapshotMessage.ChunkFrame(chunk.Anchor, 0, items).Payload);
         }
     }
@@ -122,7 +122,7 @@ public sealed class RustOrderTests
             foreach (var key in pair.Texts("keys"))
                 core.Apply(SetCommands<ulong>.AddOne(ulong.Parse(key, null)));
             var items = core.Freeze(1).Items;
-            var order = new RustOrder(core.Keys.InRust!);
+            var order = new RustOrder(core.Keys.RustHashInput!);
             Assert.False(new RetainedSnapshot(default, items).OrderForRust(order, batch: 1));
             Assert.True(new RetainedSnapshot(default, items).OrderForRust(order, batch: 2));
         }

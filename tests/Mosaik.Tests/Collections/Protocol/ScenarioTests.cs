@@ -21,15 +21,15 @@ public sealed class ScenarioTests
             var numbers = words.Skip(1).Select(w => ulong.Parse(w, CultureInfo.InvariantCulture)).ToArray();
             core.Apply(words[0] switch
             {
-                "PushBack" => VecCommands<ulong>.Back(numbers[0]),
-                "PushFront" => VecCommands<ulong>.Front(numbers[0]),
-                "PushBackMany" => VecCommands<ulong>.AllBack(numbers),
-                "Insert" => VecCommands<ulong>.Put(((long)numbers[0], numbers[1])),
-                "Swap" => VecCommands<ulong>.Exchange(((long)numbers[0], (long)numbers[1])),
+                "PushBack" => VecCommands<ulong>.Append(numbers[0]),
+                "PushFront" => VecCommands<ulong>.Prepend(numbers[0]),
+                "PushBackMany" => VecCommands<ulong>.AppendAll(numbers),
+                "Insert" => VecCommands<ulong>.InsertAt(((long)numbers[0], numbers[1])),
+                "Swap" => VecCommands<ulong>.SwapElements(((long)numbers[0], (long)numbers[1])),
                 "PopBack" => VecCommands<ulong>.RemoveBack(default),
                 "PopFront" => VecCommands<ulong>.RemoveFront(default),
                 "RemoveAt" => VecCommands<ulong>.RemoveOne((long)numbers[0]),
-                "Truncate" => VecCommands<ulong>.Shorten((long)numbers[0]),
+                "Truncate" => VecCommands<ulong>.TruncateTo((long)numbers[0]),
                 "Clear" => VecCommands<ulong>.ClearAll(default),
                 var other => throw new NotSupportedException(other),
             });
@@ -132,8 +132,8 @@ public sealed class ScenarioTests
             "Set" => QueueCommands<ulong, string, ulong>.SetOne(new(op[1].GetUInt64(), op[2].GetString()!, op[3].GetUInt64())),
             "SetMany" => QueueCommands<ulong, string, ulong>.SetAll(
                 [.. op[1].EnumerateArray().Select(e => new PriorityEntry<ulong, string, ulong>(e[0].GetUInt64(), e[1].GetString()!, e[2].GetUInt64()))]),
-            "UpdatePriority" => QueueCommands<ulong, string, ulong>.Move((op[1].GetString()!, op[2].GetUInt64())),
-            "UpdateValue" => QueueCommands<ulong, string, ulong>.Change((op[1].GetString()!, op[2].GetUInt64())),
+            "UpdatePriority" => QueueCommands<ulong, string, ulong>.SetPriority((op[1].GetString()!, op[2].GetUInt64())),
+            "UpdateValue" => QueueCommands<ulong, string, ulong>.SetValue((op[1].GetString()!, op[2].GetUInt64())),
             "CompareExchangeValue" => Exchanges.OfQueue(op[1].GetString()!, op[2].GetUInt64(), Number(op[3])),
             "RemoveMany" => QueueCommands<ulong, string, ulong>.RemoveAll([.. op[1].EnumerateArray().Select(e => e.GetString()!)]),
             "RemoveRange" => QueueCommands<ulong, string, ulong>.RemoveBetween(

@@ -27,7 +27,7 @@ public sealed class ServingTests
         Assert.True(leader.IsLeader);
         replica.Apply(
             [
-                VecCommands<ulong>.AllBack([.. Enumerable.Range(0, Pieces * PieceItems).Select(i => (ulong)i)]),
+                VecCommands<ulong>.AppendAll([.. Enumerable.Range(0, Pieces * PieceItems).Select(i => (ulong)i)]),
                 replica.Core.Encode(new SnapshotRequest(SecretKey.FromText("late").PeerId, DateTimeOffset.UnixEpoch)),
             ],
             new LogCursor(Term.One, LogIndex.One),

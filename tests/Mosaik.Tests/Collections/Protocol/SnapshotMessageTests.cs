@@ -78,7 +78,7 @@ public sealed class SnapshotMessageTests
         var name = new[] { "Map<string, ulong>", "Vec<ulong>", "PriorityQueue<ulong, string, ulong>" }
             .FirstOrDefault(n => type.Contains(n, StringComparison.Ordinal)) ?? "Cell<string>";
         var (core, items) = (CollectionVectors.CoreOf(name), new List<StoredItem>());
-        var reader = new CommandReader(chunk.Items.ToArray(), isCheck: false);
+        var reader = new CommandReader(chunk.Items.ToArray(), validateOnly: false);
         for (var i = 0; i < chunk.Count; i++)
             items.Add(Assert.IsAssignableFrom<StoredItem>(core.ReadItem(ref reader, out _)));
         var range = new ItemRange().Fill([.. items], long.MaxValue);

@@ -56,7 +56,7 @@ public sealed class SnapshotOrderTests
                 Assert.True(reader.TryReadUInt64(out _)); // term, index and offset
             Assert.True(reader.TryReadUInt64(out var count));
             var bytes = response[(3 + reader.Position)..];
-            var items = new CommandReader(bytes, isCheck: false);
+            var items = new CommandReader(bytes, validateOnly: false);
             var (editor, again) = (new TreeEditor<StoredItem>(), new List<byte>());
             for (var i = 0UL; i < count; i++)
             {

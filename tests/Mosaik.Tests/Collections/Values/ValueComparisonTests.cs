@@ -100,7 +100,7 @@ public sealed class ValueComparisonTests
         core.Apply(RegisterCommands<int>.Exchange(null, stored));
         Assert.Equal(stored, core.FreezeItems()[0].Part(0));
         core.Apply(exchange);
-        return core.IsDone;
+        return core.LastCommandSucceeded;
     }
 
     private sealed record Order(int Id, Line? Top = null, List<Line>? Lines = null, Dictionary<string, int>? Tags = null, Payment? Pay = null);

@@ -67,7 +67,7 @@ public sealed class TruncationTests
     {
         var (disk, last, end) = Write(recordsLength: false, [10, 10, 10]);
         Replace(disk, last, Read(disk, last).AsSpan(0, end));
-        disk.Delete(Path.ChangeExtension(last, JournalFiles.NewestEnding));
+        disk.Delete(Path.ChangeExtension(last, JournalFiles.MarkerExtension));
 
         using var files = Open(disk);
         Append(files, 4, 10);

@@ -107,7 +107,7 @@ public sealed class AgreedTimeTests : IDisposable
         loaded.Load(clock.Save().Span, TimeSpan.Zero);
         loaded.Advance(7, TimeSpan.Zero);
         Assert.Equal(0x0102, loaded.Time);
-        byte[][] wrong = [[], new byte[7], new byte[9], BitConverter.GetBytes(-1L), BitConverter.GetBytes(AgreedClock.Latest + 1)];
+        byte[][] wrong = [[], new byte[7], new byte[9], BitConverter.GetBytes(-1L), BitConverter.GetBytes(AgreedClock.MaxTimestamp + 1)];
         Assert.All(wrong, bytes => Assert.Throws<MosaikDecodeException>(() => loaded.Load(bytes, TimeSpan.Zero)));
     }
 

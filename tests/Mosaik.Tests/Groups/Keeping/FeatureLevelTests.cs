@@ -55,7 +55,7 @@ public sealed class FeatureLevelTests : IDisposable
         var (id, survivor) = (groups[0].Id, hosts[0].Node.Local.Id);
         await _stored.CutAsync(hosts);
         var folder = hosts[0].FolderOf(id);
-        Assert.Equal(writes > 0, folder.List().Any(JournalFiles.IsState));
+        Assert.Equal(writes > 0, folder.List().Any(JournalFiles.IsSnapshot));
 
         var failure = await _stored.FailureAsync(await RestartAsync(hosts[0], release: 1));
         Assert.Equal(StorageProblem.NewerFormat, failure.Problem);

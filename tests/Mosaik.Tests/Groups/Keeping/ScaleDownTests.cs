@@ -68,9 +68,9 @@ public sealed class ScaleDownTests : IDisposable
 
     private async Task<string> StatusAsync(char pod)
     {
-        await using var watcher = _pods[pod].Node.Monitor.Watch(new() { ShowsItself = true });
+        await using var watcher = _pods[pod].Node.Monitor.Watch(new() { IncludesSelf = true });
         await _world.DelayAsync(TimeSpan.FromSeconds(10));
-        return string.Join('\n', watcher.Picture.Verdict.Problems);
+        return string.Join('\n', watcher.Overview.Health.Problems);
     }
 
     private async Task RunAsync(string steps)

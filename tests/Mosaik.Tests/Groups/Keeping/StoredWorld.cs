@@ -129,7 +129,7 @@ internal sealed class StoredWorld : IDisposable
             target.Flush();
         }
 
-        to.FlushNames();
+        to.FlushDirectory();
         foreach (var folder in from.ListFolders())
             Copy(from.Open(folder), to.Open(folder));
     }

@@ -106,7 +106,7 @@ public sealed class HandOverTests
         _cluster.DeliverAll();
         _cluster.Cut("A", "C");
         _cluster["B"].Machine.Preference = LeadershipPreference.Normal;
-        _cluster.Step(_cluster["A"], "keeps the lead", n => n.Core.KeepLead());
+        _cluster.Step(_cluster["A"], "keeps the lead", n => n.Core.CancelTransfer());
         Assert.True(HandOver());
         _cluster.DeliverAll();
         Assert.Equal(["x1"], _cluster["C"].Machine.State);
@@ -144,7 +144,7 @@ public sealed class HandOverTests
     private bool HandOver()
     {
         var isBegun = false;
-        _cluster.Step(_cluster["A"], "hands over", n => isBegun = n.Core.HandOver(n.Now, n.Effects));
+        _cluster.Step(_cluster["A"], "hands over", n => isBegun = n.Core.TransferLeadership(n.Now, n.Effects));
         return isBegun;
     }
 }

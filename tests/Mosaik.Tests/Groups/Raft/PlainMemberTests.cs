@@ -187,7 +187,7 @@ public sealed class PlainMemberTests
     private string[] LargeLog(long answerBytes)
     {
         _cluster.Start("P", isPlain: true);
-        _cluster.Start("X", s => s with { ReplayAnswerBytes = answerBytes });
+        _cluster.Start("X", s => s with { ReplayResponseBytes = answerBytes });
         AvailableScheduleTests.Elect(_cluster, "P");
         string[] commands = [.. Enumerable.Range(0, 300).Select(i => $"{i:000}{new string('x', 97)}")];
         _cluster.Execute("P", commands);
@@ -199,7 +199,7 @@ public sealed class PlainMemberTests
     {
         foreach (var name in (string[])["A", "B"])
         {
-            _cluster.Start(name, s => s with { ReplayBatchSize = Batch, ReplayAnswerBytes = answerBytes }, isPlain: name == "B");
+            _cluster.Start(name, s => s with { ReplayBatchSize = Batch, ReplayResponseBytes = answerBytes }, isPlain: name == "B");
         }
 
         _cluster.Mesh();

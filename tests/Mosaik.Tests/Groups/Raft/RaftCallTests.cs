@@ -174,7 +174,7 @@ public sealed class RaftCallTests
 
         while (!follower.Commands.ContainsKey(command))
         {
-            _cluster.Step(follower, "a long message", n => n.Core.Moving(_cluster["A"].Peer, n.Now, n.Effects));
+            _cluster.Step(follower, "a long message", n => n.Core.OnTransferProgress(_cluster["A"].Peer, n.Now, n.Effects));
             _cluster.Pass("B", TimeSpan.FromSeconds(1));
         }
 

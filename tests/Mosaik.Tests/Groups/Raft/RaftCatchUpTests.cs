@@ -507,7 +507,7 @@ public sealed class RaftCatchUpTests
             _cluster.DeliverAll();
             foreach (var other in (string[])["B", "C"])
             {
-                _cluster.Step(_cluster[other], "bytes", n => n.Core.Heard(_cluster["A"].Peer, n.Now, n.Effects));
+                _cluster.Step(_cluster[other], "bytes", n => n.Core.OnBytesReceived(_cluster["A"].Peer, n.Now, n.Effects));
                 _cluster.Pass(other, TimeSpan.FromMilliseconds(500));
             }
         }

@@ -121,7 +121,7 @@ public sealed class RaftRandomTests
         var survivors = cluster.Nodes.Where(n => n.Name != name).Select(n => n.Member).ToHashSet();
         foreach (var node in cluster.Nodes)
         {
-            var roster = node.Core.VotersInForce;
+            var roster = node.Core.CurrentVoters;
             if (roster.Count > 0 && roster.Count(survivors.Contains) < (roster.Count / 2) + 1)
                 return;
         }

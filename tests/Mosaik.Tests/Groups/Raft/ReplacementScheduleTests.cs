@@ -168,15 +168,15 @@ public sealed class ReplacementScheduleTests
         _cluster.Unbond("A", "C");
         var before = _cluster["A"].Core.LogPosition.Index.Value;
         WaitForReplacementDelay("A", before);
-        Assert.Equal(4, _cluster["A"].Core.VotersInForce.Count);
+        Assert.Equal(4, _cluster["A"].Core.CurrentVoters.Count);
 
         // The ADD is committed on A, B, S; A's REMOVE C stays with itself.
         _cluster.Deliver("A", "B");
         _cluster.Deliver("A", "S");
         _cluster.Deliver("B", "A");
         _cluster.Deliver("S", "A");
-        Assert.Equal(3, _cluster["A"].Core.VotersInForce.Count);
-        Assert.DoesNotContain(_cluster["C"].Member, _cluster["A"].Core.VotersInForce);
+        Assert.Equal(3, _cluster["A"].Core.CurrentVoters.Count);
+        Assert.DoesNotContain(_cluster["C"].Member, _cluster["A"].Core.CurrentVoters);
         _cluster.Unbond("A", "B", departed: _cluster["A"]);
         _cluster.Isolate("A");
         _cluster.TimeOut("B");
@@ -191,7 +191,7 @@ public sealed class ReplacementScheduleTests
         _cluster.DeliverAll();
         _cluster.Heartbeat("B");
         _cluster.DeliverAll();
-        Assert.Equal(4, _cluster["B"].Core.VotersInForce.Count);
+        Assert.Equal(4, _cluster["B"].Core.CurrentVoters.Count);
         Assert.True(_cluster["B"].Core.Committed.Term < _cluster["B"].Core.Term);
 
         _cluster.Bond("A", "S");
@@ -218,14 +218,14 @@ public sealed class ReplacementScheduleTests
         foreach (var other in (string[])["A", "B", "C", "F"])
             _cluster.Cut("D", other);
         _cluster.Crash("E", departs: true);
-        Assert.Equal(6, _cluster["A"].Core.VotersInForce.Count);
+        Assert.Equal(6, _cluster["A"].Core.CurrentVoters.Count);
         foreach (var other in (string[])["B", "C", "F"])
         {
             _cluster.Deliver("A", other);
             _cluster.Deliver(other, "A");
         }
 
-        Assert.Equal(5, _cluster["A"].Core.VotersInForce.Count);
+        Assert.Equal(5, _cluster["A"].Core.CurrentVoters.Count);
         foreach (var other in (string[])["B", "F"])
         {
             _cluster.Deliver("A", other);
@@ -239,7 +239,7 @@ public sealed class ReplacementScheduleTests
         _cluster.Drop("C", "D");
         _cluster.Uncut("D", "C");
         _cluster.Uncut("D", "F");
-        Assert.DoesNotContain(_cluster["F"].Member, _cluster["D"].Core.VotersInForce);
+        Assert.DoesNotContain(_cluster["F"].Member, _cluster["D"].Core.CurrentVoters);
         _cluster.TimeOut("F");
         _cluster.DeliverAll();
         Assert.True(_cluster["F"].IsLeader, _cluster.ToString());
@@ -258,9 +258,9 @@ public sealed class ReplacementScheduleTests
             _cluster.Deliver(other, "A");
         }
 
-        Assert.Equal(3, _cluster["A"].Core.VotersInForce.Count);
+        Assert.Equal(3, _cluster["A"].Core.CurrentVoters.Count);
         _cluster.Deliver("A", "D");
-        Assert.DoesNotContain(_cluster["D"].Member, _cluster["D"].Core.VotersInForce);
+        Assert.DoesNotContain(_cluster["D"].Member, _cluster["D"].Core.CurrentVoters);
         _cluster.Crash("A");
         _cluster.TimeOut("D");
         for (var i = 0; i < 4 && !_cluster["D"].Events.OfType<RaftEvent.LeaderElected>().Any(e => e.Leader == _cluster["D"].Peer); i++)
@@ -292,12 +292,12 @@ public sealed class ReplacementScheduleTests
 
         // B says good-bye, ADD C is appended, B is back before it commits, C is gone.
         _cluster.Unbond("A", "B", departed: _cluster["B"]);
-        Assert.Equal(3, _cluster["A"].Core.VotersInForce.Count);
+        Assert.Equal(3, _cluster["A"].Core.CurrentVoters.Count);
         _cluster.Bond("A", "B");
         _cluster.Unbond("A", "C");
         _cluster.DeliverAll();
         Assert.Equal(3, _cluster["A"].Core.Voters.Count);
-        Assert.Equal(3, _cluster["A"].Core.VotersInForce.Count);
+        Assert.Equal(3, _cluster["A"].Core.CurrentVoters.Count);
         var last = _cluster["A"].Core.LogPosition.Index.Value;
         _cluster.Heartbeat("A");
         _cluster.DeliverAll();
@@ -370,7 +370,7 @@ public sealed class ReplacementScheduleTests
             _cluster.Bond("B", other);
         _cluster.DeliverAll();
         Assert.Equal(1UL, _cluster["B"].Core.LogPosition.Index.Value);
-        Assert.DoesNotContain(_cluster["B"].Member, _cluster["B"].Core.VotersInForce);
+        Assert.DoesNotContain(_cluster["B"].Member, _cluster["B"].Core.CurrentVoters);
         _cluster.Crash("A");
         _cluster.TimeOut("B");
         _cluster.DeliverAll();
@@ -403,7 +403,7 @@ public sealed class ReplacementScheduleTests
         }
 
         // Only A knows that D is removed; B votes for whoever asks first.
-        Assert.DoesNotContain(_cluster["D"].Member, _cluster["A"].Core.VotersInForce);
+        Assert.DoesNotContain(_cluster["D"].Member, _cluster["A"].Core.CurrentVoters);
         _cluster["A"].Machine.Preference = LeadershipPreference.Reluctant();
         _cluster.Isolate("A");
         _cluster.Crash("C");
@@ -468,7 +468,7 @@ public sealed class ReplacementScheduleTests
         _cluster.Settle();
         _cluster.Isolate("C");
         WaitForReplacementDelay("A", _cluster["A"].Core.LogPosition.Index.Value);
-        Assert.Equal(4, _cluster["A"].Core.VotersInForce.Count);
+        Assert.Equal(4, _cluster["A"].Core.CurrentVoters.Count);
         Assert.Equal(3, _cluster["A"].Core.Voters.Count);
     }
 

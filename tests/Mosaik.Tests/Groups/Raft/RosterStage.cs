@@ -59,7 +59,7 @@ internal sealed class RosterStage
         {
             Cluster.DeliverAll();
             Assert.Equal(DeparturePhase.Final, Cluster[name].Core.Departure);
-            Cluster.Step(Cluster[name], "hands over", static n => n.Core.HandOver(n.Now, n.Effects));
+            Cluster.Step(Cluster[name], "hands over", static n => n.Core.TransferLeadership(n.Now, n.Effects));
             Cluster.DeliverAll();
             Cluster.Crash(name, departs: true);
         }

@@ -98,7 +98,7 @@ public sealed class StateSyncTests
 
         public override TimeSpan NextDeadline => TimeSpan.MaxValue;
 
-        public override SyncReception Receive(BondView sender, ReadOnlyMemory<byte> message) => SyncReception.NotMine;
+        public override SyncReception Receive(BondView sender, ReadOnlyMemory<byte> message) => SyncReception.ForCatchUp;
 
         public override void BondDown(BondView bond)
         {

@@ -126,13 +126,13 @@ public sealed class VoterSelectionTests
         var stage = new RosterStage("AB");
         var (voter, standby) = (stage["A"].Member, stage["B"].Member);
         var progress = new VoterProgress(TimeSpan.Zero);
-        progress.Heard(standby, TimeSpan.FromSeconds(1), round: 5);
-        progress.Heard(voter, TimeSpan.FromSeconds(2), round: 4);
-        progress.Cover(voter, TimeSpan.FromSeconds(3));
+        progress.RecordContact(standby, TimeSpan.FromSeconds(1), round: 5);
+        progress.RecordContact(voter, TimeSpan.FromSeconds(2), round: 4);
+        progress.ExtendContact(voter, TimeSpan.FromSeconds(3));
         Assert.Equal(TimeSpan.FromSeconds(2), progress.AnsweredAt(voter));
         Assert.False(progress.HasAnsweredSince(voter, standby));
-        progress.Heard(standby, TimeSpan.FromSeconds(4), round: 7);
-        progress.Heard(voter, TimeSpan.FromSeconds(4), round: 6);
+        progress.RecordContact(standby, TimeSpan.FromSeconds(4), round: 7);
+        progress.RecordContact(voter, TimeSpan.FromSeconds(4), round: 6);
         Assert.True(progress.HasAnsweredSince(voter, standby));
     }
 
@@ -188,7 +188,7 @@ public sealed class VoterSelectionTests
         stage.Cluster.Traits = static name => name == "D" ? BondTraits.None : BondTraits.Reduction;
         stage.Join("D");
         stage.Stop("BA");
-        Assert.Equal(3, stage["D"].Core.VotersInForce.Count);
+        Assert.Equal(3, stage["D"].Core.CurrentVoters.Count);
     }
 
     [Fact]

@@ -17,7 +17,7 @@ public sealed class RangeFetcherTests
     {
         _ranges.Begin(1, 31);
         for (ulong i = 0; i < 3; i++)
-            _ranges.Ask(Peers[i], 1 + (10 * i), 11 + (10 * i), default);
+            _ranges.AddRequest(Peers[i], 1 + (10 * i), 11 + (10 * i), default);
         Assert.False(_ranges.TryFindGap(out _, out _));
         Arrive(Peers[2], 31);
         Arrive(Peers[1], 21);
@@ -38,14 +38,14 @@ public sealed class RangeFetcherTests
     public void What_a_short_answer_leaves_out_is_missing_again()
     {
         _ranges.Begin(0, 30);
-        _ranges.Ask(Peers[0], 0, 10, default);
-        _ranges.Ask(Peers[1], 10, 20, default);
+        _ranges.AddRequest(Peers[0], 0, 10, default);
+        _ranges.AddRequest(Peers[1], 10, 20, default);
         Arrive(Peers[0], 4);
         Assert.True(_ranges.TryFindGap(out var start, out var end));
         Assert.Equal((4UL, 10UL), (start, end));
         Assert.True(_ranges.TryTake(out var first));
         _ranges.Advance(first.End);
-        _ranges.Ask(Peers[2], 4, 10, default);
+        _ranges.AddRequest(Peers[2], 4, 10, default);
         Assert.True(_ranges.TryFindGap(out start, out end));
         Assert.Equal((20UL, 30UL), (start, end));
     }
@@ -57,7 +57,7 @@ public sealed class RangeFetcherTests
         var now = TimeSpan.Zero;
         foreach (var rest in new[] { 5, 10, 20, 30, 30 })
         {
-            _ranges.Ask(Peers[1], 0, 10, now);
+            _ranges.AddRequest(Peers[1], 0, 10, now);
             Assert.Equal(now + Limits.Timeout, _ranges.NextDeadline(now));
             Assert.Empty(_ranges.LateSources(now + Limits.Timeout - TimeSpan.FromTicks(1)));
             now += Limits.Timeout;
@@ -73,8 +73,8 @@ public sealed class RangeFetcherTests
     public void An_answer_gives_the_next_one_its_time()
     {
         _ranges.Begin(0, 100);
-        _ranges.Ask(Peers[0], 0, 10, default);
-        _ranges.Ask(Peers[0], 10, 20, default);
+        _ranges.AddRequest(Peers[0], 0, 10, default);
+        _ranges.AddRequest(Peers[0], 10, 20, default);
         var now = TimeSpan.FromSeconds(4);
         Arrive(Peers[0], 10);
         _ranges.SourceOf(Peers[0]).Succeed(10, 10, 100, now, now);
@@ -93,7 +93,7 @@ public sealed class RangeFetcherTests
             foreach (var (peer, kind, length) in steps.Concat(Enumerable.Range(0, 600).Select(i => (i % 3, 1 + (i % 2), 12UL))))
             {
                 if (kind < 2 && parts.TryFindGap(out var start, out var end))
-                    parts.Ask(Peers[peer], start, Math.Min(end, start + length), default);
+                    parts.AddRequest(Peers[peer], start, Math.Min(end, start + length), default);
                 else if (kind == 3)
                     parts.DropOpen(Peers[peer]);
                 else if (parts.FindOpen(Peers[peer], static _ => true) is { } open)

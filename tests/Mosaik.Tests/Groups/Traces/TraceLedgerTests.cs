@@ -8,15 +8,15 @@ namespace Mosaik.Tests.Groups.Traces;
 /// <summary>Notes about traces meet what was applied, in any order, and nothing is kept for ever.</summary>
 public sealed class TraceLedgerTests
 {
-    private static readonly TimeSpan Later = TraceLedger.Patience;
+    private static readonly TimeSpan Later = TraceCorrelator.Retention;
 
-    private readonly TraceLedger _ledger = new();
+    private readonly TraceCorrelator _ledger = new();
 
     [Fact]
     public void A_note_finds_its_commands()
     {
-        _ledger.Applied(Batch(1, 10), TimeSpan.Zero);
-        _ledger.Applied(Batch(11, 20), TimeSpan.Zero);
+        _ledger.OnApplied(Batch(1, 10), TimeSpan.Zero);
+        _ledger.OnApplied(Batch(11, 20), TimeSpan.Zero);
         var note = Note(9, 12);
         _ledger.Add(note, TimeSpan.Zero);
         Assert.Equal([(note.Call, LogRange.Of(9, 10)), (note.Call, LogRange.Of(11, 12))], Take());
@@ -29,11 +29,11 @@ public sealed class TraceLedgerTests
     [Fact]
     public void A_note_waits_for_commands_that_are_still_to_come()
     {
-        _ledger.Applied(Batch(1, 10), TimeSpan.Zero);
+        _ledger.OnApplied(Batch(1, 10), TimeSpan.Zero);
         var note = Note(10, 12);
         _ledger.Add(note, TimeSpan.Zero);
-        _ledger.Applied(Batch(11, 11), TimeSpan.Zero);
-        _ledger.Applied(Batch(12, 20), TimeSpan.Zero);
+        _ledger.OnApplied(Batch(11, 11), TimeSpan.Zero);
+        _ledger.OnApplied(Batch(12, 20), TimeSpan.Zero);
         Assert.Equal([(note.Call, LogRange.Of(10, 10)), (note.Call, LogRange.Of(11, 11)), (note.Call, LogRange.Of(12, 12))], Take());
         _ledger.Advance(Later);
         Assert.True(_ledger.IsEmpty);
@@ -43,13 +43,13 @@ public sealed class TraceLedgerTests
     [Fact]
     public void What_nobody_claims_is_a_trace_of_its_own()
     {
-        _ledger.Applied(Batch(1, 10), TimeSpan.Zero);
+        _ledger.OnApplied(Batch(1, 10), TimeSpan.Zero);
         _ledger.Advance(Later - TimeSpan.FromTicks(1));
         Assert.Empty(Take());
         _ledger.Advance(Later);
         Assert.Equal([(default, LogRange.Of(1, 10))], Take());
-        _ledger.Applied(Batch(11, 12), Later);
-        _ledger.End();
+        _ledger.OnApplied(Batch(11, 12), Later);
+        _ledger.Flush();
         Assert.Equal([(default, LogRange.Of(11, 12))], Take());
         Assert.True(_ledger.IsEmpty);
     }
@@ -57,11 +57,11 @@ public sealed class TraceLedgerTests
     [Fact]
     public void A_note_of_another_history_or_for_nothing_is_counted()
     {
-        _ledger.Applied(Batch(1, 10), TimeSpan.Zero);
+        _ledger.OnApplied(Batch(1, 10), TimeSpan.Zero);
         _ledger.Add(Note(3, 3, term: 2), TimeSpan.Zero);
         Assert.Equal(1, _ledger.Dropped);
         _ledger.Add(Note(11, 11, term: 2), TimeSpan.Zero);
-        _ledger.Applied(Batch(11, 11), TimeSpan.Zero);
+        _ledger.OnApplied(Batch(11, 11), TimeSpan.Zero);
         Assert.Equal(2, _ledger.Dropped);
         _ledger.Add(Note(99, 99), TimeSpan.Zero);
         _ledger.Advance(Later);
@@ -73,9 +73,9 @@ public sealed class TraceLedgerTests
     [Fact]
     public void A_machine_that_is_rebuilt_begins_anew()
     {
-        _ledger.Applied(Batch(1, 10), TimeSpan.Zero);
-        _ledger.Applied(Batch(11, 20), TimeSpan.Zero);
-        _ledger.Applied(Batch(1, 15), TimeSpan.Zero);
+        _ledger.OnApplied(Batch(1, 10), TimeSpan.Zero);
+        _ledger.OnApplied(Batch(11, 20), TimeSpan.Zero);
+        _ledger.OnApplied(Batch(1, 15), TimeSpan.Zero);
         Assert.Equal([(default, LogRange.Of(1, 10)), (default, LogRange.Of(11, 20))], Take());
         Assert.Equal(LogRange.Of(1, 15), _ledger.Find(new LogIndex(11))!.Value.Range);
         Assert.Null(_ledger.Find(new LogIndex(16)));
@@ -84,12 +84,12 @@ public sealed class TraceLedgerTests
     [Fact]
     public void Batches_and_notes_are_bounded()
     {
-        for (var i = 1ul; i <= 3 * TraceLedger.MaxBatches; i++)
-            _ledger.Applied(Batch(i, i), TimeSpan.Zero);
-        Assert.Equal(2 * TraceLedger.MaxBatches, Take().Length);
-        for (var i = 1ul; i <= 2 * TraceLedger.MaxNotes; i++)
+        for (var i = 1ul; i <= 3 * TraceCorrelator.MaxBatches; i++)
+            _ledger.OnApplied(Batch(i, i), TimeSpan.Zero);
+        Assert.Equal(2 * TraceCorrelator.MaxBatches, Take().Length);
+        for (var i = 1ul; i <= 2 * TraceCorrelator.MaxRecords; i++)
             _ledger.Add(Note(1_000_000 + i, 1_000_000 + i), TimeSpan.Zero);
-        Assert.Equal(TraceLedger.MaxNotes, _ledger.Dropped);
+        Assert.Equal(TraceCorrelator.MaxRecords, _ledger.Dropped);
     }
 
     [Fact]
@@ -98,7 +98,7 @@ public sealed class TraceLedgerTests
         for (var seed = 1ul; seed <= 200; seed++)
         {
             RandomSource random = new SeededRandom(seed);
-            var ledger = new TraceLedger();
+            var ledger = new TraceCorrelator();
             var calls = Cut(random, 400);
             var batches = Cut(random, 400);
             var notes = calls.Where(_ => random.NextBelow(4) > 0).Select(r => Note(r.Start.Value, r.End.Value)).ToList();
@@ -106,7 +106,7 @@ public sealed class TraceLedgerTests
             var now = TimeSpan.Zero;
             foreach (var range in batches)
             {
-                ledger.Applied(Batch(range.Start.Value, range.End.Value), now);
+                ledger.OnApplied(Batch(range.Start.Value, range.End.Value), now);
                 while (notes.Count > 0 && random.NextBelow(2) == 0)
                 {
                     // Mostly in order, as they are sent.
@@ -159,7 +159,7 @@ public sealed class TraceLedgerTests
     private static AppliedBatch Batch(ulong first, ulong last) =>
         new(Term.One, LogRange.Of(first, last), DateTimeOffset.UnixEpoch, DateTimeOffset.UnixEpoch, IsLeader: false);
 
-    private static TraceNote Note(ulong first, ulong last, ulong term = 1) => new(
+    private static TraceRecord Note(ulong first, ulong last, ulong term = 1) => new(
         "g", new Term(term), LogRange.Of(first, last),
         new ActivityContext(ActivityTraceId.CreateRandom(), ActivitySpanId.CreateRandom(), ActivityTraceFlags.Recorded));
 }

@@ -15,7 +15,7 @@ public sealed class TraceNotesCodecTests
         + "0202020202020202020202020202020202020202020202020202020202020202" + "01" + "01" + "8020"
         + "000000000000000000000000000000ff" + "ff00000000000000";
 
-    private static readonly TraceNote[] Example =
+    private static readonly TraceRecord[] Example =
     [
         Note(1, 7, 300, 300, "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7"),
         Note(2, 1, 1, 4096, "000000000000000000000000000000ff", "ff00000000000000"),
@@ -24,15 +24,15 @@ public sealed class TraceNotesCodecTests
     [Fact]
     public void Notes_are_written_as_the_vector_says_and_read_again()
     {
-        Assert.Equal(Vector, Convert.ToHexStringLower(TraceNotesCodec.Encode(Example)));
-        Assert.True(TraceNotesCodec.TryDecode(Convert.FromHexString(Vector), out var read));
+        Assert.Equal(Vector, Convert.ToHexStringLower(TraceRecordCodec.Encode(Example)));
+        Assert.True(TraceRecordCodec.TryDecode(Convert.FromHexString(Vector), out var read));
         Assert.Equal(Example, read);
     }
 
     [Fact]
     public void A_later_version_may_add_to_them()
     {
-        Assert.True(TraceNotesCodec.TryDecode([.. Convert.FromHexString(Vector), 1, 2, 3], out var read));
+        Assert.True(TraceRecordCodec.TryDecode([.. Convert.FromHexString(Vector), 1, 2, 3], out var read));
         Assert.Equal(Example, read);
     }
 
@@ -40,11 +40,11 @@ public sealed class TraceNotesCodecTests
     public void A_full_message_fits_the_limit_of_the_protocol()
     {
         var largest = Note(3, ulong.MaxValue, 1, ulong.MaxValue, new string('f', 32), new string('f', 16));
-        var bytes = TraceNotesCodec.Encode([.. Enumerable.Repeat(largest, TraceNotesCodec.MaxNotes)]);
+        var bytes = TraceRecordCodec.Encode([.. Enumerable.Repeat(largest, TraceRecordCodec.MaxRecords)]);
         Assert.InRange(bytes.Length, 1, Mosaik.Networking.Protocol.WireProtocol.Traces.MaxInboundPayload);
-        Assert.True(TraceNotesCodec.TryDecode(bytes, out var read));
+        Assert.True(TraceRecordCodec.TryDecode(bytes, out var read));
         Assert.All(read, note => Assert.Equal(largest, note));
-        Assert.False(TraceNotesCodec.TryDecode(TraceNotesCodec.Encode([.. read, largest]), out _));
+        Assert.False(TraceRecordCodec.TryDecode(TraceRecordCodec.Encode([.. read, largest]), out _));
     }
 
     [Theory]
@@ -57,7 +57,7 @@ public sealed class TraceNotesCodecTests
     {
         var image = good == "07" ? Vector.Replace("07ac02", "0700", StringComparison.Ordinal) : Vector.Replace(good, bad, StringComparison.Ordinal);
         Assert.NotEqual(Vector, image);
-        Assert.False(TraceNotesCodec.TryDecode(Convert.FromHexString(image), out _), why);
+        Assert.False(TraceRecordCodec.TryDecode(Convert.FromHexString(image), out _), why);
     }
 
     [Fact]
@@ -67,7 +67,7 @@ public sealed class TraceNotesCodecTests
         var refused = 0;
         foreach (var bytes in Mutator.Mutate(image, 100_000, seed: 11))
         {
-            if (!TraceNotesCodec.TryDecode(bytes, out var read))
+            if (!TraceRecordCodec.TryDecode(bytes, out var read))
                 refused++;
             else if (read.Length > 2 || read.Any(n => n.Range.IsEmpty || n.Range.Start.IsZero || n.Call == default))
                 Assert.Fail(Convert.ToHexString(bytes));
@@ -75,10 +75,10 @@ public sealed class TraceNotesCodecTests
 
         Assert.InRange(refused, 1000, 99_000);
         for (var length = 0; length < image.Length; length++)
-            Assert.False(TraceNotesCodec.TryDecode(image.AsSpan(0, length), out _));
+            Assert.False(TraceRecordCodec.TryDecode(image.AsSpan(0, length), out _));
     }
 
-    private static TraceNote Note(byte group, ulong term, ulong first, ulong last, string trace, string span) => new(
+    private static TraceRecord Note(byte group, ulong term, ulong first, ulong last, string trace, string span) => new(
         GroupId.FromRaw([.. Enumerable.Repeat(group, UniqueId.Length)]),
         new Term(term),
         LogRange.Of(first, last),

@@ -8,7 +8,7 @@ namespace Mosaik.Collections.Driver.Caching;
 internal sealed partial class CacheDriver
 {
     private readonly Queue<(long Number, Completion Delivered, bool IsLarge)> _writes = [], _largeWrites = [];
-    private readonly Dictionary<Lookup, Callers> _callers = [];
+    private readonly Dictionary<Lookup, LookupWaiters> _waiters = [];
     private (int Count, PeerId Peer) _unconfirmed;
 
     /// <summary>
@@ -20,7 +20,7 @@ internal sealed partial class CacheDriver
         if (_core.Table.Find(key) is not { } entry || !entry.IsLiveAt(now) || _isClosed)
             return null;
         Metrics.Hit();
-        return Use(entry, now);
+        return RecordRead(entry, now);
     }
 
     public void Write(byte[] key, byte[]? value, Expiry expiry)
@@ -29,7 +29,7 @@ internal sealed partial class CacheDriver
         {
             RequireOpen();
             _core.Write(key, value, expiry, _context.Now);
-            CarryOut();
+            ProcessOutputs();
         }
 
         Metrics.Wrote();
@@ -42,7 +42,7 @@ internal sealed partial class CacheDriver
         {
             RequireOpen();
             _writes.Enqueue((_core.Write(key, value, expiry, _context.Now, isAwaited: true), delivered, value?.Length > _chunkBytes));
-            CarryOut();
+            ProcessOutputs();
         }
 
         Metrics.Wrote();
@@ -56,7 +56,7 @@ internal sealed partial class CacheDriver
         {
             RequireOpen();
             _writes.Enqueue((_core.RemoveByPrefix(prefix, _context.Now), delivered, false));
-            CarryOut();
+            ProcessOutputs();
         }
 
         Metrics.Wrote();
@@ -69,59 +69,59 @@ internal sealed partial class CacheDriver
     /// <summary>Fetches a value from the other nodes. Returns null if no node has one.</summary>
     public async ValueTask<byte[]?> FetchAsync(byte[] key, CancellationToken cancellationToken)
     {
-        var callers = Join(key, makes: false);
+        var waiters = JoinLookup(key, hasFactory: false);
         try
         {
-            if (await callers.Decided.WaitAsync(cancellationToken).ConfigureAwait(false) is { } entry)
-                return Fetched(entry);
+            if (await waiters.Result.WaitAsync(cancellationToken).ConfigureAwait(false) is { } entry)
+                return RecordFetch(entry);
             Metrics.Missed();
             return null;
         }
         finally
         {
-            Leave(callers);
+            LeaveLookup(waiters);
         }
     }
 
     /// <summary>Fetches a value from the other nodes. On a miss, the first local caller to see the miss runs the value factory.</summary>
-    public async ValueTask<byte[]> FetchOrMakeAsync(byte[] key, Func<ValueTask<byte[]>> make, Expiry expiry, CancellationToken cancellationToken)
+    public async ValueTask<byte[]> FetchOrComputeAsync(byte[] key, Func<ValueTask<byte[]>> factory, Expiry expiry, CancellationToken cancellationToken)
     {
         while (true)
         {
-            var callers = Join(key, makes: true);
+            var waiters = JoinLookup(key, hasFactory: true);
             try
             {
-                if (await callers.Decided.WaitAsync(cancellationToken).ConfigureAwait(false) is { } entry)
-                    return Fetched(entry);
-                if (callers.TryBecomeMaker())
-                    return await MakeAsync(callers, make, expiry, cancellationToken).ConfigureAwait(false);
-                if (await callers.Made.WaitAsync(cancellationToken).ConfigureAwait(false) is not { } value)
+                if (await waiters.Result.WaitAsync(cancellationToken).ConfigureAwait(false) is { } entry)
+                    return RecordFetch(entry);
+                if (waiters.TryClaimFactory())
+                    return await ComputeAsync(waiters, factory, expiry, cancellationToken).ConfigureAwait(false);
+                if (await waiters.Computed.WaitAsync(cancellationToken).ConfigureAwait(false) is not { } value)
                     continue;
                 Metrics.Fetched();
                 return value;
             }
             finally
             {
-                Leave(callers);
+                LeaveLookup(waiters);
             }
         }
     }
 
-    private async ValueTask<byte[]> MakeAsync(Callers callers, Func<ValueTask<byte[]>> make, Expiry expiry, CancellationToken cancellationToken)
+    private async ValueTask<byte[]> ComputeAsync(LookupWaiters waiters, Func<ValueTask<byte[]>> factory, Expiry expiry, CancellationToken cancellationToken)
     {
-        var lookup = callers.Lookup!; // a miss always has a lookup
+        var lookup = waiters.Lookup!; // a miss always has a lookup
         Metrics.Missed();
         try
         {
-            var value = await make().ConfigureAwait(false);
+            var value = await factory().ConfigureAwait(false);
             lock (_lock)
             {
-                _core.OnMade(lookup, value, expiry, _context.Now);
-                CarryOut();
+                _core.OnComputed(lookup, value, expiry, _context.Now);
+                ProcessOutputs();
             }
 
             Metrics.Wrote();
-            callers.Made.TrySetResult(value);
+            waiters.Computed.TrySetResult(value);
             return value;
         }
         catch (Exception e)
@@ -130,12 +130,12 @@ internal sealed partial class CacheDriver
                 _core.Abandon(lookup);
 
             // One caller's cancellation must not fail the other callers, so they retry.
-            _ = cancellationToken.IsCancellationRequested ? callers.Made.TrySetResult(null) : callers.Made.TrySetException(e);
+            _ = cancellationToken.IsCancellationRequested ? waiters.Computed.TrySetResult(null) : waiters.Computed.TrySetException(e);
             throw;
         }
     }
 
-    private Callers Join(byte[] key, bool makes)
+    private LookupWaiters JoinLookup(byte[] key, bool hasFactory)
     {
         lock (_lock)
         {
@@ -144,45 +144,45 @@ internal sealed partial class CacheDriver
             if (_core.Table.Find(key) is { } entry && entry.IsLiveAt(now))
             {
                 // The entry has arrived since the caller's lock-free read.
-                var served = new Callers(null, _context.Scheduler);
-                served.Decided.TrySetResult(entry);
+                var served = new LookupWaiters(null, _context.Scheduler);
+                served.Result.TrySetResult(entry);
                 return served;
             }
 
-            var lookup = _core.Ask(key, makes, now);
-            if (!_callers.TryGetValue(lookup, out var callers))
-                _callers.Add(lookup, callers = new Callers(lookup, _context.Scheduler));
-            callers.Count++;
-            CarryOut();
-            return callers;
+            var lookup = _core.StartLookup(key, hasFactory, now);
+            if (!_waiters.TryGetValue(lookup, out var waiters))
+                _waiters.Add(lookup, waiters = new LookupWaiters(lookup, _context.Scheduler));
+            waiters.Count++;
+            ProcessOutputs();
+            return waiters;
         }
     }
 
-    private void Leave(Callers callers)
+    private void LeaveLookup(LookupWaiters waiters)
     {
         lock (_lock)
         {
-            if (callers.Lookup is not { } lookup || --callers.Count > 0)
+            if (waiters.Lookup is not { } lookup || --waiters.Count > 0)
                 return;
-            _callers.Remove(lookup);
+            _waiters.Remove(lookup);
             _core.Abandon(lookup);
         }
     }
 
-    private byte[] Fetched(CacheEntry entry)
+    private byte[] RecordFetch(CacheEntry entry)
     {
         Metrics.Fetched();
-        return Use(entry, _context.Now);
+        return RecordRead(entry, _context.Now);
     }
 
-    private byte[] Use(CacheEntry entry, TimeSpan now)
+    private byte[] RecordRead(CacheEntry entry, TimeSpan now)
     {
-        if (entry.Use(now))
+        if (entry.RecordRead(now))
         {
             lock (_lock)
             {
-                _core.OnUsed(entry, now);
-                CarryOut();
+                _core.QueueRenewal(entry, now);
+                ProcessOutputs();
             }
         }
 
@@ -190,17 +190,17 @@ internal sealed partial class CacheDriver
     }
 
     /// <summary>Runs under the lock after each call into the core. Continuations are scheduled, so they do not run under the lock.</summary>
-    private void CarryOut()
+    private void ProcessOutputs()
     {
-        while (_core.Decided.TryDequeue(out var lookup))
-            _callers.GetValueOrDefault(lookup)?.Decided.TrySetResult(lookup.Entry);
+        while (_core.Completed.TryDequeue(out var lookup))
+            _waiters.GetValueOrDefault(lookup)?.Result.TrySetResult(lookup.Entry);
         CompleteWrites();
         if (_core.IsWarm && !Warm.IsCompleted)
             Warm.TrySetResult();
         if (_isSenderAwake || !_core.HasMessage)
             return;
         _isSenderAwake = true;
-        _toSend.SetBehind();
+        _sendSignal.SetBehind();
     }
 
     /// <summary>A large write also waits for its chunks, in a separate queue so that it does not delay later writes.</summary>
@@ -235,39 +235,39 @@ internal sealed partial class CacheDriver
             return;
         Metrics.Unconfirmed(unconfirmed.Count);
         if (_logLimiter.TryPass(nameof(CacheLog.Unconfirmed), out var suppressed))
-            CacheLog.Unconfirmed(_logger, _shownName, unconfirmed.Count, unconfirmed.Peer, suppressed);
+            CacheLog.Unconfirmed(_logger, _displayName, unconfirmed.Count, unconfirmed.Peer, suppressed);
     }
 
     private void FailCalls()
     {
-        Warm.TrySetException(Closed());
-        foreach (var callers in _callers.Values)
-            callers.Decided.TrySetException(Closed());
+        Warm.TrySetException(ClosedError());
+        foreach (var waiters in _waiters.Values)
+            waiters.Result.TrySetException(ClosedError());
         while (_writes.TryDequeue(out var write) || _largeWrites.TryDequeue(out write))
-            write.Delivered.TrySetException(Closed());
+            write.Delivered.TrySetException(ClosedError());
     }
 
     private void RequireOpen()
     {
         if (_isClosed)
-            throw Closed();
+            throw ClosedError();
     }
 
     /// <summary>The local callers that wait for one lookup.</summary>
-    private sealed class Callers(Lookup? lookup, TaskScheduler scheduler)
+    private sealed class LookupWaiters(Lookup? lookup, TaskScheduler scheduler)
     {
-        private int _hasMaker;
+        private int _isFactoryClaimed;
 
         public Lookup? Lookup => lookup;
 
         public int Count { get; set; }
 
         /// <summary>The result of the lookup, or null if no node has the entry.</summary>
-        public Completion<CacheEntry?> Decided { get; } = new(scheduler);
+        public Completion<CacheEntry?> Result { get; } = new(scheduler);
 
         /// <summary>The result of the value factory, or null if the caller that ran it was canceled.</summary>
-        public Completion<byte[]?> Made { get; } = new(scheduler);
+        public Completion<byte[]?> Computed { get; } = new(scheduler);
 
-        public bool TryBecomeMaker() => Interlocked.Exchange(ref _hasMaker, 1) == 0;
+        public bool TryClaimFactory() => Interlocked.Exchange(ref _isFactoryClaimed, 1) == 0;
     }
 }

@@ -25,15 +25,15 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     private readonly GroupsContext _context;
     private readonly ILogger _logger;
     private readonly CacheCore _core;
-    private readonly Broadcast<CacheMessage> _others;
-    private readonly Signal _toSend, _ended;
+    private readonly Broadcast<CacheMessage> _broadcast;
+    private readonly Signal _sendSignal, _closedSignal;
     private readonly TaskSet _loops;
     private readonly LogLimiter _logLimiter;
     private readonly JoiningPart _readiness;
     private readonly FailureDetector _detector;
     private readonly ChunkAssembler _chunks;
     private readonly int _chunkBytes;
-    private readonly string _shownName;
+    private readonly string _displayName;
     private bool _isSenderAwake = true;
     private volatile bool _isClosed;
 
@@ -46,17 +46,17 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         var settings = options.ToSettings();
         MaxEntryBytes = settings.MaxEntryBytes;
         _core = new CacheCore(context.Random.NextUInt64(), settings, context.TimeProvider.GetUtcNow().UtcTicks - context.Now.Ticks);
-        (_chunks, _chunkBytes, _shownName) = (new ChunkAssembler(_core.Id, MaxEntryBytes), settings.ChunkBytes, SettingText.Visible(name));
-        (_toSend, _ended) = (new Signal(context.Scheduler), new Signal(context.Scheduler, context.TimeProvider));
+        (_chunks, _chunkBytes, _displayName) = (new ChunkAssembler(_core.Id, MaxEntryBytes), settings.ChunkBytes, SettingText.Visible(name));
+        (_sendSignal, _closedSignal) = (new Signal(context.Scheduler), new Signal(context.Scheduler, context.TimeProvider));
         (_loops, _logLimiter) = (new TaskSet(context.Scheduler), new LogLimiter(context.TimeProvider, TimeSpan.FromMinutes(1)));
         Warm = new Completion(context.Scheduler);
-        Metrics = new CacheMetrics(context.Meter, context.NetworkId, _shownName);
-        var codec = new CacheCodec(keys, values, TellUndecodable, TellIncompatible);
-        _others = streams.Broadcast(channel, codec, new BroadcastOptions { Tickets = options.Tickets, AffectsReadiness = false });
-        _others.HasDataToDeliver = HasWritten;
-        LookAround();
-        CarryOut();
-        foreach (var loop in (Func<Task>[])[ReceiveAsync, SendAsync, BeatAsync])
+        Metrics = new CacheMetrics(context.Meter, context.NetworkId, _displayName);
+        var codec = new CacheCodec(keys, values, LogUndecodable, LogIncompatible);
+        _broadcast = streams.Broadcast(channel, codec, new BroadcastOptions { Tickets = options.Tickets, AffectsReadiness = false });
+        _broadcast.HasDataToDeliver = HasWritten;
+        SyncWithCatalog();
+        ProcessOutputs();
+        foreach (var loop in (Func<Task>[])[ReceiveAsync, SendAsync, TickLoopAsync])
             _loops.Start(() => RunAsync(loop));
         _readiness = new JoiningPart(context.TimeProvider, IsJoining)
         {
@@ -66,7 +66,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
             HasData = () => Warm.IsCompletedSuccessfully,
         };
         context.Discovery.Driver.Readiness.Add(_readiness);
-        CacheLog.Opened(logger, _shownName, channel.Replace(name, _shownName, StringComparison.Ordinal));
+        CacheLog.Opened(logger, _displayName, channel.Replace(name, _displayName, StringComparison.Ordinal));
     }
 
     public string Name { get; }
@@ -85,9 +85,9 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     public Completion Warm { get; }
 
     /// <summary>The number of open handles, maintained by <see cref="NetworkCollections"/> under its lock.</summary>
-    public int Handles { get; set; }
+    public int HandleCount { get; set; }
 
-    public int Count => _core.Table.Values;
+    public int Count => _core.Table.ValueCount;
 
     public long Bytes => _core.Table.Bytes;
 
@@ -101,7 +101,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     }
 
     /// <summary>Whether a peer's catalog entry says that it has opened this cache.</summary>
-    public bool IsOpenOn(PeerId peer) => _context.Discovery.Catalog.PeersOf(_others.StreamId).Any(p => p.Id == peer);
+    public bool IsOpenOn(PeerId peer) => _context.Discovery.Catalog.PeersOf(_broadcast.StreamId).Any(p => p.Id == peer);
 
     /// <summary>Sends as many pending writes as the broadcast can buffer, and releases the broadcast before the first await.</summary>
     public async ValueTask DisposeAsync()
@@ -116,7 +116,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         }
 
         ReportUnconfirmed();
-        await _others.DisposeAsync().ConfigureAwait(false);
+        await _broadcast.DisposeAsync().ConfigureAwait(false);
         await sending.ConfigureAwait(false);
         await _loops.WhenEmptyAsync().ConfigureAwait(false);
     }
@@ -124,7 +124,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     /// <summary>A cache that became warm while its node was isolated must still copy the entries of peers that it discovers later.</summary>
     private bool IsJoining()
     {
-        var listed = _context.Discovery.Catalog.PeersOf(_others.StreamId).Select(static p => p.Id).Where(peer => peer != _context.LocalId).ToHashSet();
+        var listed = _context.Discovery.Catalog.PeersOf(_broadcast.StreamId).Select(static p => p.Id).Where(peer => peer != _context.LocalId).ToHashSet();
         lock (_lock)
             return _core.IsRefilling || !listed.IsSubsetOf(_core.Members);
     }
@@ -154,7 +154,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         }
         catch (Exception e)
         {
-            CacheLog.Failed(_logger, e, _shownName);
+            CacheLog.Failed(_logger, e, _displayName);
         }
         finally
         {
@@ -164,7 +164,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
 
     private async Task ReceiveAsync()
     {
-        await foreach (var message in _others.WithCancellation(CancellationToken.None).ConfigureAwait(false))
+        await foreach (var message in _broadcast.WithCancellation(CancellationToken.None).ConfigureAwait(false))
         {
             if (message.IsGap)
                 _chunks.Discard(message.From);
@@ -174,12 +174,12 @@ internal sealed partial class CacheDriver : IAsyncDisposable
             {
                 // A gap only means that messages may be lost. The write numbers show whether any were; a killed node usually loses none.
                 if (message.IsGap)
-                    Part(message.From);
+                    Disconnect(message.From);
                 else
                     _core.Receive(message.From, message.Datum, _context.Now);
-                if (!_core.HasMetAll)
-                    LookAround();
-                CarryOut();
+                if (!_core.HasFoundAllMembers)
+                    SyncWithCatalog();
+                ProcessOutputs();
             }
         }
     }
@@ -192,7 +192,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         if (Values.CanDecode(record.Value))
             message.Assembled = record;
         else
-            TellUndecodable();
+            LogUndecodable();
     }
 
     private async Task SendAsync()
@@ -205,7 +205,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
                 hasSent = TrySendNext(out sending);
             await sending.ConfigureAwait(false);
             if (!hasSent)
-                await _toSend.WaitAsync().ConfigureAwait(false);
+                await _sendSignal.WaitAsync().ConfigureAwait(false);
         }
     }
 
@@ -228,7 +228,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     {
         try
         {
-            await (message.Recipient is { } peer ? _others.SendToAsync(peer, message) : _others.SendAsync(message)).ConfigureAwait(false);
+            await (message.Recipient is { } peer ? _broadcast.SendToAsync(peer, message) : _broadcast.SendAsync(message)).ConfigureAwait(false);
         }
         catch (ChannelClosedException)
         {
@@ -237,38 +237,38 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         catch (DatumTooLargeException e)
         {
             if (_logLimiter.TryPass(nameof(CacheLog.TooLarge), out var suppressed))
-                CacheLog.TooLarge(_logger, e, _shownName, suppressed);
+                CacheLog.TooLarge(_logger, e, _displayName, suppressed);
         }
     }
 
-    private async Task BeatAsync()
+    private async Task TickLoopAsync()
     {
-        while (!await _ended.WaitAsync(CacheSettings.Beat).ConfigureAwait(false))
+        while (!await _closedSignal.WaitAsync(CacheSettings.TickInterval).ConfigureAwait(false))
         {
             CheckQuietMembers();
-            int forgotten, members;
+            int invalidated, members;
             lock (_lock)
             {
-                LookAround();
-                forgotten = _core.OnBeat(_context.Now);
+                SyncWithCatalog();
+                invalidated = _core.OnTick(_context.Now);
                 members = _core.Members.Count();
-                CarryOut();
+                ProcessOutputs();
             }
 
             ReportUnconfirmed();
-            Metrics.Record(Count, Bytes, members, _core.Table.Evictions, forgotten);
-            if (forgotten > 0 && _logLimiter.TryPass(nameof(CacheLog.Forgets), out var suppressed))
-                CacheLog.Forgets(_logger, _shownName, forgotten, Options.InvalidationSpread, suppressed);
+            Metrics.Record(Count, Bytes, members, _core.Table.Evictions, invalidated);
+            if (invalidated > 0 && _logLimiter.TryPass(nameof(CacheLog.Invalidating), out var suppressed))
+                CacheLog.Invalidating(_logger, _displayName, invalidated, Options.InvalidationSpread, suppressed);
         }
     }
 
     /// <summary>Updates the core from the catalog: which members have left, and whether any listed peer has yet to connect.</summary>
-    private void LookAround()
+    private void SyncWithCatalog()
     {
-        var listed = _context.Discovery.Catalog.PeersOf(_others.StreamId).Select(static p => p.Id).ToHashSet();
-        _core.Part(node => !listed.Contains(node), hasLeft: true, _context.Now);
+        var listed = _context.Discovery.Catalog.PeersOf(_broadcast.StreamId).Select(static p => p.Id).ToHashSet();
+        _core.Disconnect(node => !listed.Contains(node), hasLeft: true, _context.Now);
         listed.Remove(_context.LocalId);
-        if (_core.HasMetAll || !listed.IsSubsetOf(_core.Members))
+        if (_core.HasFoundAllMembers || !listed.IsSubsetOf(_core.Members))
             return;
 
         // Any peer that has the cache has already reported all other members. Without such a peer, wait for the seed nodes or discovery to
@@ -276,7 +276,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         var contacts = _context.Discovery.Driver.Contacts;
         var isSearching = contacts is { LooksForPeers: true, SinceFirstContact: null };
         if ((listed.Count > 0 ? TimeSpan.Zero : contacts.TimeLeft()) is { } left && (left == TimeSpan.Zero || !isSearching))
-            _core.Settle(hasMetAll: left == TimeSpan.Zero, _context.Now);
+            _core.Settle(hasFoundAllMembers: left == TimeSpan.Zero, _context.Now);
     }
 
     /// <summary>
@@ -295,7 +295,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         }
     }
 
-    private void Part(PeerId gone) => _core.Part(node => node == gone, hasLeft: false, _context.Now);
+    private void Disconnect(PeerId peer) => _core.Disconnect(node => node == peer, hasLeft: false, _context.Now);
 
     private void Close()
     {
@@ -307,21 +307,21 @@ internal sealed partial class CacheDriver : IAsyncDisposable
             FailCalls();
         }
 
-        _toSend.Set();
-        _ended.Set();
+        _sendSignal.Set();
+        _closedSignal.Set();
     }
 
-    private void TellUndecodable()
+    private void LogUndecodable()
     {
         if (_logLimiter.TryPass(nameof(CacheLog.Undecodable), out var suppressed))
-            CacheLog.Undecodable(_logger, _shownName, suppressed);
+            CacheLog.Undecodable(_logger, _displayName, suppressed);
     }
 
-    private void TellIncompatible(string conflict)
+    private void LogIncompatible(string conflict)
     {
         if (_logLimiter.TryPass(nameof(CacheLog.Incompatible), out _))
-            CacheLog.Incompatible(_logger, _shownName, conflict);
+            CacheLog.Incompatible(_logger, _displayName, conflict);
     }
 
-    private CollectionClosedException Closed() => new(StoreId.From(Name));
+    private CollectionClosedException ClosedError() => new(StoreId.From(Name));
 }

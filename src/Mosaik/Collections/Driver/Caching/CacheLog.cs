@@ -14,8 +14,8 @@ internal static partial class CacheLog
     [LoggerMessage(5101, LogLevel.Warning,
         "Cache {Name} missed writes from another node and cannot recover them. It invalidates {Count} possibly "
         + "stale values over the next {Time} and copies the values that other nodes have ({Suppressed} similar "
-        + "messages suppressed).")]
-    public static partial void Forgets(ILogger logger, string name, int count, TimeSpan time, int suppressed);
+        + "messages suppressed).", EventName = "Forgets")]
+    public static partial void Invalidating(ILogger logger, string name, int count, TimeSpan time, int suppressed);
 
     [LoggerMessage(5102, LogLevel.Warning,
         "Cache {Name} received values that it cannot deserialize and treats them as removed. Use the same value "

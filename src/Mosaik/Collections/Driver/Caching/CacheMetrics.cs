@@ -9,7 +9,7 @@ namespace Mosaik.Collections.Driver.Caching;
 internal sealed class CacheMetrics
 {
     private readonly GuardedGauge _size, _bytes, _members;
-    private readonly GuardedCounter _reads, _writes, _evicted, _forgotten, _unconfirmed;
+    private readonly GuardedCounter _reads, _writes, _evicted, _invalidated, _unconfirmed;
     private readonly TagList _labels, _hit, _fetched, _miss;
     private long _evictions;
 
@@ -28,13 +28,13 @@ internal sealed class CacheMetrics
             "mosaik.collections.cache.writes", null, "Cache writes and removals made by this node.");
         _evicted = meter.CreateCounter<long>(
             "mosaik.collections.cache.evicted", null, "Values evicted to stay within the size limit.");
-        _forgotten = meter.CreateCounter<long>(
+        _invalidated = meter.CreateCounter<long>(
             "mosaik.collections.cache.forgotten", null, "Values invalidated because this node missed writes.");
         _unconfirmed = meter.CreateCounter<long>(
             "mosaik.collections.cache.unconfirmed", null, "Awaited writes that completed without the acknowledgement of an unresponsive node.");
         (_hit, _fetched, _miss) = (Result("hit"), Result("fetched"), Result("miss"));
-        GuardedCounter.Begin(_labels, _writes, _evicted, _forgotten, _unconfirmed);
-        _reads.Begin(_labels, "result", "hit", "fetched", "miss");
+        GuardedCounter.Initialize(_labels, _writes, _evicted, _invalidated, _unconfirmed);
+        _reads.Initialize(_labels, "result", "hit", "fetched", "miss");
 
         TagList Result(string result) => [.. _labels, new("result", result)];
     }
@@ -51,13 +51,13 @@ internal sealed class CacheMetrics
     public void Unconfirmed(int writes) => _unconfirmed.Add(writes, _labels);
 
     /// <summary>Records the statistics of one tick. Not thread-safe.</summary>
-    public void Record(int values, long bytes, int members, long evictions, int forgotten)
+    public void Record(int values, long bytes, int members, long evictions, int invalidated)
     {
         _size.Record(values, _labels);
         _bytes.Record(bytes, _labels);
         _members.Record(members, _labels);
         _evicted.Add(evictions - _evictions, _labels);
-        _forgotten.Add(forgotten, _labels);
+        _invalidated.Add(invalidated, _labels);
         _evictions = evictions;
     }
 }

@@ -32,7 +32,7 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
         var term = target.Group.When.Status.Current.Core.Term;
         var seen = await register.GetAsync(stop).ConfigureAwait(false);
         var record = seen.HasValue ? MigrationRecord.Parse(seen.Value) : null;
-        if (!await LeadsAsync(term, stop).ConfigureAwait(false) || (record is { IsComplete: true } && target.State.Revision >= record.TargetRevision))
+        if (!await IsLeaderInTermAsync(term, stop).ConfigureAwait(false) || (record is { IsComplete: true } && target.State.Revision >= record.TargetRevision))
             return null;
         await source.CatchUpAsync(stop).ConfigureAwait(false);
         var state = source.State;
@@ -50,7 +50,7 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
         // The claim keeps earlier leaders from completing. The check after it keeps this node from overriding the claim of a later one.
         if (!source.State.HasItemsOf(state)
             || !await TryRecordAsync(new MigrationRecord(IsComplete: false, term.Value, copied)).ConfigureAwait(false)
-            || !await LeadsAsync(term, stop).ConfigureAwait(false))
+            || !await IsLeaderInTermAsync(term, stop).ConfigureAwait(false))
         {
             return null;
         }
@@ -93,7 +93,7 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
         await register.CompareExchangeAsync(seen, record.Encode(), stop).ConfigureAwait(false);
     }
 
-    private async Task<bool> LeadsAsync(Term term, CancellationToken stop)
+    private async Task<bool> IsLeaderInTermAsync(Term term, CancellationToken stop)
     {
         await target.Barrier.WaitAsync(target.Options.WriteTimeout, stop).ConfigureAwait(false);
         return target.Group.When.Status.Current is { IsLeader: true } status && status.Core.Term == term;

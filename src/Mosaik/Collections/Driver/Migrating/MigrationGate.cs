@@ -16,22 +16,22 @@ internal sealed class MigrationGate(StoreId store, GroupsContext context)
     private readonly Lock _lock = new();
     private readonly LinkedList<Action<bool>> _waiting = [];
     private volatile bool _isOpen;
-    private volatile Obstacle _obstacle = new("its migration is starting", IsLasting: false);
+    private volatile GateClosure _closure = new("its migration is starting", FailsFast: false);
 
     public bool IsOpen => _isOpen;
 
     /// <summary>Why the gate is closed, as a clause.</summary>
-    public string Reason => _obstacle.Reason;
+    public string Reason => _closure.Reason;
 
-    public CollectionOfflineException<T> Refusal<T>(T arguments) => new(store, arguments, OfflineReason.MigrationPending, Reason);
+    public CollectionOfflineException<T> PendingError<T>(T arguments) => new(store, arguments, OfflineReason.MigrationPending, Reason);
 
-    /// <summary>Sets why the gate is closed. With <paramref name="isLasting"/>, calls fail immediately instead of waiting.</summary>
-    public void Hold(string reason, bool isLasting)
+    /// <summary>Sets why the gate is closed. With <paramref name="failsFast"/>, calls fail immediately instead of waiting.</summary>
+    public void Hold(string reason, bool failsFast)
     {
         lock (_lock)
         {
-            _obstacle = new Obstacle(reason, isLasting);
-            if (isLasting)
+            _closure = new GateClosure(reason, failsFast);
+            if (failsFast)
                 Release(isAdmitted: false);
         }
     }
@@ -55,27 +55,27 @@ internal sealed class MigrationGate(StoreId store, GroupsContext context)
     {
         var decided = new Signal(context.Scheduler, context.TimeProvider);
         Task<T>? call = null;
-        LinkedListNode<Action<bool>>? place = null;
+        LinkedListNode<Action<bool>>? node = null;
         lock (_lock)
         {
             if (_isOpen)
                 call = StartAsync();
-            else if (!_obstacle.IsLasting && _waiting.Count < MaxWaiting)
-                place = _waiting.AddLast(Decide);
+            else if (!_closure.FailsFast && _waiting.Count < MaxWaiting)
+                node = _waiting.AddLast(Decide);
         }
 
         try
         {
-            if (place is not null)
+            if (node is not null)
                 await decided.WaitAsync(timeout, cancellationToken).ConfigureAwait(false);
         }
         finally
         {
             lock (_lock)
-                place?.List?.Remove(place);
+                node?.List?.Remove(node);
         }
 
-        return await (call ?? throw Refusal(arguments)).ConfigureAwait(false);
+        return await (call ?? throw PendingError(arguments)).ConfigureAwait(false);
 
         async Task<T> StartAsync() => await start().ConfigureAwait(false);
 
@@ -95,5 +95,5 @@ internal sealed class MigrationGate(StoreId store, GroupsContext context)
         }
     }
 
-    private sealed record Obstacle(string Reason, bool IsLasting);
+    private sealed record GateClosure(string Reason, bool FailsFast);
 }

@@ -8,7 +8,7 @@ namespace Mosaik.Collections.Driver.Migrating;
 /// The readiness of a migration. It includes the source and the progress record until both have been ready once. After that they may lose
 /// their quorum, which happens during the rollout of the release that removes the migration.
 /// </summary>
-internal sealed class MigrationReadiness(CollectionInstance target, MigrationParts parts, MigrationGate gate) : IReadinessPart
+internal sealed class MigrationReadiness(CollectionInstance target, MigrationHandles handles, MigrationGate gate) : IReadinessPart
 {
     private volatile MigrationStep _step = MigrationStep.AwaitSource;
     private volatile string? _warning;
@@ -32,14 +32,14 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationPar
             return PartVerdict.NotReady($"has stopped: {gate.Reason}");
         if (_hasSettled)
             return Warning is { } warning ? new PartVerdict(PartState.AwaitingReplicas, $"needs attention: {warning}") : PartVerdict.Ready;
-        var source = Of(parts.Source.Shared, $"its source {parts.Source.StoreId:N}", node);
-        var record = Of(parts.Record.Shared, "the register with its progress", node);
+        var source = CheckDependency(handles.Source.Shared, $"its source {handles.Source.StoreId:N}", node);
+        var record = CheckDependency(handles.Record.Shared, "the register with its progress", node);
         var worst = source.State >= record.State ? source : record;
         var awaited = step switch
         {
             MigrationStep.AwaitSource => source,
             MigrationStep.AwaitRecord => record,
-            MigrationStep.AwaitTarget => Of(target, "the new collection", node),
+            MigrationStep.AwaitTarget => CheckDependency(target, "the new collection", node),
             MigrationStep.Open => worst,
             _ => new PartVerdict(PartState.AwaitingReplicas, $"is not complete: {gate.Reason}"),
         };
@@ -50,7 +50,7 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationPar
         return worst.State > awaited.State ? worst : awaited;
     }
 
-    private static PartVerdict Of(CollectionInstance collection, string role, Surroundings node) =>
+    private static PartVerdict CheckDependency(CollectionInstance collection, string role, Surroundings node) =>
         collection.Group.Readiness.Check(node) is var verdict && verdict.State == PartState.Ready
             ? verdict
             : verdict with { Reason = $"needs {role}, which {verdict.Reason}" };

@@ -32,35 +32,35 @@ internal sealed class Migrator : IAsyncDisposable
     private readonly ILogger _logger;
     private readonly TaskSet _tasks;
     private readonly CancellationTokenSource _stop = new();
-    private readonly MigrationParts _first;
+    private readonly MigrationHandles _initialHandles;
     private readonly TimeSpan _startedAt;
-    private volatile MigrationParts _parts;
-    private (CollectionState Source, MigrationRecord Record, bool HasChanged)? _compared;
-    private (CollectionState Source, bool HasFailed)? _tried;
-    private TimeSpan _nextRehearsal;
+    private volatile MigrationHandles _handles;
+    private (CollectionState Source, MigrationRecord Record, bool HasChanged)? _lastComparison;
+    private (CollectionState Source, bool HasFailed)? _lastConversion;
+    private TimeSpan _nextDryRun;
     private Dictionary<PeerId, TimeSpan> _newWriterSince = [];
 
-    public Migrator(CollectionInstance target, MigrationParts parts, MigrationCopier copier, GroupsContext context, ILogger logger)
+    public Migrator(CollectionInstance target, MigrationHandles handles, MigrationCopier copier, GroupsContext context, ILogger logger)
     {
-        (_target, _first, _parts, _copier, _context, _logger) = (target, parts, parts, copier, context, logger);
+        (_target, _initialHandles, _handles, _copier, _context, _logger) = (target, handles, handles, copier, context, logger);
         (_tasks, _startedAt) = (new TaskSet(context.Scheduler), context.Now);
-        _readiness = new MigrationReadiness(target, parts, Gate);
+        _readiness = new MigrationReadiness(target, handles, Gate);
         context.Discovery.Driver.Readiness.Add(_readiness);
         _tasks.Start(RunAsync);
     }
 
     private MigrationGate Gate => _target.Gate!; // set for every collection that has a migration
 
-    private StoreId Source => _parts.Source.StoreId;
+    private StoreId Source => _handles.Source.StoreId;
 
     /// <summary>
     /// Switches to writer handles if the migrator has only reader handles. Requires the lock of <see cref="NetworkCollections"/>.
     /// </summary>
-    public bool TryAdopt(MigrationParts parts)
+    public bool TryUpgradeToWriter(MigrationHandles handles)
     {
-        if (_parts.Record is Register<string> || parts.Record is not Register<string>)
+        if (_handles.Record is Register<string> || handles.Record is not Register<string>)
             return false;
-        _parts = parts;
+        _handles = handles;
         return true;
     }
 
@@ -69,8 +69,8 @@ internal sealed class Migrator : IAsyncDisposable
         _context.Discovery.Driver.Readiness.Remove(_readiness);
         _stop.Cancel();
         await _tasks.WhenEmptyAsync().ConfigureAwait(false);
-        await _parts.DisposeAsync().ConfigureAwait(false);
-        await _first.DisposeAsync().ConfigureAwait(false);
+        await _handles.DisposeAsync().ConfigureAwait(false);
+        await _initialHandles.DisposeAsync().ConfigureAwait(false);
         _stop.Dispose();
     }
 
@@ -90,18 +90,18 @@ internal sealed class Migrator : IAsyncDisposable
             // The last handle was closed.
         }
 
-        Gate.Hold("it was closed before its migration was complete", isLasting: true);
+        Gate.Hold("it was closed before its migration was complete", failsFast: true);
     }
 
     private async Task TryAdvanceAsync()
     {
         try
         {
-            await AdvanceAsync(_parts).ConfigureAwait(false);
+            await AdvanceAsync(_handles).ConfigureAwait(false);
         }
         catch (MigrationFailure failure)
         {
-            _tried = (_parts.Source.Shared.State, HasFailed: true);
+            _lastConversion = (_handles.Source.Shared.State, HasFailed: true);
             Refuse(failure.Message, failure.InnerException);
         }
         catch (InvalidDataException error)
@@ -114,49 +114,49 @@ internal sealed class Migrator : IAsyncDisposable
         }
     }
 
-    private async Task AdvanceAsync(MigrationParts parts)
+    private async Task AdvanceAsync(MigrationHandles handles)
     {
-        var record = parts.ReadRecord();
-        var hasLateWrites = record is { IsComplete: true } ? await CompareAsync(parts.Source, record).ConfigureAwait(false) : null;
+        var record = handles.ReadRecord();
+        var hasLateWrites = record is { IsComplete: true } ? await CompareAsync(handles.Source, record).ConfigureAwait(false) : null;
         if (Gate.IsOpen)
         {
             if (hasLateWrites is true && _readiness.Warning is null)
                 CollectionsLog.LateWrites(_logger, _target.StoreId, Source);
             _readiness.Warning = hasLateWrites is true ? LateWrites : null;
-            if (record is not { IsComplete: true } && parts.Record is Register<string> register && register.When.Online().IsMet && parts.Source.When.Online().IsMet)
-                await _copier.AdoptAsync(parts.Source, register, _stop.Token).ConfigureAwait(false);
+            if (record is not { IsComplete: true } && handles.Record is Register<string> register && register.When.Online().IsMet && handles.Source.When.Online().IsMet)
+                await _copier.AdoptAsync(handles.Source, register, _stop.Token).ConfigureAwait(false);
             return;
         }
 
-        if (parts.Source.Shared.ReadObstacle is { Kind: SuspensionKind.DefinitionConflict } conflict)
+        if (handles.Source.Shared.BlockingSuspension is { Kind: SuspensionKind.DefinitionConflict } conflict)
         {
             Refuse($"its source cannot be opened, because {conflict.Cause}; {conflict.Fix ?? CollectionMigration.SourceFix}", null);
             return;
         }
 
-        var old = parts.FindStrangers(parts.Source.Shared, _context, includesUnbonded: _context.Now - _startedAt < BondingTime);
-        var ahead = parts.FindStrangers(_target, _context, includesUnbonded: false);
-        _newWriterSince = ahead.ToDictionary(static peer => peer, peer => _newWriterSince.GetValueOrDefault(peer, _context.Now));
+        var oldWriters = handles.FindWritersWithoutMigration(handles.Source.Shared, _context, includesUnbonded: _context.Now - _startedAt < BondingTime);
+        var newWriters = handles.FindWritersWithoutMigration(_target, _context, includesUnbonded: false);
+        _newWriterSince = newWriters.ToDictionary(static peer => peer, peer => _newWriterSince.GetValueOrDefault(peer, _context.Now));
         var step = new MigrationRule
         {
             Record = record,
-            IsRecordOnline = parts.Record.When.Online().IsMet,
-            IsSourceOnline = parts.Source.When.Online().IsMet,
+            IsRecordOnline = handles.Record.When.Online().IsMet,
+            IsSourceOnline = handles.Source.When.Online().IsMet,
             HasLateWrites = hasLateWrites,
             IsTargetOnline = _target.Group.IsOnline,
-            LeadsTarget = _target.Group.IsLeader && parts.Record is Register<string>,
+            LeadsTarget = _target.Group.IsLeader && handles.Record is Register<string>,
             TargetRevision = _target.State.Revision,
             IsTargetEmpty = _target.State.Items.Count == 0,
-            HasOldWriters = old.Count > 0,
-            HasNewWriters = ahead.Count > 0,
+            HasOldWriters = oldWriters.Count > 0,
+            HasNewWriters = newWriters.Count > 0,
             AreNewWritersRecent = _newWriterSince.Values.All(since => _context.Now - since < AnnouncingTime),
         }.Next();
-        await TakeAsync(step, parts, [.. old.Union(ahead)]).ConfigureAwait(false);
+        await ExecuteStepAsync(step, handles, [.. oldWriters.Union(newWriters)]).ConfigureAwait(false);
     }
 
-    private async Task TakeAsync(MigrationStep step, MigrationParts parts, List<PeerId> strangers)
+    private async Task ExecuteStepAsync(MigrationStep step, MigrationHandles handles, List<PeerId> writersWithoutMigration)
     {
-        if (step is MigrationStep.AwaitRollout or MigrationStep.Copy && _tried is (var tried, HasFailed: true) && parts.Source.State.HasItemsOf(tried))
+        if (step is MigrationStep.AwaitRollout or MigrationStep.Copy && _lastConversion is (var tried, HasFailed: true) && handles.Source.State.HasItemsOf(tried))
             return; // the same data would fail in the same way
         switch (step)
         {
@@ -170,8 +170,8 @@ internal sealed class Migrator : IAsyncDisposable
                 Refuse(LateWrites, null);
                 break;
             case MigrationStep.AwaitRollout:
-                Rehearse(parts.Source);
-                var reason = $"it is copied from {Source:N} when all replicas declare the migration, and {strangers[0]:N} does not yet";
+                DryRun(handles.Source);
+                var reason = $"it is copied from {Source:N} when all replicas declare the migration, and {writersWithoutMigration[0]:N} does not yet";
                 if (_readiness.Step != step)
                     CollectionsLog.MigrationWaits(_logger, _target.StoreId, reason);
                 Hold(step, reason);
@@ -181,7 +181,7 @@ internal sealed class Migrator : IAsyncDisposable
                 if (_readiness.Step != step)
                     CollectionsLog.MigrationWaits(_logger, _target.StoreId, copying);
                 Hold(step, copying);
-                if (await _copier.CopyAsync(parts.Source, (Register<string>)parts.Record, _stop.Token).ConfigureAwait(false) is { } count)
+                if (await _copier.CopyAsync(handles.Source, (Register<string>)handles.Record, _stop.Token).ConfigureAwait(false) is { } count)
                     CollectionsLog.Migrated(_logger, count == 0 ? LogLevel.Warning : LogLevel.Information, _target.StoreId, count, Source);
                 break;
             case MigrationStep.AwaitLeader:
@@ -194,37 +194,37 @@ internal sealed class Migrator : IAsyncDisposable
     }
 
     /// <summary>Converts the source without writing, so that a faulty function stops a rolling update at its first replica.</summary>
-    private void Rehearse(CollectionReader source)
+    private void DryRun(CollectionReader source)
     {
-        var (state, began) = (source.State, _context.Now);
-        if (_tried is (var tried, HasFailed: false) && (began < _nextRehearsal || state.HasItemsOf(tried)))
+        var (state, startedAt) = (source.State, _context.Now);
+        if (_lastConversion is (var tried, HasFailed: false) && (startedAt < _nextDryRun || state.HasItemsOf(tried)))
             return;
         _copier.Convert(source);
-        _tried = (state, HasFailed: false);
-        _nextRehearsal = _context.Now + IdlePoll + (10 * (_context.Now - began)); // the old release keeps writing; spend a tenth of a core at most
+        _lastConversion = (state, HasFailed: false);
+        _nextDryRun = _context.Now + IdlePoll + (10 * (_context.Now - startedAt)); // the old release keeps writing; spend a tenth of a core at most
     }
 
     private async Task<bool?> CompareAsync(CollectionReader source, MigrationRecord record)
     {
         if (_target.Options.IgnoreLateWrites)
             return false;
-        if (_compared?.Record != record)
+        if (_lastComparison?.Record != record)
         {
             if (!source.When.Online().IsMet)
                 return null;
             await source.CatchUpAsync(_stop.Token).ConfigureAwait(false);
-            _compared = null;
+            _lastComparison = null;
         }
 
         var state = source.Shared.State;
-        if (_compared is not { } last || (source.When.Online().IsMet && !state.HasItemsOf(last.Source)))
-            _compared = last = (state, record, MigrationParts.HasChanged(state, record));
+        if (_lastComparison is not { } last || (source.When.Online().IsMet && !state.HasItemsOf(last.Source)))
+            _lastComparison = last = (state, record, MigrationHandles.HasChanged(state, record));
         return last.HasChanged;
     }
 
     private void Hold(MigrationStep step, string reason)
     {
-        Gate.Hold(reason, isLasting: step is MigrationStep.AwaitRollout or MigrationStep.Refuse);
+        Gate.Hold(reason, failsFast: step is MigrationStep.AwaitRollout or MigrationStep.Refuse);
         _readiness.Step = step;
     }
 
@@ -232,7 +232,7 @@ internal sealed class Migrator : IAsyncDisposable
     {
         if (Gate.Reason != reason)
             CollectionsLog.MigrationStopped(_logger, cause, _target.StoreId, Source, reason);
-        Gate.Hold(reason, isLasting: true);
+        Gate.Hold(reason, failsFast: true);
         if (!Gate.IsOpen)
             _readiness.Step = MigrationStep.Refuse;
     }

@@ -35,7 +35,7 @@ internal sealed class Contention(GroupsContext context)
     }
 
     /// <summary>The key on which a transaction should let others go first, and for how long; null if it can be submitted now.</summary>
-    public (byte[] Key, TimeSpan Pause)? FindObstacle(Proposal proposal, bool hasTurn)
+    public (byte[] Key, TimeSpan Pause)? FindContendedKey(Proposal proposal, bool hasTurn)
     {
         lock (_lock)
         {

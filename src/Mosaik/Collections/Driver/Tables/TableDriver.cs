@@ -158,7 +158,7 @@ internal sealed class TableDriver
         }
     }
 
-    private (TableCommand? Command, TimeSpan Next) Plan(Term? leading)
+    private (TableCommand? Command, TimeSpan Next) Plan(Term? leaderTerm)
     {
         lock (_lock)
         {
@@ -168,7 +168,7 @@ internal sealed class TableDriver
             _wasSuspended = isSuspended;
             if (_upkeep.TakeRenewal(_core, now, out var renewAt))
                 Writer.Renew();
-            if (leading is not { } term)
+            if (leaderTerm is not { } term)
                 return (null, renewAt);
             var command = _upkeep.TakeCommand(_core, term.Value, _context.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds(), now, out var next);
             return (command, next < renewAt ? next : renewAt);

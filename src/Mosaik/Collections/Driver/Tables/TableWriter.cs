@@ -87,13 +87,13 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
                 if (!Group.IsOnline)
                     await ExecuteAsync(new TableCommand.Expire(), deadline, CancellationToken.None).ConfigureAwait(false);
                 batch.RemoveAll(call => call.Token.IsCancellationRequested
-                    || (call.Discarded.IsCancellationRequested && call.Outcome.TrySetException(Explain(Overwritten(), isSent: false))));
+                    || (call.Discarded.IsCancellationRequested && call.Outcome.TrySetException(TranslateError(Overwritten(), isSent: false))));
                 isSent = true;
                 await CommitAsync(batch, deadline).ConfigureAwait(false);
             }
             catch (Exception error)
             {
-                batch.ForEach(call => call.Outcome.TrySetException(Explain(error, isSent)));
+                batch.ForEach(call => call.Outcome.TrySetException(TranslateError(error, isSent)));
             }
         }
     }
@@ -115,12 +115,12 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
 
     private GroupOfflineException<byte[]> Overwritten() => new(Group.Id, [], OfflineOutcome.Unknown, OfflineReason.Overwritten, null);
 
-    private Exception Explain(Exception error, bool isSent) => error switch
+    private Exception TranslateError(Exception error, bool isSent) => error switch
     {
         GroupOfflineException offline => new CollectionOfflineException<Unit>(instance.StoreId, default, isSent
             ? offline
             : new GroupOfflineException<byte[]>(Group.Id, [], OfflineOutcome.NotSubmitted, offline.Reason, null, offline.MissingVoters)),
-        OperationCanceledException => Explain(Overwritten(), isSent),
+        OperationCanceledException => TranslateError(Overwritten(), isSent),
         GroupTerminatedException ended => new CollectionClosedException(instance.StoreId, ended),
         ObjectDisposedException => new CollectionClosedException(instance.StoreId),
         _ => error,

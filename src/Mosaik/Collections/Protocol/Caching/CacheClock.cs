@@ -8,7 +8,7 @@ namespace Mosaik.Collections.Protocol.Caching;
 internal sealed class CacheClock(long offset)
 {
     /// <summary>The largest valid stamp: far beyond the year 9999, and far from an overflow.</summary>
-    public const long Latest = 1L << 62;
+    public const long MaxStamp = 1L << 62;
 
     private long _offset = offset;
     private long _last;
@@ -21,7 +21,7 @@ internal sealed class CacheClock(long offset)
 
     /// <summary>Advances the clock to that of a received message.</summary>
     /// <returns>The apparent transit time of the message.</returns>
-    public TimeSpan Hear(long clock, TimeSpan now)
+    public TimeSpan Observe(long clock, TimeSpan now)
     {
         _offset = Math.Max(_offset, clock - now.Ticks);
         return TimeSpan.FromTicks(Read(now) - clock);

@@ -10,13 +10,13 @@ internal sealed partial class CacheCore
     {
         if (message.From == _id || (message.To != 0 && message.To != _id))
             return;
-        var sentAt = now - _clock.Hear(message.Clock, now);
-        var sender = Learn(message.From, message.Before);
-        var isNewMember = Meet(sender, node, message);
-        foreach (var news in message.Writers)
-            LearnOfOther(news.Id, news.Known, news.Known.Stamp, now);
+        var sentAt = now - _clock.Observe(message.Clock, now);
+        var sender = RecordAnnounced(message.From, message.Before);
+        var isNewMember = UpdateSender(sender, node, message);
+        foreach (var status in message.Writers)
+            RecordAnnouncedIndirectly(status.Id, status.Known, status.Known.Stamp, now);
         if (sender.Known.Number < message.Lost.Number)
-            Skip(sender, message.Lost);
+            SkipWrites(sender, message.Lost);
 
         var arrival = new Arrival(message, sentAt, now);
         foreach (var record in message.Writes)
@@ -25,25 +25,25 @@ internal sealed partial class CacheCore
             Invalidate(message.Invalidations);
         if (message.Assembled is { } assembled)
             Merge(assembled, arrival);
-        Follow(sender, message);
+        AdvanceKnown(sender, message);
         foreach (var renewal in message.Renewals)
             Renew(renewal, arrival);
-        TakeAnswers(sender, arrival);
-        TakeQuestions(sender, message);
+        HandleAnswers(sender, arrival);
+        HandleQuestions(sender, message);
         if (isNewMember)
-            _lookups.Review(now);
+            _lookups.OnMembersChanged(now);
         Advance();
     }
 
     /// <summary>Records that a writer has made the given writes, and adds the writer if it is new.</summary>
-    private Writer Learn(ulong id, WriteMark writes)
+    private Writer RecordAnnounced(ulong id, WriteMark writes)
     {
         if (_writers.Find(id) is not { } writer)
         {
             // Writes that are older than all local values cannot affect them, and need not be requested.
             writer = _writers.Add(id);
             if (writes.Number > 0 && writes.Stamp < Table.EarliestStamp)
-                Skip(writer, writes);
+                SkipWrites(writer, writes);
         }
 
         if (writes.Number > writer.Announced.Number)
@@ -52,63 +52,63 @@ internal sealed partial class CacheCore
     }
 
     /// <summary>Records the writes of a third writer. Ignores this node, and an unknown writer that is old enough to have been pruned.</summary>
-    private void LearnOfOther(ulong id, WriteMark writes, long writtenAt, TimeSpan now)
+    private void RecordAnnouncedIndirectly(ulong id, WriteMark writes, long writtenAt, TimeSpan now)
     {
         if (id != _id && writes.Number > 0 && (_writers.Find(id) is not null || WriterSet.IsRecent(writtenAt, _clock.Read(now))))
-            Learn(id, writes);
+            RecordAnnounced(id, writes);
     }
 
     /// <summary>Updates the sender's state from a message.</summary>
     /// <returns>Whether the sender has just become a member.</returns>
-    private bool Meet(Writer sender, PeerId node, CacheMessage message)
+    private bool UpdateSender(Writer sender, PeerId node, CacheMessage message)
     {
         var wasMember = sender.IsMember;
         if (sender.Node is null)
-            _writers.Part(other => other == node, hasLeft: true); // a new writer id on a known node means a restart
-        var us = message.KnownOf(_id);
-        _isDue |= sender.HeardAt is null;
+            _writers.Disconnect(other => other == node, hasLeft: true); // a new writer id on a known node means a restart
+        var localStatus = message.StatusOf(_id);
+        _isHeartbeatDue |= sender.LastReceivedAt is null;
 
         // After a long partition, the sender's resent values may be rejected for being older than tombstones that have expired here.
-        if (message.Clock - sender.Clock > TraceKeptFor)
-            sender.IsCompared = false;
-        (sender.Node, sender.HeardAt, sender.HasLeft, sender.Values) = (node, _beat, false, message.Values);
+        if (message.Clock - sender.Clock > TombstoneRetention)
+            sender.IsRefillChecked = false;
+        (sender.Node, sender.LastReceivedAt, sender.HasLeft, sender.ValueCount) = (node, _tick, false, message.ValueCount);
         (sender.IsExtended, sender.IsTransferring, sender.Clock) = (message.IsExtended, message.IsTransferring, Math.Max(sender.Clock, message.Clock));
         if (!message.IsBrief || message.To != 0)
-            sender.HearsUs = us.IsHeard;
+            sender.ReceivesFromUs = localStatus.IsReceiving;
 
         // Either this node's messages are getting through, or the sender's replies may be queued behind the data that is arriving.
-        if (us.Known.Number > sender.Confirmed || message.Echo > sender.Echo || message.HasData)
-            sender.ProgressAt = _beat;
-        (sender.Confirmed, sender.Echo) = (Math.Max(sender.Confirmed, us.Known.Number), Math.Max(sender.Echo, message.Echo));
+        if (localStatus.Known.Number > sender.Confirmed || message.Echo > sender.Echo || message.HasData)
+            sender.ProgressAt = _tick;
+        (sender.Confirmed, sender.Echo) = (Math.Max(sender.Confirmed, localStatus.Known.Number), Math.Max(sender.Echo, message.Echo));
         sender.HasUnacknowledged |= message.After != message.Before;
         if (message.WantsReceipt || message.Questions.Count > 0)
-            Address(sender);
-        if (sender.IsMember && !sender.IsCompared && message.Values > Table.ValidValues)
-            _refill.Want();
-        sender.IsCompared |= sender.IsMember;
+            ScheduleReply(sender);
+        if (sender.IsMember && !sender.IsRefillChecked && message.ValueCount > Table.ValidValues)
+            _refill.Schedule();
+        sender.IsRefillChecked |= sender.IsMember;
         sender.WasMember |= sender.IsMember;
         return sender.IsMember && !wasMember;
     }
 
     /// <summary>Marks the writes of a message as known, or requests a resend if earlier writes are missing.</summary>
-    private void Follow(Writer sender, CacheMessage message)
+    private void AdvanceKnown(Writer sender, CacheMessage message)
     {
-        Learn(sender.Id, message.After);
+        RecordAnnounced(sender.Id, message.After);
         if (sender.Known.Number < message.Before.Number)
-            AskForWrites(sender);
+            RequestResend(sender);
         else if (sender.Known.Number < message.After.Number)
-            Know(sender, message.After);
+            MarkKnown(sender, message.After);
     }
 
     private void Renew(CacheRenewal renewal, Arrival arrival)
     {
         if (Table.Find(renewal.Key) is not { } entry || entry.Version != renewal.Version || entry.UsedAt >= arrival.SentAt)
             return;
-        entry.UsedAt = entry.ToldUsedAt = arrival.SentAt;
+        entry.UsedAt = entry.AnnouncedUsedAt = arrival.SentAt;
         _lookups.OnEntry(entry, arrival.Now); // the renewal may revive an entry that seemed expired
     }
 
-    private void TakeAnswers(Writer sender, Arrival arrival)
+    private void HandleAnswers(Writer sender, Arrival arrival)
     {
         foreach (var answer in arrival.Message.Answers)
         {
@@ -119,13 +119,13 @@ internal sealed partial class CacheCore
             _lookups.OnAnswer(sender.Id, answer.Id, answer.IsBusy, arrival.Now);
         }
 
-        if (arrival.Message.Page is not { } page || page.To != _id || !_refill.OnPage(sender, page, IsVouchedFor(arrival), _beat))
+        if (arrival.Message.Page is not { } page || page.To != _id || !_refill.OnPage(sender, page, IsSenderUpToDate(arrival), _tick))
             return;
         foreach (var record in page.Records)
             Merge(record, arrival);
     }
 
-    private void TakeQuestions(Writer sender, CacheMessage message)
+    private void HandleQuestions(Writer sender, CacheMessage message)
     {
         foreach (var question in message.Questions)
         {
@@ -143,12 +143,12 @@ internal sealed partial class CacheCore
                 continue;
             if (request.IsForPage)
             {
-                _copies.OnRequest(sender, request.Number, _beat);
+                _refillServer.OnRequest(sender, request.Number, _tick);
                 continue;
             }
 
             _log.Rewind(request.Number);
-            _isDue = true;
+            _isHeartbeatDue = true;
         }
     }
 
@@ -157,23 +157,23 @@ internal sealed partial class CacheCore
     {
         var (version, now) = (record.Version, arrival.Now);
         if (version.Writer != arrival.Message.From)
-            LearnOfOther(version.Writer, new WriteMark(version.Number, arrival.Message.Clock), version.Stamp, now);
+            RecordAnnouncedIndirectly(version.Writer, new WriteMark(version.Number, arrival.Message.Clock), version.Stamp, now);
         var current = Table.Find(record.Key);
         var isLater = current is null || version.IsAfter(current.Version);
-        if (!isLater && (version != current!.Version || Table.IsSound(current, now))) // not null, or isLater would be true
+        if (!isLater && (version != current!.Version || Table.CanServe(current, now))) // not null, or isLater would be true
             return;
 
         var key = current?.Key ?? record.Key;
         var usedAt = arrival.SentAt - record.Idle;
         var entry = new CacheEntry(key, version, record.Value)
         {
-            EndsAt = arrival.SentAt + record.Lifetime,
+            ExpiresAt = arrival.SentAt + record.Lifetime,
             Sliding = record.Sliding,
             UsedAt = usedAt,
-            ToldUsedAt = usedAt,
+            AnnouncedUsedAt = usedAt,
         };
         if (entry.IsLiveAt(now) && key.Length + record.Value!.Length <= _settings.MaxEntryBytes // a live entry has a value
-            && (version.Stamp > _writers.Floor || IsVouchedFor(arrival)))
+            && (version.Stamp > _writers.LatestDroppedStamp || IsSenderUpToDate(arrival)))
         {
             Put(entry, current, now);
         }
@@ -183,7 +183,7 @@ internal sealed partial class CacheCore
         }
     }
 
-    private bool IsVouchedFor(Arrival arrival) => _writers.IsVouchedFor(arrival.Message, _clock.Read(arrival.Now));
+    private bool IsSenderUpToDate(Arrival arrival) => _writers.IsSenderUpToDate(arrival.Message, _clock.Read(arrival.Now));
 
     /// <summary>A received message, with its send and arrival times on this node's clock.</summary>
     private readonly record struct Arrival(CacheMessage Message, TimeSpan SentAt, TimeSpan Now);

@@ -4,40 +4,40 @@ namespace Mosaik.Collections.Protocol.Caching;
 internal sealed partial class CacheCore
 {
     /// <summary>The number of most recent writes that are resent with their values. Older writes only invalidate their keys.</summary>
-    private const int RepeatedWithValues = 1024;
+    private const int MaxResentValues = 1024;
 
     /// <summary>
     /// An older value may predate writes that the receiver has dropped, so the receiver needs the sender's marks to accept it.
     /// </summary>
     private const long MaxBriefAge = 100 * TimeSpan.TicksPerMillisecond;
 
-    private readonly Queue<Writer> _addressed = [];
+    private readonly Queue<Writer> _replyQueue = [];
     private readonly Queue<CacheRenewal> _renewals = [];
     private int _questionCount, _questionBytes;
-    private bool _isDue = true;
+    private bool _isHeartbeatDue = true;
     private bool _asksForReceipts;
-    private bool _prefersAddressed;
+    private bool _prefersUnicast;
     private long _sentAt;
-    private int _messages;
+    private int _messageNumber;
 
-    public bool HasMessage => HasBroadcast || HasAddressed;
+    public bool HasMessage => HasBroadcast || HasUnicast;
 
     /// <summary>Whether any local write has never been sent.</summary>
-    public bool HasUnsentWrites => _log.Furthest < _log.Written.Number;
+    public bool HasUnsentWrites => _log.HighestSent < _log.Written.Number;
 
     /// <summary>Whether this node has written or removed any entry.</summary>
     public bool HasWritten => _log.Written.Number > 0;
 
-    private bool HasBroadcast => _isDue || _log.HasUnsent || _lookups.HasDue || _renewals.Count > 0 || _refill.Request is not null;
+    private bool HasBroadcast => _isHeartbeatDue || _log.HasUnsent || _lookups.HasDue || _renewals.Count > 0 || _refill.Request is not null;
 
-    private bool HasAddressed => _addressed.Count > 0 || _transfers.HasDue || _copies.Recipient is not null;
+    private bool HasUnicast => _replyQueue.Count > 0 || _transfers.HasDue || _refillServer.Recipient is not null;
 
-    /// <summary>Queues a renewal for a sliding entry, after <see cref="CacheEntry.Use"/> has returned true.</summary>
-    public void OnUsed(CacheEntry entry, TimeSpan now)
+    /// <summary>Queues a renewal for a sliding entry, after <see cref="CacheEntry.RecordRead"/> has returned true.</summary>
+    public void QueueRenewal(CacheEntry entry, TimeSpan now)
     {
-        if (entry.ToldUsedAt >= now || _renewals.Count >= CacheSettings.MaxPending)
+        if (entry.AnnouncedUsedAt >= now || _renewals.Count >= CacheSettings.MaxPending)
             return;
-        entry.ToldUsedAt = now;
+        entry.AnnouncedUsedAt = now;
         _renewals.Enqueue(new CacheRenewal(entry.Key, entry.Version));
     }
 
@@ -50,7 +50,7 @@ internal sealed partial class CacheCore
         {
             From = _id,
             Clock = _clock.Next(now),
-            Values = Table.ValidValues,
+            ValueCount = Table.ValidValues,
             Lost = _log.Lost,
             Before = _log.Sent,
             After = _log.Sent,
@@ -58,25 +58,25 @@ internal sealed partial class CacheCore
         };
 
         // Broadcasts and replies take turns, so that a burst of this node's writes does not delay the callers on other nodes.
-        _prefersAddressed = HasBroadcast && !(_prefersAddressed && HasAddressed);
-        var isHeartbeat = _prefersAddressed && _isDue;
+        _prefersUnicast = HasBroadcast && !(_prefersUnicast && HasUnicast);
+        var isHeartbeat = _prefersUnicast && _isHeartbeatDue;
         Writer? to = null;
-        if (_prefersAddressed)
+        if (_prefersUnicast)
         {
             FillBroadcast(message, now);
         }
-        else if (_addressed.Count == 0 && _transfers.HasDue)
+        else if (_replyQueue.Count == 0 && _transfers.HasDue)
         {
             to = _transfers.Recipient;
-            _transfers.AddChunk(message, _beat, now);
+            _transfers.AddChunk(message, _tick, now);
             _transfers.Advance();
         }
         else
         {
-            to = _addressed.TryDequeue(out var next) ? next : _copies.Recipient!; // nothing else is due
+            to = _replyQueue.TryDequeue(out var next) ? next : _refillServer.Recipient!; // nothing else is due
             (to.IsDue, to.HasUnacknowledged) = (false, false);
             AddAnswers(message, to, now);
-            message.Page = _copies.TakeDue(to, now);
+            message.Page = _refillServer.TakeDue(to, now);
         }
 
         if (to is not null)
@@ -84,15 +84,15 @@ internal sealed partial class CacheCore
         message.IsTransferring = !_transfers.IsIdle;
         message.IsBrief = !isHeartbeat && !NeedsMarks(message) && _writers.AreAllExtended;
         if (!message.IsBrief)
-            _writers.Tell(message.Writers, message.Clock);
+            _writers.AddStatuses(message.Writers, message.Clock);
         else if (to is not null)
-            message.Writers.Add(new WriterNews(to.Id, to.Known, to.HeardAt is not null));
+            message.Writers.Add(new WriterStatus(to.Id, to.Known, to.LastReceivedAt is not null));
         if (to is null && !message.IsBrief)
-            _sentAt = _beat;
+            _sentAt = _tick;
         return message;
     }
 
-    /// <summary>Whether the receiver may have to check the values of a message with <see cref="WriterSet.IsVouchedFor"/>.</summary>
+    /// <summary>Whether the receiver may have to check the values of a message with <see cref="WriterSet.IsSenderUpToDate"/>.</summary>
     private static bool NeedsMarks(CacheMessage message)
     {
         foreach (var record in message.Writes)
@@ -104,10 +104,10 @@ internal sealed partial class CacheCore
         return message.Page is not null || message.Chunk is not null || message.Answers.Exists(static a => a.Record is not null);
     }
 
-    private void Address(Writer writer)
+    private void ScheduleReply(Writer writer)
     {
         if (!writer.IsDue)
-            _addressed.Enqueue(writer);
+            _replyQueue.Enqueue(writer);
         writer.IsDue = true;
     }
 
@@ -124,7 +124,7 @@ internal sealed partial class CacheCore
 
         // Asking in every message would make two nodes that wait for a third acknowledge each other endlessly.
         message.WantsReceipt = _asksForReceipts || (_receipts.AreAwaited && message.After != message.Before);
-        (_isDue, _asksForReceipts) = (false, false);
+        (_isHeartbeatDue, _asksForReceipts) = (false, false);
     }
 
     private void AddInvalidations(CacheMessage message)
@@ -143,24 +143,24 @@ internal sealed partial class CacheCore
     /// <summary>Adds the current entry for the key of each unsent write. The entry may come from a later write.</summary>
     private void AddWrites(CacheMessage message, TimeSpan now)
     {
-        _messages = _messages == int.MaxValue ? 1 : _messages + 1;
+        _messageNumber = _messageNumber == int.MaxValue ? 1 : _messageNumber + 1;
         for (var bytes = 0; bytes < _settings.MessageBytes && _log.HasUnsent && _log.NextMatch == KeyMatch.Exact; bytes += CacheRecord.Overhead)
         {
-            var isRepeated = _log.Sent.Number < _log.Furthest;
+            var isResend = _log.Sent.Number < _log.HighestSent;
             var (key, stamp, number) = _log.Take();
             var entry = Table.Find(key);
-            if (entry?.SentIn == _messages)
+            if (entry?.SentIn == _messageNumber)
                 continue;
             var record = new CacheRecord(key, new CacheVersion(stamp, _id, number));
             if (entry is not null && !record.Version.IsAfter(entry.Version))
             {
-                var hasValue = number > _log.Furthest - RepeatedWithValues && Table.IsSound(entry, now);
+                var hasValue = number > _log.HighestSent - MaxResentValues && Table.CanServe(entry, now);
 
                 // The record invalidates the old value immediately, and a large value follows in chunks.
                 if (hasValue && entry.Value?.Length > _settings.ChunkBytes && _writers.AreAllExtended)
-                    hasValue = !_transfers.TryAdd(null, entry, write: isRepeated ? 0 : number);
+                    hasValue = !_transfers.TryAdd(null, entry, write: isResend ? 0 : number);
                 record = hasValue ? CacheRecord.Of(entry, now) : new CacheRecord(key, entry.Version);
-                entry.SentIn = hasValue ? _messages : 0;
+                entry.SentIn = hasValue ? _messageNumber : 0;
             }
 
             message.Writes.Add(record);
@@ -175,7 +175,7 @@ internal sealed partial class CacheCore
             var (id, key, claim) = question;
             (_questionCount, _questionBytes) = (_questionCount - 1, _questionBytes - key.Length);
             CacheRecord? record = null;
-            if (Table.Find(key) is { } entry && Table.IsSound(entry, now))
+            if (Table.Find(key) is { } entry && Table.CanServe(entry, now))
             {
                 // The asker repeats its question until the chunks have arrived.
                 if (entry.Value?.Length > _settings.ChunkBytes && to.IsExtended
@@ -187,21 +187,21 @@ internal sealed partial class CacheCore
                 record = CacheRecord.Of(entry, now);
             }
 
-            message.Answers.Add(new CacheAnswer(to.Id, id, _lookups.ComesFirst(key, claim, to.Id), record));
+            message.Answers.Add(new CacheAnswer(to.Id, id, _lookups.HasPriority(key, claim, to.Id), record));
             bytes += record?.Bytes ?? 0;
         }
 
         if (to.Questions.Count > 0)
-            Address(to);
+            ScheduleReply(to);
     }
 
     private void AddRequests(CacheMessage message)
     {
         foreach (var writer in _writers.All)
         {
-            if (writer.OwesWrites)
+            if (writer.NeedsResendRequest)
                 message.Requests.Add(new CacheRequest(writer.Id, IsForPage: false, writer.Known.Number));
-            writer.OwesWrites = false;
+            writer.NeedsResendRequest = false;
         }
 
         if (_refill.Request is { } request)

@@ -11,7 +11,7 @@ namespace Mosaik.Collections.Protocol.Caching;
 internal sealed partial class CacheCore
 {
     /// <summary>How long a tombstone is kept unless it is evicted. By then the other nodes have usually received its write.</summary>
-    private const long TraceKeptFor = 10 * TimeSpan.TicksPerSecond;
+    private const long TombstoneRetention = 10 * TimeSpan.TicksPerSecond;
 
     private readonly ulong _id;
     private readonly CacheSettings _settings;
@@ -21,9 +21,9 @@ internal sealed partial class CacheCore
     private readonly LookupSet _lookups;
     private readonly Receipts _receipts;
     private readonly Refill _refill;
-    private readonly Copies _copies;
+    private readonly RefillServer _refillServer;
     private readonly Transfers _transfers;
-    private long _beat;
+    private long _tick;
 
     /// <summary>Creates an empty cache.</summary>
     /// <param name="id">A new random writer id.</param>
@@ -38,7 +38,7 @@ internal sealed partial class CacheCore
         _receipts = new Receipts(settings, _writers);
         _refill = new Refill(settings, _writers, Table);
         _transfers = new Transfers(settings, Table, _writers);
-        _copies = new Copies(settings, Table, _transfers);
+        _refillServer = new RefillServer(settings, Table, _transfers);
     }
 
     /// <summary>This node's id as a writer.</summary>
@@ -50,7 +50,7 @@ internal sealed partial class CacheCore
     public long OldestTransfer => _transfers.OldestWrite;
 
     /// <summary>Lookups that have a result. The driver drains this queue.</summary>
-    public Queue<Lookup> Decided => _lookups.Decided;
+    public Queue<Lookup> Completed => _lookups.Completed;
 
     /// <inheritdoc cref="Receipts.Delivered"/>
     public long Delivered => _receipts.Delivered;
@@ -59,7 +59,7 @@ internal sealed partial class CacheCore
     public bool IsSettled => _lookups.IsSettled;
 
     /// <summary>Whether no further members are expected to appear.</summary>
-    public bool HasMetAll { get; private set; }
+    public bool HasFoundAllMembers { get; private set; }
 
     /// <summary>Whether this node has found all members and copied their entries, or has timed out. Once true, it stays true.</summary>
     public bool IsWarm { get; private set; }
@@ -71,7 +71,7 @@ internal sealed partial class CacheCore
 
     /// <summary>The members that are silent for longer than a heartbeat allows, or that make no progress while a call waits.</summary>
     public IEnumerable<PeerId> QuietMembers => _writers.All
-        .Where(w => w.IsMember && (_beat - w.HeardAt > CacheSettings.HeartbeatBeats || (IsWaiting && _beat > w.ProgressAt)))
+        .Where(w => w.IsMember && (_tick - w.LastReceivedAt > CacheSettings.HeartbeatTicks || (IsWaiting && _tick > w.ProgressAt)))
         .Select(static w => w.Node.GetValueOrDefault());
 
     private bool IsWaiting => _receipts.AreAwaited || _lookups.IsAsking || !_transfers.IsIdle;
@@ -82,7 +82,7 @@ internal sealed partial class CacheCore
         foreach (var writer in _writers.All)
         {
             if (writer.IsMember && writer.Node == node)
-                (writer.HeardAt, writer.ProgressAt, writer.StalledFor) = (_beat, _beat, 0);
+                (writer.LastReceivedAt, writer.ProgressAt, writer.StalledFor) = (_tick, _tick, 0);
         }
     }
 
@@ -108,69 +108,69 @@ internal sealed partial class CacheCore
 
     /// <summary>Starts a lookup on the other nodes after a local miss.</summary>
     /// <param name="key">The key.</param>
-    /// <param name="makes">Whether this node runs a value factory if no node has the value.</param>
+    /// <param name="hasFactory">Whether this node runs a value factory if no node has the value.</param>
     /// <param name="now">The time.</param>
-    public Lookup Ask(byte[] key, bool makes, TimeSpan now) => _lookups.Begin(key, makes, _beat, now);
+    public Lookup StartLookup(byte[] key, bool hasFactory, TimeSpan now) => _lookups.Start(key, hasFactory, _tick, now);
 
     /// <summary>Stores the result of a value factory, unless the key was written in the meantime.</summary>
-    public void OnMade(Lookup lookup, byte[] value, Expiry expiry, TimeSpan now)
+    public void OnComputed(Lookup lookup, byte[] value, Expiry expiry, TimeSpan now)
     {
-        _lookups.End(lookup);
-        if (lookup.State == LookupState.Making)
-            Write(lookup.Key, value, expiry, lookup.MakingSince, now, isAwaited: false);
+        _lookups.Remove(lookup);
+        if (lookup.State == LookupState.Computing)
+            Write(lookup.Key, value, expiry, lookup.ComputingSince, now, isAwaited: false);
     }
 
     /// <summary>Drops a lookup that has no more waiters, or whose value factory has failed.</summary>
-    public void Abandon(Lookup lookup) => _lookups.End(lookup);
+    public void Abandon(Lookup lookup) => _lookups.Remove(lookup);
 
     /// <summary>Records that all known peers are members, so that calls stop waiting for more.</summary>
-    /// <param name="hasMetAll">Whether no unknown peers are expected either.</param>
+    /// <param name="hasFoundAllMembers">Whether no unknown peers are expected either.</param>
     /// <param name="now">The time.</param>
-    public void Settle(bool hasMetAll, TimeSpan now)
+    public void Settle(bool hasFoundAllMembers, TimeSpan now)
     {
-        HasMetAll |= hasMetAll;
+        HasFoundAllMembers |= hasFoundAllMembers;
         if (!IsSettled)
         {
             _lookups.IsSettled = true;
-            _lookups.Review(now);
+            _lookups.OnMembersChanged(now);
         }
 
         Advance();
     }
 
     /// <summary>Stops waiting for nodes that have left or disconnected, until their next message.</summary>
-    public void Part(Func<PeerId, bool> isGone, bool hasLeft, TimeSpan now)
+    public void Disconnect(Func<PeerId, bool> isGone, bool hasLeft, TimeSpan now)
     {
-        if (!_writers.Part(isGone, hasLeft))
+        if (!_writers.Disconnect(isGone, hasLeft))
             return;
-        _lookups.Review(now);
+        _lookups.OnMembersChanged(now);
         Advance();
     }
 
-    /// <summary>The timer tick. Call it once per <see cref="CacheSettings.Beat"/>.</summary>
+    /// <summary>The timer tick. Call it once per <see cref="CacheSettings.TickInterval"/>.</summary>
     /// <returns>The number of values that were scheduled for invalidation because of missed writes.</returns>
-    public int OnBeat(TimeSpan now)
+    public int OnTick(TimeSpan now)
     {
         var clock = _clock.Read(now);
-        if (++_beat == _settings.AnswerBeats || _beat == CacheSettings.MeetingBeats)
-            Settle(hasMetAll: _beat == CacheSettings.MeetingBeats, now);
+        if (++_tick == _settings.ResponseTicks || _tick == CacheSettings.DiscoveryTicks)
+            Settle(hasFoundAllMembers: _tick == CacheSettings.DiscoveryTicks, now);
         foreach (var writer in _writers.All)
-            Watch(writer, clock);
+            CheckWriter(writer, clock);
         _writers.Prune(clock);
-        var forgotten = Table.Forget(now, _settings.ForgetWithin);
-        if (forgotten > 0)
-            _refill.Want();
-        Table.Sweep(now, clock - TraceKeptFor);
+        var invalidated = Table.ExpireStale(now, _settings.InvalidationSpread);
+        if (invalidated > 0)
+            _refill.Schedule();
+        Table.Sweep(now, clock - TombstoneRetention);
         if (IsSettled)
-            _receipts.OnBeat(_beat);
+            _receipts.OnTick(_tick);
         _log.Trim();
-        _transfers.OnBeat(_beat);
-        _lookups.OnBeat(_beat, now);
-        _copies.OnBeat(_beat);
+        _transfers.OnTick(_tick);
+        _lookups.OnTick(_tick, now);
+        _refillServer.OnTick(_tick);
         _asksForReceipts = _receipts.AreAwaited || !_transfers.IsIdle;
-        _isDue |= !HasMetAll || _asksForReceipts || _beat - _sentAt >= CacheSettings.HeartbeatBeats;
+        _isHeartbeatDue |= !HasFoundAllMembers || _asksForReceipts || _tick - _sentAt >= CacheSettings.HeartbeatTicks;
         Advance();
-        return forgotten;
+        return invalidated;
     }
 
     private long Write(byte[] key, byte[]? value, Expiry expiry, long stamp, TimeSpan now, bool isAwaited)
@@ -181,7 +181,7 @@ internal sealed partial class CacheCore
             + "the stored entry");
         key = current?.Key ?? key;
         _log.Append(key, version, _clock.Read(now), KeyMatch.Exact, isAwaited);
-        Put(new CacheEntry(key, version, value) { EndsAt = now + expiry.Lifetime, Sliding = expiry.Sliding, UsedAt = now, ToldUsedAt = now }, current, now);
+        Put(new CacheEntry(key, version, value) { ExpiresAt = now + expiry.Lifetime, Sliding = expiry.Sliding, UsedAt = now, AnnouncedUsedAt = now }, current, now);
         if (isAwaited)
             AwaitReceipts();
         return version.Number;
@@ -217,52 +217,52 @@ internal sealed partial class CacheCore
     }
 
     /// <summary>Detects that a writer is silent, requests its missing writes, and eventually gives up on them.</summary>
-    private void Watch(Writer writer, long clock)
+    private void CheckWriter(Writer writer, long clock)
     {
-        if (_beat - writer.HeardAt > _settings.SilenceBeats)
-            writer.HeardAt = null;
-        _isDue |= writer is { HeardAt: not null, HearsUs: false };
-        writer.WasAsked = false;
+        if (_tick - writer.LastReceivedAt > _settings.SilenceTicks)
+            writer.LastReceivedAt = null;
+        _isHeartbeatDue |= writer is { LastReceivedAt: not null, ReceivesFromUs: false };
+        writer.WasResendRequested = false;
 
         // The writer may be waiting for a later write that is still queued, and has to see that this node makes progress.
         if (writer.HasUnacknowledged)
-            Address(writer);
+            ScheduleReply(writer);
         if (writer.Announced.Number <= writer.Known.Number)
             return;
 
         // After a long partition, each direction of each link returns separately, and the writer resends only once requests reach it.
         // Giving up early would make both sides invalidate all their older entries.
-        var isReconnecting = writer is { HeardAt: not null, HearsUs: false } || (writer.Node is not null && clock - writer.Clock > TraceKeptFor);
-        if (isReconnecting && writer.ReconnectingFor < CacheSettings.ReconnectBeats)
+        var isReconnecting = writer is { LastReceivedAt: not null, ReceivesFromUs: false } || (writer.Node is not null && clock - writer.Clock > TombstoneRetention);
+        if (isReconnecting && writer.ReconnectingFor < CacheSettings.ReconnectTicks)
             writer.ReconnectingFor++;
         else
             writer.StalledFor++;
-        if (writer.StalledFor > _settings.SilenceBeats)
-            Skip(writer, writer.Announced);
+        if (writer.StalledFor > _settings.SilenceTicks)
+            SkipWrites(writer, writer.Announced);
         else if ((writer.StalledFor + writer.ReconnectingFor) % 2 == 0)
-            AskForWrites(writer);
+            RequestResend(writer);
     }
 
     /// <summary>Gives up on missing writes. Every value that is not newer than they are may be stale.</summary>
-    private void Skip(Writer writer, WriteMark writes)
+    private void SkipWrites(Writer writer, WriteMark writes)
     {
-        Know(writer, writes);
+        MarkKnown(writer, writes);
         _writers.OnDropped(new CacheVersion(writes.Stamp, writer.Id, writes.Number));
-        Table.Doubt(writes.Stamp);
+        Table.MarkStaleUpTo(writes.Stamp);
         _lookups.OnMissed(writes.Stamp);
     }
 
-    private static void Know(Writer writer, WriteMark writes)
+    private static void MarkKnown(Writer writer, WriteMark writes)
     {
         writer.Known = writes;
         writer.StalledFor = writer.ReconnectingFor = 0;
-        writer.OwesWrites = false;
+        writer.NeedsResendRequest = false;
     }
 
-    private void AskForWrites(Writer writer)
+    private void RequestResend(Writer writer)
     {
-        if (!writer.WasAsked)
-            writer.WasAsked = writer.OwesWrites = _isDue = true;
+        if (!writer.WasResendRequested)
+            writer.WasResendRequested = writer.NeedsResendRequest = _isHeartbeatDue = true;
     }
 
     private void Advance()
@@ -271,7 +271,7 @@ internal sealed partial class CacheCore
         if (!IsSettled)
             return;
         AdvanceReceipts();
-        _refill.Advance(_beat);
-        IsWarm |= (HasMetAll && _refill.IsIdle) || _beat >= CacheSettings.WarmingBeats;
+        _refill.Advance(_tick);
+        IsWarm |= (HasFoundAllMembers && _refill.IsIdle) || _tick >= CacheSettings.WarmupTicks;
     }
 }

@@ -16,7 +16,7 @@ internal sealed class CacheMessage
     public long Clock { get; init; }
 
     /// <summary>The number of valid values that the sender has.</summary>
-    public int Values { get; init; }
+    public int ValueCount { get; init; }
 
     /// <summary>Whether the sender requests an acknowledgement.</summary>
     public bool WantsReceipt { get; set; }
@@ -30,7 +30,7 @@ internal sealed class CacheMessage
     /// <summary>The sender's writes up to and including this message.</summary>
     public WriteMark After { get; set; }
 
-    public List<WriterNews> Writers { get; } = [];
+    public List<WriterStatus> Writers { get; } = [];
 
     /// <summary>The sender's current entries for the keys that were written.</summary>
     public List<CacheRecord> Writes { get; } = [];
@@ -76,12 +76,12 @@ internal sealed class CacheMessage
     public bool HasData => After != Before || Chunk is not null || Page is not null || Answers.Count > 0;
 
     /// <summary>Returns the status that the message reports for a writer, or the default if it reports none.</summary>
-    public WriterNews KnownOf(ulong writer)
+    public WriterStatus StatusOf(ulong writer)
     {
-        foreach (var news in Writers)
+        foreach (var status in Writers)
         {
-            if (news.Id == writer)
-                return news;
+            if (status.Id == writer)
+                return status;
         }
 
         return default;
@@ -90,7 +90,7 @@ internal sealed class CacheMessage
 
 /// <summary>The sender's view of another writer: which of its writes the sender knows, and whether the sender receives its messages.</summary>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct WriterNews(ulong Id, WriteMark Known, bool IsHeard);
+internal readonly record struct WriterStatus(ulong Id, WriteMark Known, bool IsReceiving);
 
 /// <summary>A cache entry in a message. Its times are relative to the message's clock.</summary>
 /// <param name="Key">The key.</param>
@@ -113,7 +113,7 @@ internal readonly record struct CacheRecord(
     {
         // A reader on another thread may have set UsedAt to a later time than now.
         var idle = entry.Sliding == TimeSpan.Zero ? 0 : Math.Max(0, (now - entry.UsedAt).Ticks);
-        return new CacheRecord(entry.Key, entry.Version, entry.Value, entry.EndsAt - now, entry.Sliding, TimeSpan.FromTicks(idle));
+        return new CacheRecord(entry.Key, entry.Version, entry.Value, entry.ExpiresAt - now, entry.Sliding, TimeSpan.FromTicks(idle));
     }
 }
 

@@ -11,27 +11,27 @@ namespace Mosaik.Collections.Protocol.Caching;
 /// <remarks><see cref="Find"/> and <see cref="Entries"/> are thread-safe. Calls to other methods must be serialized.</remarks>
 internal sealed class CacheTable
 {
-    private const int BeatsPerSweep = 40, LeastSwept = 1024, TombstoneShare = 64;
+    private const int TicksPerSweep = 40, MinSweptPerTick = 1024, TombstoneShare = 64;
 
     private readonly ConcurrentDictionary<byte[], CacheEntry> _entries = new(concurrencyLevel: 1, capacity: 31, KeyBytes.Comparer);
     private readonly ConcurrentDictionary<byte[], CacheEntry>.AlternateLookup<ReadOnlySpan<byte>> _bySpan;
     private readonly long _maxBytes;
-    private readonly Action<CacheVersion> _dropped;
-    private Chain<CacheEntry> _line, _tombstones;
+    private readonly Action<CacheVersion> _onDropped;
+    private Chain<CacheEntry> _values, _tombstones;
     private CacheEntry? _nextSwept;
     private long _tombstoneBytes;
-    private long _doubtedUpTo = -1;
+    private long _staleUpTo = -1;
 
     /// <summary>Creates an empty table.</summary>
     /// <param name="maxBytes">The memory limit.</param>
-    /// <param name="dropped">Called for each entry that is removed without a tombstone.</param>
-    public CacheTable(long maxBytes, Action<CacheVersion> dropped) =>
-        (_bySpan, _maxBytes, _dropped) = (_entries.GetAlternateLookup<ReadOnlySpan<byte>>(), maxBytes, dropped);
+    /// <param name="onDropped">Called for each entry that is removed without a tombstone.</param>
+    public CacheTable(long maxBytes, Action<CacheVersion> onDropped) =>
+        (_bySpan, _maxBytes, _onDropped) = (_entries.GetAlternateLookup<ReadOnlySpan<byte>>(), maxBytes, onDropped);
 
     public long Bytes { get; private set; }
 
     /// <summary>The number of entries with a value, including expired entries that are not swept yet.</summary>
-    public int Values { get; private set; }
+    public int ValueCount { get; private set; }
 
     /// <summary>The number of values that are not marked as possibly stale. A copy from this node would contain these.</summary>
     public int ValidValues { get; private set; }
@@ -45,7 +45,7 @@ internal sealed class CacheTable
     public CacheEntry? Find(ReadOnlySpan<byte> key) => _bySpan.TryGetValue(key, out var entry) ? entry : null;
 
     /// <summary>Whether an entry has a live, trusted value that may be sent to other nodes.</summary>
-    public bool IsSound(CacheEntry entry, TimeSpan now) => entry.IsLiveAt(now) && !entry.IsDoubted && entry.Version.Stamp > _doubtedUpTo;
+    public bool CanServe(CacheEntry entry, TimeSpan now) => entry.IsLiveAt(now) && !entry.MayBeStale && entry.Version.Stamp > _staleUpTo;
 
     /// <summary>Adds or replaces the entry of a key, and evicts other entries as needed.</summary>
     public void Put(CacheEntry entry, CacheEntry? replaced, TimeSpan now)
@@ -59,7 +59,7 @@ internal sealed class CacheTable
         while (Bytes + entry.Bytes > _maxBytes)
         {
             var hasTooManyTombstones = _tombstoneBytes + (entry.Value is null ? entry.Bytes : 0) > _maxBytes / TombstoneShare;
-            if ((hasTooManyTombstones ? _tombstones.First ?? _line.First : _line.First ?? _tombstones.First) is not { } oldest)
+            if ((hasTooManyTombstones ? _tombstones.First ?? _values.First : _values.First ?? _tombstones.First) is not { } oldest)
                 break;
             if (oldest.Uses > 0 && oldest.IsLiveAt(now))
             {
@@ -80,34 +80,34 @@ internal sealed class CacheTable
     }
 
     /// <summary>
-    /// Records that writes up to a stamp were missed. Any message can cause this, so the scan is deferred to <see cref="Forget"/>.
+    /// Records that writes up to a stamp were missed. Any message can cause this, so the scan is deferred to <see cref="ExpireStale"/>.
     /// </summary>
-    public void Doubt(long stamp)
+    public void MarkStaleUpTo(long stamp)
     {
         if (stamp >= EarliestStamp)
-            _doubtedUpTo = Math.Max(_doubtedUpTo, stamp);
+            _staleUpTo = Math.Max(_staleUpTo, stamp);
     }
 
     /// <summary>
     /// Marks the values that newly missed writes may have changed, and spreads their expiration evenly over <paramref name="within"/>.
     /// </summary>
     /// <returns>The number of values marked.</returns>
-    public int Forget(TimeSpan now, TimeSpan within)
+    public int ExpireStale(TimeSpan now, TimeSpan within)
     {
         const double GoldenRatio = 0.6180339887498949;
-        if (_doubtedUpTo < 0)
+        if (_staleUpTo < 0)
             return 0;
         var count = 0;
-        for (var entry = _line.First; entry is not null; entry = entry.Next)
+        for (var entry = _values.First; entry is not null; entry = entry.Next)
         {
-            if (entry.IsDoubted || entry.Version.Stamp > _doubtedUpTo)
+            if (entry.MayBeStale || entry.Version.Stamp > _staleUpTo)
                 continue;
             var end = now + (within * (++count * GoldenRatio % 1));
-            (entry.IsDoubted, entry.EndsAt) = (true, end < entry.EndsAt ? end : entry.EndsAt);
+            (entry.MayBeStale, entry.ExpiresAt) = (true, end < entry.ExpiresAt ? end : entry.ExpiresAt);
         }
 
         ValidValues -= count;
-        (EarliestStamp, _doubtedUpTo) = (_doubtedUpTo + 1, -1);
+        (EarliestStamp, _staleUpTo) = (_staleUpTo + 1, -1);
         return count;
     }
 
@@ -116,8 +116,8 @@ internal sealed class CacheTable
     {
         while (_tombstones.First is { } tombstone && tombstone.Version.Stamp < keptFrom)
             Drop(tombstone);
-        _nextSwept ??= _line.First;
-        for (var left = Math.Max(LeastSwept, Values / BeatsPerSweep); left > 0 && _nextSwept is { } entry; left--)
+        _nextSwept ??= _values.First;
+        for (var left = Math.Max(MinSweptPerTick, ValueCount / TicksPerSweep); left > 0 && _nextSwept is { } entry; left--)
         {
             _nextSwept = entry.Next;
             if (entry.IsLiveAt(now))
@@ -132,8 +132,8 @@ internal sealed class CacheTable
     /// <summary>Returns the keys that have a value, in eviction order.</summary>
     public Queue<byte[]> Keys()
     {
-        var keys = new Queue<byte[]>(Values);
-        for (var entry = _line.First; entry is not null; entry = entry.Next)
+        var keys = new Queue<byte[]>(ValueCount);
+        for (var entry = _values.First; entry is not null; entry = entry.Next)
             keys.Enqueue(entry.Key);
         return keys;
     }
@@ -144,7 +144,7 @@ internal sealed class CacheTable
     /// <summary>Drops the values that match a condition, without leaving tombstones.</summary>
     public void DropAll(Predicate<CacheEntry> matches)
     {
-        for (CacheEntry? entry = _line.First, next; entry is not null; entry = next)
+        for (CacheEntry? entry = _values.First, next; entry is not null; entry = next)
         {
             next = entry.Next;
             if (matches(entry))
@@ -156,13 +156,13 @@ internal sealed class CacheTable
     {
         Unlink(entry);
         _entries.TryRemove(entry.Key, out _);
-        _dropped(entry.Version);
+        _onDropped(entry.Version);
     }
 
     private void Link(CacheEntry entry)
     {
         QueueOf(entry).Add(entry);
-        Count(entry, 1);
+        UpdateTotals(entry, 1);
     }
 
     private void Unlink(CacheEntry entry)
@@ -170,16 +170,16 @@ internal sealed class CacheTable
         if (_nextSwept == entry)
             _nextSwept = entry.Next;
         QueueOf(entry).Remove(entry);
-        Count(entry, -1);
+        UpdateTotals(entry, -1);
     }
 
-    private ref Chain<CacheEntry> QueueOf(CacheEntry entry) => ref entry.Value is null ? ref _tombstones : ref _line;
+    private ref Chain<CacheEntry> QueueOf(CacheEntry entry) => ref entry.Value is null ? ref _tombstones : ref _values;
 
-    private void Count(CacheEntry entry, int sign)
+    private void UpdateTotals(CacheEntry entry, int sign)
     {
         _tombstoneBytes += entry.Value is null ? sign * entry.Bytes : 0;
         Bytes += sign * entry.Bytes;
-        Values += entry.Value is null ? 0 : sign;
-        ValidValues += entry.Value is null || entry.IsDoubted ? 0 : sign;
+        ValueCount += entry.Value is null ? 0 : sign;
+        ValidValues += entry.Value is null || entry.MayBeStale ? 0 : sign;
     }
 }

@@ -24,7 +24,7 @@ internal static class CacheWire
             output.Reserve(message.Writes.Sum(static record => record.Bytes));
             output.Id(message.From);
             output.Number(message.Clock);
-            output.Number(message.Values);
+            output.Number(message.ValueCount);
             output.Flag(message.WantsReceipt);
 
             // A node that cannot read invalidations sees these writes as lost, so it treats the entries that they may cover as stale.
@@ -32,11 +32,11 @@ internal static class CacheWire
             output.Mark(hasInvalidations ? message.After : message.Lost);
             output.Mark(hasInvalidations ? message.After : message.Before);
             output.Mark(message.After);
-            output.List(message.Writers, static (ref o, news) =>
+            output.List(message.Writers, static (ref o, status) =>
             {
-                o.Id(news.Id);
-                o.Mark(news.Known);
-                o.Flag(news.IsHeard);
+                o.Id(status.Id);
+                o.Mark(status.Known);
+                o.Flag(status.IsReceiving);
             });
             output.List(message.Writes, static (ref o, record) => o.Record(record));
             output.List(message.Renewals, static (ref o, renewal) =>
@@ -88,21 +88,21 @@ internal static class CacheWire
     /// <param name="bytes">The received bytes.</param>
     /// <param name="values">The codec of the values. A record is read without its value if the codec rejects that value, or is null.</param>
     /// <param name="message">The message.</param>
-    /// <param name="refused">The number of records that were read without their value for that reason.</param>
-    public static bool TryDecode(ReadOnlySpan<byte> bytes, ValueCodec? values, [NotNullWhen(true)] out CacheMessage? message, out int refused)
+    /// <param name="rejectedValues">The number of records that were read without their value for that reason.</param>
+    public static bool TryDecode(ReadOnlySpan<byte> bytes, ValueCodec? values, [NotNullWhen(true)] out CacheMessage? message, out int rejectedValues)
     {
         var input = new Input(bytes, values);
         message = new CacheMessage
         {
             From = input.Id(),
             Clock = input.Clock(),
-            Values = (int)input.Number(int.MaxValue),
+            ValueCount = (int)input.Number(int.MaxValue),
             WantsReceipt = input.Flag(),
             Lost = input.Mark(),
             Before = input.Mark(),
             After = input.Mark(),
         };
-        input.List(message.Writers, static (ref i) => new WriterNews(i.Id(), i.Mark(), i.Flag()), WriterSet.MaxWriters);
+        input.List(message.Writers, static (ref i) => new WriterStatus(i.Id(), i.Mark(), i.Flag()), WriterSet.MaxWriters);
         input.List(message.Writes, static (ref i) => i.Record());
         input.List(message.Renewals, static (ref i) => new CacheRenewal(i.Key(), i.Version()));
         input.List(message.Questions, static (ref i) => new CacheQuestion(i.Number(), i.Key(), i.Stamp()));
@@ -116,8 +116,8 @@ internal static class CacheWire
 
         if (!input.IsAtEnd)
             ReadExtension(ref input, message);
-        refused = input.Refused;
-        if (input.IsBad || message.Lost.Number > message.Before.Number || message.Before.Number > message.After.Number)
+        rejectedValues = input.RejectedValues;
+        if (input.HasFailed || message.Lost.Number > message.Before.Number || message.Before.Number > message.After.Number)
             message = null;
         return message is not null;
     }
@@ -234,15 +234,15 @@ internal static class CacheWire
         private PostcardReader _reader = new(bytes);
         private long _clock;
 
-        public bool IsBad { get; private set; }
+        public bool HasFailed { get; private set; }
 
         public readonly bool IsAtEnd => _reader.IsAtEnd;
 
-        public int Refused { get; private set; }
+        public int RejectedValues { get; private set; }
 
         public ulong Id() => Check(_reader.TryReadRaw(sizeof(ulong), out var id)) ? BinaryPrimitives.ReadUInt64LittleEndian(id) : 0;
 
-        public long Number(long max = CacheClock.Latest) => Check(_reader.TryReadUInt64(out var number) && number <= (ulong)max) ? (long)number : 0;
+        public long Number(long max = CacheClock.MaxStamp) => Check(_reader.TryReadUInt64(out var number) && number <= (ulong)max) ? (long)number : 0;
 
         public bool Flag() => Check(_reader.TryReadBool(out var flag)) && flag;
 
@@ -258,23 +258,23 @@ internal static class CacheWire
 
         public CacheRecord Record(bool isChunk = false)
         {
-            var bare = new CacheRecord(Key(), Version());
+            var withoutValue = new CacheRecord(Key(), Version());
             if (!Flag() || !Check(_reader.TryReadBytes(CacheSettings.MaxValueBytes, out var value)))
-                return bare;
+                return withoutValue;
             var (lifetime, sliding, idle) = (Time(), Time(), Time());
             if (values is not null && (isChunk || values.CanDecode(value)))
-                return bare with { Value = value.ToArray(), Lifetime = lifetime, Sliding = sliding, Idle = idle };
-            Refused++;
-            return bare;
+                return withoutValue with { Value = value.ToArray(), Lifetime = lifetime, Sliding = sliding, Idle = idle };
+            RejectedValues++;
+            return withoutValue;
         }
 
         public void List<T>(List<T> items, ItemReader<T> read, int max = MaxItems)
         {
-            for (var left = Number(max); left > 0 && !IsBad; left--)
+            for (var left = Number(max); left > 0 && !HasFailed; left--)
                 items.Add(read(ref this));
         }
 
-        public bool Check(bool isGood) => !(IsBad |= !isGood);
+        public bool Check(bool isValid) => !(HasFailed |= !isValid);
 
         private TimeSpan Time() => TimeSpan.FromTicks(Number(CacheSettings.Forever.Ticks));
     }

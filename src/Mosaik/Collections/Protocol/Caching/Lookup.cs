@@ -4,8 +4,8 @@ namespace Mosaik.Collections.Protocol.Caching;
 /// <param name="id">The id that answers refer to.</param>
 /// <param name="key">The key.</param>
 /// <param name="claim">The stamp of this node's request to compute the value if no node has it, or 0 for a plain read.</param>
-/// <param name="beat">The timer tick at which the lookup started.</param>
-internal sealed class Lookup(long id, byte[] key, long claim, long beat)
+/// <param name="tick">The timer tick at which the lookup started.</param>
+internal sealed class Lookup(long id, byte[] key, long claim, long tick)
 {
     public long Id => id;
 
@@ -13,7 +13,7 @@ internal sealed class Lookup(long id, byte[] key, long claim, long beat)
 
     public long Claim => claim;
 
-    public long BeganAt { get; } = beat;
+    public long StartedAt { get; } = tick;
 
     public LookupState State { get; set; }
 
@@ -21,7 +21,7 @@ internal sealed class Lookup(long id, byte[] key, long claim, long beat)
     public CacheEntry? Entry { get; set; }
 
     /// <summary>The stamp at which the value factory started. The value gets this stamp, so that later writes win.</summary>
-    public long MakingSince { get; set; }
+    public long ComputingSince { get; set; }
 
     /// <summary>The members that replied that they neither have the value nor will compute it.</summary>
     public List<ulong> Declined { get; } = [];
@@ -30,7 +30,7 @@ internal sealed class Lookup(long id, byte[] key, long claim, long beat)
     public List<ulong> Busy { get; } = [];
 
     /// <summary>The timer tick at which this round started.</summary>
-    public long RoundAt { get; set; } = beat;
+    public long RoundStartedAt { get; set; } = tick;
 
     /// <summary>Whether the question waits to be sent.</summary>
     public bool IsDue { get; set; }
@@ -49,8 +49,8 @@ internal enum LookupState
     Missing,
 
     /// <summary>No node has a value, and this node computes it.</summary>
-    Making,
+    Computing,
 
     /// <summary>The key was written during the computation, so the result may be stale and is not cached.</summary>
-    Overtaken,
+    Superseded,
 }

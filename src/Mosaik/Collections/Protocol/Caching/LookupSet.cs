@@ -14,7 +14,7 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
     private long _lastId;
 
     /// <summary>The lookups that have left <see cref="LookupState.Asking"/>. The driver drains this queue.</summary>
-    public Queue<Lookup> Decided { get; } = [];
+    public Queue<Lookup> Completed { get; } = [];
 
     /// <summary>
     /// Whether this node has connected to the members that it expects. Until then, a lookup cannot conclude that no node has the value.
@@ -26,23 +26,23 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
     public bool HasDue => _due.Count > 0;
 
     /// <summary>Starts a lookup, or returns the pending lookup for the key.</summary>
-    public Lookup Begin(byte[] key, bool makes, long beat, TimeSpan now)
+    public Lookup Start(byte[] key, bool hasFactory, long tick, TimeSpan now)
     {
-        var table = makes ? _claims : _reads;
+        var table = hasFactory ? _claims : _reads;
         if (table.TryGetValue(key, out var lookup))
             return lookup;
-        lookup = new Lookup(++_lastId, key, makes ? clock.Next(now) : 0, beat);
+        lookup = new Lookup(++_lastId, key, hasFactory ? clock.Next(now) : 0, tick);
         table.Add(key, lookup);
         _asking.Add(lookup.Id, lookup);
         if (_asking.Count > CacheSettings.MaxPending)
-            Conclude(lookup, now);
-        else if (!TryConclude(lookup, now))
-            Ask(lookup);
+            CompleteAsMiss(lookup, now);
+        else if (!TryCompleteAsMiss(lookup, now))
+            QueueQuestion(lookup);
         return lookup;
     }
 
     /// <summary>Removes a lookup that has finished or has no more waiters.</summary>
-    public void End(Lookup lookup)
+    public void Remove(Lookup lookup)
     {
         _asking.Remove(lookup.Id);
         var table = lookup.Claim == 0 ? _reads : _claims;
@@ -51,21 +51,21 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
     }
 
     /// <summary>Whether this node's claim on a key has priority over another node's claim.</summary>
-    public bool ComesFirst(byte[] key, long claim, ulong claimant) =>
+    public bool HasPriority(byte[] key, long claim, ulong claimant) =>
         claim != 0 && _claims.TryGetValue(key, out var own)
-        && (own.State == LookupState.Making || (own.Claim != claim ? own.Claim < claim : self < claimant));
+        && (own.State == LookupState.Computing || (own.Claim != claim ? own.Claim < claim : self < claimant));
 
     /// <summary>Completes or supersedes the lookups for the key of a new entry.</summary>
     public void OnEntry(CacheEntry entry, TimeSpan now)
     {
         if (_reads.Count > 0 && _reads.TryGetValue(entry.Key, out var read) && entry.IsLiveAt(now))
-            Find(read, entry);
+            CompleteWithEntry(read, entry);
         if (_claims.Count == 0 || !_claims.TryGetValue(entry.Key, out var claim))
             return;
-        if (claim.State == LookupState.Making)
-            Overtake(claim, entry.Version.Stamp);
+        if (claim.State == LookupState.Computing)
+            Supersede(claim, entry.Version.Stamp);
         else if (entry.IsLiveAt(now))
-            Find(claim, entry);
+            CompleteWithEntry(claim, entry);
     }
 
     /// <summary>Supersedes the computations that missed writes up to <paramref name="stamp"/> may affect, whatever their keys.</summary>
@@ -73,8 +73,8 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
     {
         foreach (var claim in _claims.Values)
         {
-            if (claim.State == LookupState.Making)
-                Overtake(claim, stamp);
+            if (claim.State == LookupState.Computing)
+                Supersede(claim, stamp);
         }
     }
 
@@ -83,38 +83,38 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
     {
         if (!_asking.TryGetValue(id, out var lookup) || lookup.Declined.Contains(from))
             return;
-        var said = isBusy && lookup.Claim != 0 ? lookup.Busy : lookup.Declined;
-        if (!said.Contains(from) && said.Count < WriterSet.MaxWriters)
-            said.Add(from);
-        TryConclude(lookup, now);
+        var responders = isBusy && lookup.Claim != 0 ? lookup.Busy : lookup.Declined;
+        if (!responders.Contains(from) && responders.Count < WriterSet.MaxWriters)
+            responders.Add(from);
+        TryCompleteAsMiss(lookup, now);
     }
 
     /// <summary>
     /// Re-evaluates all lookups after a membership change: the remaining members may all have answered, and new members have not received
     /// the questions.
     /// </summary>
-    public void Review(TimeSpan now)
+    public void OnMembersChanged(TimeSpan now)
     {
         foreach (var lookup in _asking.Values)
         {
-            if (!TryConclude(lookup, now))
-                Ask(lookup);
+            if (!TryCompleteAsMiss(lookup, now))
+                QueueQuestion(lookup);
         }
     }
 
     /// <summary>Resends questions, and times out unresponsive members and remote value factories.</summary>
-    public void OnBeat(long beat, TimeSpan now)
+    public void OnTick(long tick, TimeSpan now)
     {
         foreach (var lookup in _asking.Values)
         {
             if (!IsSettled)
-                lookup.RoundAt = beat;
-            else if (beat - lookup.RoundAt > settings.AnswerBeats)
-                EndRound(lookup, beat);
-            if (lookup.Busy.Count > 0 && beat - lookup.BeganAt > settings.MakeBeats)
-                Conclude(lookup, now);
-            else if (!TryConclude(lookup, now) && beat - lookup.BeganAt > 1)
-                Ask(lookup);
+                lookup.RoundStartedAt = tick;
+            else if (tick - lookup.RoundStartedAt > settings.ResponseTicks)
+                EndRound(lookup, tick);
+            if (lookup.Busy.Count > 0 && tick - lookup.StartedAt > settings.FactoryTicks)
+                CompleteAsMiss(lookup, now);
+            else if (!TryCompleteAsMiss(lookup, now) && tick - lookup.StartedAt > 1)
+                QueueQuestion(lookup);
         }
     }
 
@@ -131,19 +131,19 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
         }
     }
 
-    private void EndRound(Lookup lookup, long beat)
+    private void EndRound(Lookup lookup, long tick)
     {
         foreach (var writer in writers.All)
         {
             if (writer.IsMember && !lookup.Declined.Contains(writer.Id) && !lookup.Busy.Contains(writer.Id))
-                writer.SuspectIfStalled(beat, settings.AnswerBeats);
+                writer.SuspectIfStalled(tick, settings.ResponseTicks);
         }
 
         lookup.Busy.Clear();
-        lookup.RoundAt = beat;
+        lookup.RoundStartedAt = tick;
     }
 
-    private void Ask(Lookup lookup)
+    private void QueueQuestion(Lookup lookup)
     {
         if (lookup.IsDue || _due.Count >= CacheSettings.MaxPending)
             return;
@@ -151,42 +151,42 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
         _due.Enqueue(lookup);
     }
 
-    private bool TryConclude(Lookup lookup, TimeSpan now)
+    private bool TryCompleteAsMiss(Lookup lookup, TimeSpan now)
     {
         if (!IsSettled || writers.All.Any(w => w.IsMember && !lookup.Declined.Contains(w.Id)))
             return false;
-        Conclude(lookup, now);
+        CompleteAsMiss(lookup, now);
         return true;
     }
 
-    private void Conclude(Lookup lookup, TimeSpan now)
+    private void CompleteAsMiss(Lookup lookup, TimeSpan now)
     {
         if (lookup.Claim == 0)
         {
             lookup.State = LookupState.Missing;
-            End(lookup);
+            Remove(lookup);
         }
         else
         {
-            (lookup.State, lookup.MakingSince) = (LookupState.Making, clock.Next(now));
+            (lookup.State, lookup.ComputingSince) = (LookupState.Computing, clock.Next(now));
             _asking.Remove(lookup.Id);
         }
 
-        Decided.Enqueue(lookup);
+        Completed.Enqueue(lookup);
     }
 
-    private void Find(Lookup lookup, CacheEntry entry)
+    private void CompleteWithEntry(Lookup lookup, CacheEntry entry)
     {
         (lookup.State, lookup.Entry) = (LookupState.Found, entry);
-        End(lookup);
-        Decided.Enqueue(lookup);
+        Remove(lookup);
+        Completed.Enqueue(lookup);
     }
 
-    private void Overtake(Lookup making, long stamp)
+    private void Supersede(Lookup lookup, long stamp)
     {
-        if (stamp < making.MakingSince)
+        if (stamp < lookup.ComputingSince)
             return;
-        making.State = LookupState.Overtaken;
-        End(making); // later callers must not receive the possibly stale value
+        lookup.State = LookupState.Superseded;
+        Remove(lookup); // later callers must not receive the possibly stale value
     }
 }

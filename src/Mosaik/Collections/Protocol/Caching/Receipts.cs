@@ -4,14 +4,14 @@ namespace Mosaik.Collections.Protocol.Caching;
 internal sealed class Receipts(CacheSettings settings, WriterSet writers)
 {
     private readonly Queue<(long Number, long Tick)> _waits = [];
-    private long _wanted;
+    private long _lastAwaited;
 
     /// <summary>The number of writes that all members have acknowledged. Members that have timed out are not waited for.</summary>
     public long Delivered { get; private set; }
 
-    public bool AreAwaited => Delivered < _wanted;
+    public bool AreAwaited => Delivered < _lastAwaited;
 
-    public void Await(long number) => _wanted = number;
+    public void Await(long number) => _lastAwaited = number;
 
     /// <summary>Returns a former member that may still be running and has not acknowledged a write, or null if there is none.</summary>
     public Writer? FindUnconfirmed(long number)
@@ -28,28 +28,28 @@ internal sealed class Receipts(CacheSettings settings, WriterSet writers)
     /// <summary>Recomputes <see cref="Delivered"/> from the members' acknowledgements.</summary>
     public void Advance()
     {
-        var least = _wanted;
+        var lowest = _lastAwaited;
         for (var i = 0; i < writers.All.Count; i++)
         {
             if (writers.All[i] is { IsMember: true } member)
-                least = Math.Min(least, member.Confirmed);
+                lowest = Math.Min(lowest, member.Confirmed);
         }
 
-        Delivered = Math.Max(Delivered, least);
+        Delivered = Math.Max(Delivered, lowest);
     }
 
     /// <summary>Suspects the members that have delayed a write for too long without making progress.</summary>
-    public void OnBeat(long beat)
+    public void OnTick(long tick)
     {
         if (AreAwaited)
-            _waits.Enqueue((_wanted, beat));
-        while (_waits.TryPeek(out var wait) && beat - wait.Tick >= settings.AnswerBeats)
+            _waits.Enqueue((_lastAwaited, tick));
+        while (_waits.TryPeek(out var wait) && tick - wait.Tick >= settings.ResponseTicks)
         {
             _waits.Dequeue();
             foreach (var writer in writers.All)
             {
                 if (writer.IsMember && writer.Confirmed < wait.Number && Delivered < wait.Number)
-                    writer.SuspectIfStalled(beat, settings.AnswerBeats);
+                    writer.SuspectIfStalled(tick, settings.ResponseTicks);
             }
         }
     }

@@ -47,10 +47,10 @@ internal sealed class Transfers(CacheSettings settings, CacheTable table, Writer
     }
 
     /// <summary>Adds the next chunk to a message, or gives up on a value that is no longer valid. <see cref="HasDue"/> must be true.</summary>
-    public void AddChunk(CacheMessage message, long beat, TimeSpan now)
+    public void AddChunk(CacheMessage message, long tick, TimeSpan now)
     {
         var transfer = _queue.Peek();
-        if (table.Find(transfer.Key) is { } entry && entry.Version == transfer.Version && table.IsSound(entry, now) && transfer.To?.IsMember != false)
+        if (table.Find(transfer.Key) is { } entry && entry.Version == transfer.Version && table.CanServe(entry, now) && transfer.To?.IsMember != false)
         {
             var length = Math.Min(settings.ChunkBytes, transfer.Length - _offset);
             message.Chunk = new CacheChunk(CacheRecord.Of(entry, now) with { Value = entry.Value![_offset..(_offset + length)] }, _offset, transfer.Length); // CanServe implies a value
@@ -65,7 +65,7 @@ internal sealed class Transfers(CacheSettings settings, CacheTable table, Writer
         if (_offset == transfer.Length && transfer is { Question: not 0, To: { } asker } && message.Chunk is not null)
             message.Answers.Add(new CacheAnswer(asker.Id, transfer.Question, IsBusy: false, null));
         message.WantsReceipt = true;
-        _inFlight.Enqueue((transfer.To, message.Clock, beat));
+        _inFlight.Enqueue((transfer.To, message.Clock, tick));
     }
 
     /// <summary>Opens the window for acknowledged chunks, and moves on to the next value.</summary>
@@ -84,12 +84,12 @@ internal sealed class Transfers(CacheSettings settings, CacheTable table, Writer
     }
 
     /// <summary>Suspects the members that have stopped acknowledging chunks.</summary>
-    public void OnBeat(long beat)
+    public void OnTick(long tick)
     {
-        if (!_inFlight.TryPeek(out var chunk) || beat - chunk.Tick <= settings.AnswerBeats)
+        if (!_inFlight.TryPeek(out var chunk) || tick - chunk.Tick <= settings.ResponseTicks)
             return;
         foreach (var writer in Lagging(chunk.To, chunk.Clock))
-            writer.SuspectIfStalled(beat, settings.AnswerBeats);
+            writer.SuspectIfStalled(tick, settings.ResponseTicks);
     }
 
     private IEnumerable<Writer> Lagging(Writer? to, long clock) =>

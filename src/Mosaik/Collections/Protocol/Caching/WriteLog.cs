@@ -29,7 +29,7 @@ internal sealed class WriteLog(int maxWrites)
     public WriteMark Sent { get; private set; }
 
     /// <summary>The last write that was ever sent.</summary>
-    public long Furthest { get; private set; }
+    public long HighestSent { get; private set; }
 
     public bool HasUnsent => Sent.Number < Written.Number;
 
@@ -48,7 +48,7 @@ internal sealed class WriteLog(int maxWrites)
             Resize(_ring.Length * 2);
         Written = new WriteMark(version.Number, clock);
         At(version.Number) = new Item(key, version.Stamp, clock, match, isAwaited);
-        Count(At(version.Number), 1);
+        UpdateTotals(At(version.Number), 1);
         Trim();
     }
 
@@ -66,7 +66,7 @@ internal sealed class WriteLog(int maxWrites)
     public (byte[] Key, long Stamp, long Number) Take()
     {
         Sent = MarkOf(Sent.Number + 1);
-        Furthest = Math.Max(Furthest, Sent.Number);
+        HighestSent = Math.Max(HighestSent, Sent.Number);
         var item = At(Sent.Number);
         return (item.Key, item.Stamp, Sent.Number);
     }
@@ -84,7 +84,7 @@ internal sealed class WriteLog(int maxWrites)
         while (Written.Number - Lost.Number > maxWrites + _awaitedWrites)
         {
             Lost = MarkOf(Lost.Number + 1);
-            Count(At(Lost.Number), -1);
+            UpdateTotals(At(Lost.Number), -1);
             At(Lost.Number) = default;
         }
 
@@ -108,11 +108,11 @@ internal sealed class WriteLog(int maxWrites)
 
     private void Replace(long number, Item item)
     {
-        Count(At(number), -1);
-        Count(At(number) = item, 1);
+        UpdateTotals(At(number), -1);
+        UpdateTotals(At(number) = item, 1);
     }
 
-    private void Count(Item item, int sign)
+    private void UpdateTotals(Item item, int sign)
     {
         var bytes = item.Key.Length > CacheInvalidation.MaxShortKeyBytes ? sign * item.Key.Length : 0;
         _longKeyBytes += bytes;

@@ -28,32 +28,32 @@ internal sealed class Writer(ulong id)
     public int ReconnectingFor { get; set; }
 
     /// <summary>Whether the next broadcast requests the writes after <see cref="Known"/>.</summary>
-    public bool OwesWrites { get; set; }
+    public bool NeedsResendRequest { get; set; }
 
     /// <summary>Whether a resend was already requested in this timer tick.</summary>
-    public bool WasAsked { get; set; }
+    public bool WasResendRequested { get; set; }
 
     /// <summary>The timer tick of the writer's last message, or null if it has timed out or disconnected.</summary>
-    public long? HeardAt { get; set; }
+    public long? LastReceivedAt { get; set; }
 
     /// <summary>Whether the writer reports that it receives this node's messages.</summary>
-    public bool HearsUs { get; set; }
+    public bool ReceivesFromUs { get; set; }
 
     /// <summary>How many of this node's writes the writer has acknowledged.</summary>
     public long Confirmed { get; set; }
 
     /// <summary>The number of valid values that the writer has.</summary>
-    public int Values { get; set; }
+    public int ValueCount { get; set; }
 
     public bool WasMember { get; set; }
 
     /// <summary>Whether messages flow in both directions, so that calls wait for this writer.</summary>
-    public bool IsMember => HeardAt is not null && HearsUs;
+    public bool IsMember => LastReceivedAt is not null && ReceivesFromUs;
 
     /// <summary>
     /// Whether this node has considered copying the writer's values since the writer appeared or returned from a long silence.
     /// </summary>
-    public bool IsCompared { get; set; }
+    public bool IsRefillChecked { get; set; }
 
     /// <summary>Whether the writer is known to have closed, so that it serves no stale values.</summary>
     public bool HasLeft { get; set; }
@@ -88,9 +88,9 @@ internal sealed class Writer(ulong id)
     public bool IsTransferring { get; set; }
 
     /// <summary>Stops waiting for the writer until its next message, unless it has made progress within the timeout.</summary>
-    public void SuspectIfStalled(long beat, int timeoutBeats)
+    public void SuspectIfStalled(long tick, int timeoutTicks)
     {
-        if (beat - ProgressAt > timeoutBeats)
-            HeardAt = null;
+        if (tick - ProgressAt > timeoutTicks)
+            LastReceivedAt = null;
     }
 }

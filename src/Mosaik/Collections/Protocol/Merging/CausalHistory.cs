@@ -54,11 +54,11 @@ internal sealed class CausalHistory(TermHistory terms)
         terms.Towards(entry) is var other && LastMarker <= terms.LastShared(other)?.Index.Value ? With(other) : new(other);
 
     /// <summary>The terms of the log that have entries after an index.</summary>
-    public VersionVector After(LogIndex index, UniqueId? lineage) => new(Ends(lineage).Where(end => end.Index > index.Value));
+    public VersionVector After(LogIndex index, UniqueId? lineage) => new(TermEnds(lineage).Where(end => end.Index > index.Value));
 
     /// <summary>The index of the last entry of the log that a vector contains, or 0.</summary>
     public ulong LastIn(VersionVector vector, UniqueId? lineage) =>
-        Ends(lineage).Select(end => Math.Min(end.Index, vector[end.Term])).DefaultIfEmpty().Max();
+        TermEnds(lineage).Select(end => Math.Min(end.Index, vector[end.Term])).DefaultIfEmpty().Max();
 
     public ReadOnlyMemory<byte> Encode()
     {
@@ -73,6 +73,6 @@ internal sealed class CausalHistory(TermHistory terms)
 
     private CausalHistory With(TermHistory other) => new(other) { Merged = Merged, Claimed = Claimed, LastMarker = LastMarker };
 
-    private IEnumerable<EntryId> Ends(UniqueId? lineage) =>
+    private IEnumerable<EntryId> TermEnds(UniqueId? lineage) =>
         terms.All.Select(end => EntryId.Of(end.Term, end.Index.Value, lineage)).Where(static end => end.Term != 0);
 }

@@ -14,7 +14,7 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
 
     /// <summary>Longer than the failure detector needs, so the fork point lies within this time before a bond is lost.</summary>
     private static readonly TimeSpan DetectionTime = TimeSpan.FromSeconds(15);
-    private static readonly TimeSpan LongestPartition = TimeSpan.FromDays(7);
+    private static readonly TimeSpan MaxPartitionDuration = TimeSpan.FromDays(7);
     private static readonly TimeSpan GracePeriod = TimeSpan.FromMinutes(1);
 
     private List<Checkpoint> _all = [new(CollectionState.Empty, TimeSpan.MinValue)];
@@ -23,7 +23,7 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
     /// <summary>Takes a checkpoint if one is due, and saves the entries of pinned checkpoints before the log is compacted.</summary>
     public void Advance(CollectionState state, long bytes, ILogStore log, LogIndex pruned, TimeSpan now)
     {
-        if (_all is not [.., { Saved: null } newest] || newest.Index < pruned.Value
+        if (_all is not [.., { SavedEntries: null } newest] || newest.Index < pruned.Value
             || state.Revision - newest.Index > (ulong)(options.RetainedWrites / PerLog) || bytes - _bytesAtNewest > options.RetainedBytes / PerLog)
         {
             _all.Add(new Checkpoint(state, now));
@@ -31,20 +31,20 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
         }
 
         for (var i = 0; i < _all.Count && _all[i].Index < pruned.Value; i++)
-            _all[i].Saved ??= _all[i].PinnedUntil > now ? Entries(_all[i].Index, state.Revision, log) : [];
+            _all[i].SavedEntries ??= _all[i].PinnedUntil > now ? Entries(_all[i].Index, state.Revision, log) : [];
         Expire(now);
     }
 
     /// <summary>Releases the checkpoints before the log whose pins have expired. Above the limit, those that expire first are released too.</summary>
     public void Expire(TimeSpan now)
     {
-        for (var i = 0; i < _all.Count && _all[i].Saved is not null; i++)
+        for (var i = 0; i < _all.Count && _all[i].SavedEntries is not null; i++)
         {
             if (_all[i].PinnedUntil <= now)
                 _all.RemoveAt(i--);
         }
 
-        while (_all.Count > MaxBeforeLog && _all[MaxBeforeLog].Saved is not null)
+        while (_all.Count > MaxBeforeLog && _all[MaxBeforeLog].SavedEntries is not null)
             _all.Remove(_all.Take(MaxBeforeLog + 1).MinBy(static c => c.PinnedUntil)!); // the list is not empty
     }
 
@@ -54,13 +54,13 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
     /// <summary>Pins a checkpoint for a member that may now be on another side of a partition.</summary>
     public void OnUnreachable(PeerId peer, TimeSpan now)
     {
-        Repin(peer, now + LongestPartition);
-        var before = _all.FindLast(c => c.Saved is null && c.TakenAt <= now - DetectionTime) ?? _all.Find(static c => c.Saved is null);
-        before?.Pin(peer, now + LongestPartition);
+        Repin(peer, now + MaxPartitionDuration);
+        var before = _all.FindLast(c => c.SavedEntries is null && c.TakenAt <= now - DetectionTime) ?? _all.Find(static c => c.SavedEntries is null);
+        before?.Pin(peer, now + MaxPartitionDuration);
 
         // A snapshot has recently replaced the log, and the member may have forked from the old log.
-        if (_all.FindLast(static c => c.Saved is not null) is { } earlier && !(before?.TakenAt <= now - GracePeriod))
-            earlier.Pin(peer, now + LongestPartition);
+        if (_all.FindLast(static c => c.SavedEntries is not null) is { } earlier && !(before?.TakenAt <= now - GracePeriod))
+            earlier.Pin(peer, now + MaxPartitionDuration);
     }
 
     /// <summary>Releases the pins of a member after a grace period, in which the merge takes place.</summary>
@@ -78,7 +78,7 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
         foreach (var checkpoint in _all.Where(c => c.PinnedUntil > now))
         {
             // A checkpoint that can be replayed from the previous one passes its pins to that one.
-            if (kept is [.., { Saved: { } saved } earlier] && earlier.Index + (ulong)saved.Count >= shared)
+            if (kept is [.., { SavedEntries: { } saved } earlier] && earlier.Index + (ulong)saved.Count >= shared)
             {
                 foreach (var (peer, until) in checkpoint.Pins.Where(k => !(earlier.Pins.TryGetValue(k.Key, out var own) && own > k.Value)))
                     earlier.Pin(peer, until);
@@ -86,7 +86,7 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
             }
 
             var entries = Entries(checkpoint.Index, shared, log, options.RetainedBytes);
-            checkpoint.Saved = checkpoint.Index + (ulong)entries.Count == shared ? [.. entries, .. following] : entries;
+            checkpoint.SavedEntries = checkpoint.Index + (ulong)entries.Count == shared ? [.. entries, .. following] : entries;
             kept.Add(checkpoint);
         }
 
@@ -100,8 +100,8 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
     /// </summary>
     public void Inherit(CollectionState state, LogSuffix following, PeerId self, TimeSpan now)
     {
-        _all = [new(state, TimeSpan.MinValue) { Saved = following.Entries }];
-        _all[0].Pin(self, now + LongestPartition);
+        _all = [new(state, TimeSpan.MinValue) { SavedEntries = following.Entries }];
+        _all[0].Pin(self, now + MaxPartitionDuration);
     }
 
     /// <summary>Returns the states that are pinned for any member except <paramref name="peer"/>, oldest first.</summary>
@@ -134,7 +134,7 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
             return entry;
         foreach (var checkpoint in _all)
         {
-            if (checkpoint.Saved is { } saved && index > checkpoint.Index && index - checkpoint.Index <= (ulong)saved.Count)
+            if (checkpoint.SavedEntries is { } saved && index > checkpoint.Index && index - checkpoint.Index <= (ulong)saved.Count)
                 return saved[(int)(index - checkpoint.Index - 1)];
         }
 
@@ -161,7 +161,7 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
         public TimeSpan PinnedUntil { get; private set; } = TimeSpan.MinValue;
 
         /// <summary>The entries after the checkpoint; null while the log still has them.</summary>
-        public IReadOnlyList<LogEntry>? Saved { get; set; }
+        public IReadOnlyList<LogEntry>? SavedEntries { get; set; }
 
         public void Pin(PeerId peer, TimeSpan until)
         {

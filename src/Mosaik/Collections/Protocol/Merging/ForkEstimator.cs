@@ -37,7 +37,7 @@ internal sealed class ForkEstimator
     private bool _hasCommitted;
 
     /// <summary>Whether a bond is so new that its peer may still turn out to have another log.</summary>
-    public static bool IsNew(BondView bond, TimeSpan now) => now < bond.MadeAt + NewBondTime;
+    public static bool IsNew(BondView bond, TimeSpan now) => now < bond.EstablishedAt + NewBondTime;
 
     /// <summary>Reconstructs a causal history from the end of a Rust leader's log. All later entries have that leader's term.</summary>
     public static CausalHistory? HistoryOfRustLeader(ISyncHost host, CausalHistory local, LogCursor? end, LogCursor anchor) =>
@@ -120,7 +120,7 @@ internal sealed class ForkEstimator
             _firstLoss = (host.Now, host.Committed.Index);
 
         // If less than a quorum has acknowledged an entry, the other side may elect a leader without it.
-        var acknowledged = new LogIndex(Math.Min(host.AcknowledgedBy(bond).Value, _firstLoss.Committed.Value));
+        var acknowledged = new LogIndex(Math.Min(host.MatchIndexOf(bond).Value, _firstLoss.Committed.Value));
         if (acknowledged > last.Index)
             last = new LogCursor(host.Log.TermAt(acknowledged) ?? last.Term, acknowledged);
         if (last.Index > _replicatedToLost.Index)

@@ -103,7 +103,7 @@ internal sealed class History(Func<CollectionCore> createCore, PeerId self, Snap
             merge.OnLeaderLost();
         _submittedIn = host.Term;
         if (merge.Prerequisites(command.ToArray(), _state) is { Count: > 0 } commands)
-            host.Precede([.. commands]);
+            host.ProposeBefore([.. commands]);
         return true;
     }
 
@@ -131,7 +131,7 @@ internal sealed class History(Func<CollectionCore> createCore, PeerId self, Snap
         var remote = offer.CausalHistory;
         var found = ForkWith(host, remote, lineage);
         var (shared, isExact) = found is null || host.IsMixed ? Estimator.Estimate(host, CausalHistory, remote, found, bound) : (found, true);
-        var rolledBackTo = host.KeptBefore(offer.Anchor, lineage, shared)?.Index;
+        var rolledBackTo = host.LastSurvivingEntry(offer.Anchor, lineage, shared)?.Index;
         var fork = rolledBackTo ?? host.Committed.Index;
         var suffix = host.Committed.Index.IsZero && offer.Suffix?.Undo is not null ? offer.Suffix : offer.Suffix?.After(fork.Value);
         Merge? merge = null;

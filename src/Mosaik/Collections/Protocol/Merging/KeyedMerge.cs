@@ -160,7 +160,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope 
         return true;
     }
 
-    protected override void OnCommitted(AppliedEntry entry, bool mayBeOfMerge)
+    protected override void OnCommitted(AppliedEntry entry, bool mayBeFromMerge)
     {
         // An application's command that finds its result already in the state changes nothing there, but it still overwrites the preview.
         foreach (var change in !entry.IsTagged && _unguarded.Count > 0 ? Simulate(entry.Command, Preview(0)) : [])
@@ -178,7 +178,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope 
             {
                 PostponeTakeover();
             }
-            else if (mayBeOfMerge && IsStale(entry, key, change.After) && Core.CanReplace(change.After))
+            else if (mayBeFromMerge && IsStale(entry, key, change.After) && Core.CanReplace(change.After))
             {
                 // No command can compare versions, so a delayed proposal can undo a later write. The merge proposes that write again.
                 PostponeTakeover();

@@ -41,9 +41,9 @@ internal sealed record LogSuffix(ulong Fork, IReadOnlyList<LogEntry> Entries)
     /// <summary>Adds the undo commands; null if they are too large. The state at index 0 needs none, and no command clears a <c>Once</c>.</summary>
     public LogSuffix? WithUndo(CollectionCore core, Tree<StoredItem> snapshot, Tree<StoredItem> atFork)
     {
-        long room = MaxBytes - Entries.Sum(SizeOf);
-        byte[][] undo = Fork == 0 ? [] : [.. core.Transform(snapshot, atFork, MaxCount).TakeWhile(c => (room -= c.Length + Overhead) >= 0)];
-        return room < 0 || (Fork > 0 && core is OnceCore) ? null : this with { Undo = undo };
+        long remainingBytes = MaxBytes - Entries.Sum(SizeOf);
+        byte[][] undo = Fork == 0 ? [] : [.. core.Transform(snapshot, atFork, MaxCount).TakeWhile(c => (remainingBytes -= c.Length + Overhead) >= 0)];
+        return remainingBytes < 0 || (Fork > 0 && core is OnceCore) ? null : this with { Undo = undo };
     }
 
     public CollectionState StateAtFork(CollectionCore core, Tree<StoredItem> snapshot)

@@ -73,7 +73,7 @@ internal abstract class Merge(CollectionCore core, PeerId self, MergeScope scope
         var id = EntryId.Of(cursor.Term, cursor.Index.Value, scope.RemoteLineage);
         var entry = new AppliedEntry(id, command, Committed, items, MergeMarker.IsTagged(core, command), null);
         Committed = items;
-        OnCommitted(entry, mayBeOfMerge: entry.IsTagged || isLedByRust);
+        OnCommitted(entry, mayBeFromMerge: entry.IsTagged || isLedByRust);
     }
 
     /// <summary>Handles a committed marker. <paramref name="merged"/> lists all entries that the winning log has merged so far.</summary>
@@ -99,26 +99,26 @@ internal abstract class Merge(CollectionCore core, PeerId self, MergeScope scope
     }
 
     /// <summary>The commands to propose next, or none while another member is the proposer. The member's rank staggers takeovers.</summary>
-    public List<byte[]> Next(TimeSpan now, int rank)
+    public List<byte[]> NextCommands(TimeSpan now, int rank)
     {
         if (!_isClaimed)
-            return Mark(MergeMarkerKind.Claim, scope.Claim);
+            return EncodeMarker(MergeMarkerKind.Claim, scope.Claim);
         if (!IsProposer)
         {
             _takeoverAt ??= now + TakeoverTimeout + TimeSpan.FromSeconds(rank);
-            return now < _takeoverAt ? [] : Mark(MergeMarkerKind.Takeover, scope.Claim);
+            return now < _takeoverAt ? [] : EncodeMarker(MergeMarkerKind.Takeover, scope.Claim);
         }
 
         // The marker is a barrier: once it is applied, so is any part of the failed proposal that reached the log.
         if (_isInDoubt)
-            return Mark(MergeMarkerKind.Takeover, scope.Claim);
+            return EncodeMarker(MergeMarkerKind.Takeover, scope.Claim);
         if (NextBatch() is { Count: > 0 } batch)
             return batch;
         Invariant.Always(!HasWork, "a merge is done only when no change is pending");
         _hasProposedDone = true;
 
         // A member that may have missed changes must not stop other members from merging them.
-        return Mark(MergeMarkerKind.Done, Report.HasAllChanges ? scope.Missing : new());
+        return EncodeMarker(MergeMarkerKind.Done, Report.HasAllChanges ? scope.Missing : new());
     }
 
     /// <summary>Handles the outcome of the last proposal. A failed proposal may still be committed.</summary>
@@ -143,7 +143,7 @@ internal abstract class Merge(CollectionCore core, PeerId self, MergeScope scope
 
     protected abstract IEnumerable<int> FindChanges(CollectionState local, Merge? unfinished);
 
-    protected abstract void OnCommitted(AppliedEntry entry, bool mayBeOfMerge);
+    protected abstract void OnCommitted(AppliedEntry entry, bool mayBeFromMerge);
 
     /// <summary>The commands for the next pending changes, or none if all are committed.</summary>
     protected abstract List<byte[]> NextBatch();
@@ -153,5 +153,5 @@ internal abstract class Merge(CollectionCore core, PeerId self, MergeScope scope
 
     protected byte[] Announce(IReadOnlyList<KeyVersion> versions) => new MergeMarker(MergeMarkerKind.Versions, self, new()) { Versions = versions }.Encode(core);
 
-    private List<byte[]> Mark(MergeMarkerKind kind, VersionVector entries) => [new MergeMarker(kind, self, entries).Encode(core)];
+    private List<byte[]> EncodeMarker(MergeMarkerKind kind, VersionVector entries) => [new MergeMarker(kind, self, entries).Encode(core)];
 }

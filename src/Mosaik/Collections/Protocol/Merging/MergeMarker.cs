@@ -22,7 +22,7 @@ internal sealed record MergeMarker(MergeMarkerKind Kind, PeerId Member, VersionV
         var seconds = request.RequestedAt.ToUnixTimeSeconds();
         if (seconds is < 0 or > (long)MergeMarkerKind.Versions)
             return null;
-        var fields = new CommandReader(command, isCheck: true);
+        var fields = new CommandReader(command, validateOnly: true);
         _ = fields.Number();
         _ = fields.Request();
 

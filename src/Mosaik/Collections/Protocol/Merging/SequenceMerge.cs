@@ -61,9 +61,9 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId self, MergeScope
         }
     }
 
-    protected override void OnCommitted(AppliedEntry entry, bool mayBeOfMerge)
+    protected override void OnCommitted(AppliedEntry entry, bool mayBeFromMerge)
     {
-        if (!mayBeOfMerge || !(IsShared || IsProposer || _mayArriveLate) || entry.Command[0] != (byte)VecCore.Command.PushBackMany)
+        if (!mayBeFromMerge || !(IsShared || IsProposer || _mayArriveLate) || entry.Command[0] != (byte)VecCore.Command.PushBackMany)
             return;
         foreach (var element in entry.After.Range(entry.Before.Count, entry.After.Count - entry.Before.Count))
             OnAppended(element);
@@ -94,17 +94,17 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId self, MergeScope
         return batch.Count > 0 ? [MergeMarker.Tag(command)] : [];
     }
 
-    private static int FirstDifference(Tree<StoredItem> old, Tree<StoredItem> now) =>
-        TreeDifference.FirstBetween(old, now, StoredItem.AreSame) ?? now.Count;
+    private static int FirstDifference(Tree<StoredItem> old, Tree<StoredItem> current) =>
+        TreeDifference.FirstBetween(old, current, StoredItem.AreSame) ?? current.Count;
 
     /// <summary>The positions from the first difference on, and whether each holds an element that the old sequence lacks.</summary>
-    private static IEnumerable<(int Position, bool IsNew)> Tail(Tree<StoredItem> old, Tree<StoredItem> now)
+    private static IEnumerable<(int Position, bool IsNew)> Tail(Tree<StoredItem> old, Tree<StoredItem> current)
     {
-        var position = FirstDifference(old, now);
+        var position = FirstDifference(old, current);
         var known = new Dictionary<UInt128, int>();
         foreach (var element in old.Range(position, old.Count - position))
             Add(known, element);
-        foreach (var element in now.Range(position, now.Count - position))
+        foreach (var element in current.Range(position, current.Count - position))
             yield return (position++, !TryRemove(known, element));
     }
 

@@ -166,13 +166,13 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId self, MergeScop
             return null;
         if (!Replay.HasRemoteLog)
             return Array.TrueForAll(ours.Seen, RemoteHas) ? false : null;
-        var hasRemoteNews = theirs.SeenSince(ours.Origin).Any(write => !LocalHas(write));
+        var hasUnseenRemoteWrites = theirs.SeenSince(ours.Origin).Any(write => !LocalHas(write));
         return (LocalHas(theirs.Origin), RemoteHas(ours.Origin)) switch
         {
             (false, false) => null,
 
             // An announcement can arrive without its value. The log that has seen more since the other's value is newer.
-            (true, true) => !hasRemoteNews && !(Scope.RemoteSeen.Has(ours.Origin) && ours.SeenSince(theirs.Origin).All(RemoteHas)),
+            (true, true) => !hasUnseenRemoteWrites && !(Scope.RemoteSeen.Has(ours.Origin) && ours.SeenSince(theirs.Origin).All(RemoteHas)),
             var (isNewer, _) => isNewer,
         };
 

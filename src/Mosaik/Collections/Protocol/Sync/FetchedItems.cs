@@ -40,7 +40,7 @@ internal sealed class OrderedItems(CollectionCore core, bool packs = true) : Fet
             return core.ReadItem(ref reader, out var itemRank) is { } item && TryAdd(itemRank, item);
         var start = reader.Position;
         var rank = reader.Parts(_keys, _parts, out var first, out var second);
-        if (!reader.IsGood)
+        if (!reader.IsValid)
             return false;
         var bytes = packs ? reader.SmallItemBytes(start, _parts, first, second) : default;
         if (!TryAddSlot(rank, first, bytes.IsEmpty ? reader.Item(start, _parts, first, second) : null))

@@ -8,7 +8,7 @@ internal sealed class RetainedSnapshot(LogCursor anchor, Tree<StoredItem> items)
 {
     private readonly ItemRange _chunk = new();
     private StoredItem[]? _forRust;
-    private bool _isDivided;
+    private bool _hasTieAcrossBatches;
 
     /// <summary>The last entry that the snapshot includes.</summary>
     public LogCursor Anchor => anchor;
@@ -29,15 +29,15 @@ internal sealed class RetainedSnapshot(LogCursor anchor, Tree<StoredItem> items)
     {
         if (_forRust is null)
         {
-            _forRust = order.Sort(items, out var places);
-            for (var border = batch; border < places.Length; border += batch)
-                _isDivided |= places[border - 1] == places[border];
+            _forRust = order.Sort(items, out var positions);
+            for (var boundary = batch; boundary < positions.Length; boundary += batch)
+                _hasTieAcrossBatches |= positions[boundary - 1] == positions[boundary];
         }
 
-        return !_isDivided;
+        return !_hasTieAcrossBatches;
     }
 
     /// <summary>Returns up to <paramref name="count"/> items within a byte limit, but at least one. They are valid until the next call.</summary>
-    public ItemRange Cut(int start, int count, long maxBytes, bool isForRust) =>
+    public ItemRange GetChunk(int start, int count, long maxBytes, bool isForRust) =>
         isForRust && _forRust is not null ? _chunk.Fill(_forRust.AsSpan(start, count), maxBytes) : _chunk.Fill(items, start, count, maxBytes);
 }

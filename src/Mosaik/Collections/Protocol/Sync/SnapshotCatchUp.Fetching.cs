@@ -21,13 +21,13 @@ internal sealed partial class SnapshotCatchUp
     private FetchedItems _items;
 
     // Kept across restarts of the fetch, so that a restart does not request too many large items again.
-    private long _largestAnswer;
+    private long _largestResponse;
 
     private void BeginFetching()
     {
         SnapshotBytes = 0;
         _ranges.Begin(0, (ulong)(_chosen?.Count ?? 0));
-        _items = _chosen is { IsOfRust: true } && _replica.Core.IsKeyed ? new RustItems(_replica.Core) : new OrderedItems(_replica.Core);
+        _items = _chosen is { IsFromRust: true } && _replica.Core.IsKeyed ? new RustItems(_replica.Core) : new OrderedItems(_replica.Core);
     }
 
     private void Fetch()
@@ -36,7 +36,7 @@ internal sealed partial class SnapshotCatchUp
             && NextSource(chosen) is { } peer)
         {
             end = start + Math.Min(end - start, (ulong)_ranges.SourceOf(peer).Batch);
-            _ranges.Ask(peer, start, end, Host.Now);
+            _ranges.AddRequest(peer, start, end, Host.Now);
             Host.Send(peer, SnapshotMessage.FetchFrame(chosen.Anchor, (int)start, (int)end)); // bounded by the item count
         }
     }
@@ -45,20 +45,20 @@ internal sealed partial class SnapshotCatchUp
     private PeerId? NextSource(SnapshotOffer chosen)
     {
         PeerId? best = null;
-        var least = int.MaxValue;
-        var isMuch = _ranges.OpenCount * _largestAnswer >= MaxBytesInFlight;
+        var fewest = int.MaxValue;
+        var isAtByteLimit = _ranges.OpenCount * _largestResponse >= MaxBytesInFlight;
         foreach (var peer in chosen.Sources)
         {
             var source = _ranges.SourceOf(peer);
             if (source.BackoffUntil > Host.Now)
                 continue;
-            var isSpared = isMuch || (peer == Leader.Peer && chosen.Sources.Count > 1);
+            var isThrottled = isAtByteLimit || (peer == Leader.Peer && chosen.Sources.Count > 1);
             var outstanding = _ranges.OpenOf(peer);
-            if (outstanding >= (isSpared ? source.MinWindow : source.Window))
+            if (outstanding >= (isThrottled ? source.MinWindow : source.Window))
                 continue;
-            var isBetter = best is null || best == Leader.Peer || (peer != Leader.Peer && outstanding < least);
+            var isBetter = best is null || best == Leader.Peer || (peer != Leader.Peer && outstanding < fewest);
             if (isBetter)
-                (best, least) = (peer, outstanding);
+                (best, fewest) = (peer, outstanding);
         }
 
         return best;
@@ -74,13 +74,13 @@ internal sealed partial class SnapshotCatchUp
             _ranges.SourceOf(peer).Fail(now);
 
         // A Rust member that has dropped its snapshot does not say so.
-        var hasNothing = _chosen is { IsOfRust: true } && _items.Count == 0 && _ranges.OpenCount == _ranges.Count;
-        var othersAnswer = late.Length > 0 && _chosen?.Sources.Any(s => _ranges.SourceOf(s).BackoffUntil <= now) == true;
+        var hasReceivedNothing = _chosen is { IsFromRust: true } && _items.Count == 0 && _ranges.OpenCount == _ranges.Count;
+        var hasResponsiveSource = late.Length > 0 && _chosen?.Sources.Any(s => _ranges.SourceOf(s).BackoffUntil <= now) == true;
         foreach (var peer in late)
         {
-            if (_ranges.SourceOf(peer).IsGone || hasNothing)
-                Forget(peer);
-            else if (othersAnswer)
+            if (_ranges.SourceOf(peer).IsUnresponsive || hasReceivedNothing)
+                RemoveSource(peer);
+            else if (hasResponsiveSource)
                 _ranges.DropOpen(peer);
         }
     }
@@ -90,28 +90,28 @@ internal sealed partial class SnapshotCatchUp
         var range = _ranges.FindOpen(sender.Peer, p => p.Start == chunk.Offset);
         if (_chosen?.Anchor != chunk.Anchor || range is null || chunk.Count == 0 || (ulong)chunk.Count > range.End - range.Start)
             return true; // late or unsolicited
-        var asked = (int)(range.End - range.Start);
+        var requested = (int)(range.End - range.Start);
         range.Arrive(range.Start == _ranges.Next ? default : Copy(chunk.Items.Span), range.Start + (ulong)chunk.Count);
-        _ranges.SourceOf(sender.Peer).Succeed(asked, chunk.Count, chunk.Items.Length, Host.Now - range.AskedAt, Host.Now);
-        _largestAnswer = Math.Max(_largestAnswer, chunk.Items.Length);
+        _ranges.SourceOf(sender.Peer).Succeed(requested, chunk.Count, chunk.Items.Length, Host.Now - range.RequestedAt, Host.Now);
+        _largestResponse = Math.Max(_largestResponse, chunk.Items.Length);
         SnapshotBytes += (ulong)chunk.Items.Length;
-        _replica.Watch?.Received(chunk.Items.Length);
+        _replica.Observer?.OnReceived(chunk.Items.Length);
         while (_ranges.TryTake(out var next))
         {
-            var reader = new CommandReader(next == range ? chunk.Items.Span : next.Content, isCheck: false);
+            var reader = new CommandReader(next == range ? chunk.Items.Span : next.Content, validateOnly: false);
             var isValid = TryRead(ref reader, (int)(next.End - next.Start));
             if (next.Content.Array is { } rented)
                 ArrayPool<byte>.Shared.Return(rented);
-            if (!reader.IsGood)
+            if (!reader.IsValid)
             {
                 BeginFetching(); // a part of the malformed chunk is in the tree
-                Forget(next.Source);
+                RemoveSource(next.Source);
                 return next.Source != sender.Peer;
             }
 
             if (!isValid)
             {
-                Distrust(next.Source);
+                RestartWithSingleSource(next.Source);
                 return true;
             }
 
@@ -137,11 +137,11 @@ internal sealed partial class SnapshotCatchUp
     }
 
     /// <summary>Restarts with a single source, preferably the leader, after conflicting chunks. A sole source is not asked again.</summary>
-    private void Distrust(PeerId source)
+    private void RestartWithSingleSource(PeerId source)
     {
         if (_chosen is not { } chosen)
             return;
-        _replica.Watch?.Contradicted();
+        _replica.Observer?.OnMismatch();
         if (chosen.Sources.Count == 1)
         {
             chosen.Sources.Clear();
@@ -153,6 +153,6 @@ internal sealed partial class SnapshotCatchUp
         }
 
         BeginFetching();
-        ReplaceIfDead();
+        ChooseAgainIfNoSource();
     }
 }

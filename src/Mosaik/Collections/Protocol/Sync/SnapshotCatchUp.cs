@@ -19,22 +19,22 @@ namespace Mosaik.Collections.Protocol.Sync;
 /// </remarks>
 internal sealed partial class SnapshotCatchUp : CatchUp
 {
-    private static readonly TimeSpan FirstWait = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan InitialRetryDelay = TimeSpan.FromSeconds(1);
 
     private readonly Replica _replica;
     private readonly SnapshotSyncOptions _options;
     private readonly List<SnapshotOffer> _offers = [];
     private SnapshotOffer? _chosen;
-    private readonly TimeSpan _beganAt;
+    private readonly TimeSpan _startedAt;
     private readonly LogIndex _firstTarget;
 
     // The last entry that both logs can have, if the leader has reported a divergence.
-    private LogCursor? _shared;
-    private TimeSpan _askAt;
-    private TimeSpan _wait = FirstWait;
+    private LogCursor? _forkBound;
+    private TimeSpan _nextRequestAt;
+    private TimeSpan _retryDelay = InitialRetryDelay;
 
     // Whether an offer with more history for a merge may still arrive. Other offers wait until the first request times out.
-    private bool _awaitsBetter;
+    private bool _awaitsBetterOffer;
 
     // The complete snapshot, while a merge compares it with the local items.
     private Installation? _fetched;
@@ -45,18 +45,18 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         (_replica, _options) = (replica, options);
         _ranges = new(new FetchLimits(options.FetchTimeout, MaxBackoff, options.OutstandingPerSource, options.FetchBatchSize));
         _items = new OrderedItems(replica.Core);
-        _askAt = _beganAt = host.Now;
-        replica.Watch?.Began();
+        _nextRequestAt = _startedAt = host.Now;
+        replica.Observer?.OnStarted();
 
         // A Rust leader reports only the end of its log. All that it appends later has its own term.
         if (!leader.IsExtended)
-            _shared = first.Previous;
-        _awaitsBetter = replica.History is not null && (leader.IsExtended || (!host.Committed.Index.IsZero && MayHearOfParting()));
+            _forkBound = first.Previous;
+        _awaitsBetterOffer = replica.History is not null && (leader.IsExtended || (!host.Committed.Index.IsZero && MayLearnForkPoint()));
         SnapshotBytes = 0;
         _firstTarget = Buffered.Target.Index;
     }
 
-    public override TimeSpan NextDeadline => _fetched is not null ? Host.Now : _chosen is null ? _askAt : _ranges.NextDeadline(Host.Now);
+    public override TimeSpan NextDeadline => _fetched is not null ? Host.Now : _chosen is null ? _nextRequestAt : _ranges.NextDeadline(Host.Now);
 
     public override void Buffer(in AppendEntries message)
     {
@@ -67,7 +67,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
 
     public override void BondDown(BondView bond)
     {
-        Forget(bond.Peer);
+        RemoveSource(bond.Peer);
         Fetch();
     }
 
@@ -83,19 +83,19 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         }
 
         ExpireFetches(now);
-        if (_awaitsBetter && now >= _beganAt + FirstWait)
+        if (_awaitsBetterOffer && now >= _startedAt + InitialRetryDelay)
         {
-            _awaitsBetter = false;
+            _awaitsBetterOffer = false;
             if (_offers.Count > 0)
                 ChooseAgain();
         }
 
-        if (_chosen is null && now >= _askAt)
+        if (_chosen is null && now >= _nextRequestAt)
         {
             // The request can be lost with a leader's term, so it is retried with backoff.
             Host.Send(Leader.Peer, Request());
-            _askAt = now + _wait;
-            _wait = _wait * 2 < _options.SnapshotRequestTimeout ? _wait * 2 : _options.SnapshotRequestTimeout;
+            _nextRequestAt = now + _retryDelay;
+            _retryDelay = _retryDelay * 2 < _options.SnapshotRequestTimeout ? _retryDelay * 2 : _options.SnapshotRequestTimeout;
         }
 
         Fetch();
@@ -108,7 +108,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
             _ when IsDone || _fetched is not null => true,
             SnapshotMessage.Offer offer => OnOffer(sender, offer),
             SnapshotMessage.Chunk chunk => OnChunk(sender, chunk),
-            SnapshotMessage.Unavailable gone => OnUnavailable(sender, gone),
+            SnapshotMessage.Unavailable unavailable => OnUnavailable(sender, unavailable),
             _ => false,
         };
         if (isValid)
@@ -119,14 +119,14 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     /// <summary>The first request includes the commit index, so that the leader can send a log suffix instead of a snapshot.</summary>
     private SharedFrame Request()
     {
-        var canContinue = _wait == FirstWait && Leader.IsExtended && !Host.Committed.Index.IsZero;
+        var canContinue = _retryDelay == InitialRetryDelay && Leader.IsExtended && !Host.Committed.Index.IsZero;
         return canContinue
             ? SnapshotMessage.RequestFrame(Host.Committed, Host.LineageToSend, _replica.History?.CausalHistory)
             : SnapshotMessage.RequestFrame();
     }
 
     /// <summary>Whether a Rust leader may come from the other side of a partition, and a .NET member can report the divergence point.</summary>
-    private bool MayHearOfParting()
+    private bool MayLearnForkPoint()
     {
         foreach (var bond in Host.Bonds)
         {
@@ -141,35 +141,35 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     {
         if (offer.Suffix?.IsWellFormed(_replica.Core) == false)
             return false;
-        var isOfThisLog = offer.Anchor.Term == Host.Term || sender.Peer == Leader.Peer;
-        if (!isOfThisLog || !IsUsable(offer.Anchor)
-            || (Host.Settings.IsMajority && offer.VoterSet?.In(Host.Settings.Voters) is null))
+        var isFromCurrentLog = offer.Anchor.Term == Host.Term || sender.Peer == Leader.Peer;
+        if (!isFromCurrentLog || !IsUsable(offer.Anchor)
+            || (Host.Settings.IsMajority && offer.VoterSet?.Decode(Host.Settings.Voters) is null))
             return true;
-        var known = _offers.Find(o => o.Anchor == offer.Anchor && (sender.IsExtended ? !o.IsOfRust : o.Sources.Contains(sender.Peer)));
+        var known = _offers.Find(o => o.Anchor == offer.Anchor && (sender.IsExtended ? !o.IsFromRust : o.Sources.Contains(sender.Peer)));
         if (known is null)
-            _offers.Add(known = new SnapshotOffer(offer.Anchor, offer.Count, offer.VoterSet, isOfRust: !sender.IsExtended));
+            _offers.Add(known = new SnapshotOffer(offer.Anchor, offer.Count, offer.VoterSet, isFromRust: !sender.IsExtended));
         else if (known.Count != offer.Count || !SnapshotVoters.AreSame(known.VoterSet, offer.VoterSet))
             return true; // a conflicting snapshot for this anchor; the first offer wins
         known.Sources.Add(sender.Peer);
         known.CausalHistory ??= offer.CausalHistory;
         known.Suffix ??= offer.Suffix;
-        _awaitsBetter &= Leader.IsExtended ? sender.Peer != Leader.Peer : !sender.IsExtended;
-        if (!_awaitsBetter && (_chosen is null || (_chosen.IsOfRust && sender.IsExtended)))
+        _awaitsBetterOffer &= Leader.IsExtended ? sender.Peer != Leader.Peer : !sender.IsExtended;
+        if (!_awaitsBetterOffer && (_chosen is null || (_chosen.IsFromRust && sender.IsExtended)))
             Choose(known); // a .NET snapshot can be verified and fetched in parallel
         return _chosen != known || known.Count > 0 || TryInstall();
     }
 
-    private bool OnUnavailable(BondView sender, SnapshotMessage.Unavailable gone)
+    private bool OnUnavailable(BondView sender, SnapshotMessage.Unavailable unavailable)
     {
-        var offers = _offers.FindAll(o => o.Anchor == gone.Anchor);
+        var offers = _offers.FindAll(o => o.Anchor == unavailable.Anchor);
         foreach (var offer in offers)
             offer.Sources.Remove(sender.Peer);
-        if (offers.Count == 0 && sender.Peer == Leader.Peer && gone.Anchor.Index <= Host.Committed.Index)
-            _shared = gone.Anchor;
-        if (_chosen?.Anchor == gone.Anchor)
+        if (offers.Count == 0 && sender.Peer == Leader.Peer && unavailable.Anchor.Index <= Host.Committed.Index)
+            _forkBound = unavailable.Anchor;
+        if (_chosen?.Anchor == unavailable.Anchor)
         {
             _ranges.DropOpen(sender.Peer);
-            ReplaceIfDead();
+            ChooseAgainIfNoSource();
         }
 
         return true;
@@ -191,24 +191,24 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     private void ChooseAgain()
     {
         _offers.RemoveAll(o => o.Sources.Count == 0 || o.Count == 0 || !IsUsable(o.Anchor)); // an empty offer is installed on arrival
-        var next = _offers.MaxBy(static o => (!o.IsOfRust, o.Anchor.Index));
+        var next = _offers.MaxBy(static o => (!o.IsFromRust, o.Anchor.Index));
         if (next is null)
-            _askAt = Host.Now + (_wait * (0.4 + (0.2 * Host.Random.NextDouble())));
+            _nextRequestAt = Host.Now + (_retryDelay * (0.4 + (0.2 * Host.Random.NextDouble())));
         Choose(next);
     }
 
-    private void ReplaceIfDead()
+    private void ChooseAgainIfNoSource()
     {
         if (_chosen is { Sources.Count: 0 } && _fetched is null)
             ChooseAgain();
     }
 
-    private void Forget(PeerId peer)
+    private void RemoveSource(PeerId peer)
     {
         foreach (var offer in _offers)
             offer.Sources.Remove(peer);
-        _ranges.Forget(peer);
-        ReplaceIfDead();
+        _ranges.RemoveSource(peer);
+        ChooseAgainIfNoSource();
     }
 
     private bool TryInstall()
@@ -218,14 +218,14 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         if (_items.Build() is not { } state)
         {
             chosen.Sources.Clear();
-            _replica.Watch?.Contradicted();
-            ReplaceIfDead();
+            _replica.Observer?.OnMismatch();
+            ChooseAgainIfNoSource();
             return true;
         }
 
         // A Rust member sends no bootstrap id, but the leader of term 1 has bootstrapped the group.
         var lineage = LeaderLineage ?? (!Leader.IsExtended && Host.Term == Term.One ? Lineage.Of(Leader.Member) : null);
-        _fetched = _replica.History?.Prepare(Host, state, chosen, lineage, _shared) ?? new Installation(state, []) { Shared = _shared };
+        _fetched = _replica.History?.Prepare(Host, state, chosen, lineage, _forkBound) ?? new Installation(state, []) { Shared = _forkBound };
         return TryFinish();
     }
 
@@ -235,8 +235,8 @@ internal sealed partial class SnapshotCatchUp : CatchUp
             return true;
         _replica.History?.OnInstalling(Host, chosen.Anchor, fetched);
         _replica.Install(fetched.Items, chosen.Anchor, fetched);
-        _replica.Watch?.Installed(Host.Now - _beganAt, chosen.Count);
-        Host.Install(Leader, chosen.Anchor, LeaderLineage, chosen.VoterSet?.In(Host.Settings.Voters), fetched.Shared);
+        _replica.Observer?.OnInstalled(Host.Now - _startedAt, chosen.Count);
+        Host.Install(Leader, chosen.Anchor, LeaderLineage, chosen.VoterSet?.Decode(Host.Settings.Voters), fetched.Shared);
         var following = IsBufferedAfter(chosen.Anchor) ? Buffered.Messages.Where(m => m.EndIndex > chosen.Anchor.Index) : [];
         return TryComplete(chosen.Anchor.Index, following);
     }

@@ -15,7 +15,7 @@ internal abstract record SnapshotMessage
     private const ulong VotersType = 0x13;
     private const ulong CausalHistoryType = TermHistory.TlvType;
     private const ulong SuffixType = 0x19;
-    private const int MaxSmall = 96;
+    private const int MaxHeaderBytes = 96;
 
     private SnapshotMessage()
     {
@@ -53,7 +53,7 @@ internal abstract record SnapshotMessage
     public static SharedFrame RequestFrame(LogCursor? last = null, UniqueId? lineage = null, CausalHistory? history = null)
     {
         var terms = history?.Encode() ?? default;
-        var frame = SharedFrame.Rent(MaxSmall + MessageTail.MaxLength + terms.Length);
+        var frame = SharedFrame.Rent(MaxHeaderBytes + MessageTail.MaxLength + terms.Length);
         var writer = Begin(frame, Kind.Request);
         if (last is { } cursor)
         {
@@ -70,7 +70,7 @@ internal abstract record SnapshotMessage
         var entry = voters?.Encode() ?? default;
         var terms = history?.Encode() ?? default;
         var entries = suffix?.Encode() ?? default;
-        var frame = SharedFrame.Rent(MaxSmall + entry.Length + terms.Length + entries.Length);
+        var frame = SharedFrame.Rent(MaxHeaderBytes + entry.Length + terms.Length + entries.Length);
         var writer = Begin(frame, Kind.Offer);
         anchor.Write(ref writer);
         writer.WriteCount(count);
@@ -82,7 +82,7 @@ internal abstract record SnapshotMessage
 
     public static SharedFrame FetchFrame(LogCursor anchor, int start, int end)
     {
-        var frame = SharedFrame.Rent(MaxSmall);
+        var frame = SharedFrame.Rent(MaxHeaderBytes);
         var writer = Begin(frame, Kind.Fetch);
         anchor.Write(ref writer);
         writer.WriteCount(start);
@@ -94,7 +94,7 @@ internal abstract record SnapshotMessage
     [MethodImpl(MethodImplOptions.AggressiveOptimization)] // see ItemRange.Fill
     public static SharedFrame ChunkFrame(LogCursor anchor, int offset, ItemRange items)
     {
-        var frame = SharedFrame.Rent(checked((int)(MaxSmall + items.Bytes)));
+        var frame = SharedFrame.Rent(checked((int)(MaxHeaderBytes + items.Bytes)));
         var writer = Begin(frame, Kind.Chunk);
         anchor.Write(ref writer);
         writer.WriteCount(offset);
@@ -106,7 +106,7 @@ internal abstract record SnapshotMessage
 
     public static SharedFrame UnavailableFrame(LogCursor anchor)
     {
-        var frame = SharedFrame.Rent(MaxSmall);
+        var frame = SharedFrame.Rent(MaxHeaderBytes);
         var writer = Begin(frame, Kind.Unavailable);
         anchor.Write(ref writer);
         return RaftFrames.Seal(frame, ref writer);
@@ -147,14 +147,14 @@ internal abstract record SnapshotMessage
         {
             if (!reader.TryReadUInt64(out var type) || !reader.TryReadBytes(out var value))
                 return null;
-            var isGood = type switch
+            var isValid = type switch
             {
                 VotersType => voters is null && SnapshotVoters.TryRead(value, out voters),
                 CausalHistoryType => history is null && (history = CausalHistory.Read(value))?.Terms.Last == offer.Anchor,
                 SuffixType => suffix is null && (suffix = LogSuffix.Read(value, offer.Anchor)) is not null,
                 _ => true,
             };
-            if (!isGood)
+            if (!isValid)
                 return null;
         }
 

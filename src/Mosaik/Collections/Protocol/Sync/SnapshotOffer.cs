@@ -5,9 +5,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Sync;
 
 /// <summary>A snapshot and its sources. Each Rust member's snapshot is a separate offer, because its order of items is unique.</summary>
-internal sealed class SnapshotOffer(LogCursor anchor, int count, SnapshotVoters? voters, bool isOfRust)
+internal sealed class SnapshotOffer(LogCursor anchor, int count, SnapshotVoters? voters, bool isFromRust)
 {
-    public bool IsOfRust => isOfRust;
+    public bool IsFromRust => isFromRust;
 
     /// <summary>The last entry that the snapshot includes.</summary>
     public LogCursor Anchor => anchor;

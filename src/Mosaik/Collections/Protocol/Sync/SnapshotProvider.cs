@@ -14,16 +14,16 @@ namespace Mosaik.Collections.Protocol.Sync;
 internal sealed class SnapshotProvider(ISyncHost host, Replica replica, SnapshotSyncOptions options) : SyncProvider
 {
     /// <summary>A Rust member with several sources hangs after a partial response, so only the bond limits its responses.</summary>
-    private const int MaxRustAnswer = 32 * 1024 * 1024;
+    private const int MaxRustResponseBytes = 32 * 1024 * 1024;
 
-    private static readonly TimeSpan AskedInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MinRequestInterval = TimeSpan.FromSeconds(1);
 
     private readonly List<RetainedSnapshot> _retained = [];
-    private readonly Dictionary<PeerId, TimeSpan> _askedAt = [];
+    private readonly Dictionary<PeerId, TimeSpan> _requestedAt = [];
 
     // The divergence point of each requester's history.
     private readonly Dictionary<PeerId, LogIndex> _forks = [];
-    private readonly ServingQueue<SnapshotMessage.Fetch> _asked = new(host);
+    private readonly ServingQueue<SnapshotMessage.Fetch> _fetches = new(host);
     private readonly RetainedTail _tail = new(host, options.RetainedWrites, options.RetainedBytes, options.MaxBufferedBytes);
 
     public override RetainedTail? Tail => _tail;
@@ -34,7 +34,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
     {
         get
         {
-            var next = _asked.NextDeadline;
+            var next = _fetches.NextDeadline;
             foreach (var snapshot in _retained)
                 next = snapshot.ExpiresAt < next ? snapshot.ExpiresAt : next;
             return next;
@@ -49,14 +49,14 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
                 return SyncReception.Malformed;
             case SnapshotMessage.Request request:
                 if (host.IsLeader)
-                    Answer(sender, request);
+                    HandleRequest(sender, request);
                 return SyncReception.Handled;
             case SnapshotMessage.Fetch fetch:
-                if (_asked.TryBegin(sender, fetch))
+                if (_fetches.TryBegin(sender, fetch))
                     Serve(sender, fetch);
                 return SyncReception.Handled;
             default:
-                return SyncReception.NotMine;
+                return SyncReception.ForCatchUp;
         }
     }
 
@@ -64,13 +64,13 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
     {
         base.Committed(committed);
         replica.History?.OnCommitted(host, _tail.SafeToPrune);
-        foreach (var (requester, anchor, items, history) in replica.TakeSnapshots())
+        foreach (var (requester, anchor, items, history) in replica.DrainSnapshots())
         {
             var voters = host.CommittedConfigEntry;
             if (voters?.Index > anchor.Index)
                 continue; // the voters changed after the snapshot; the requester asks again
             var snapshot = Retain(anchor, items);
-            _askedAt.Remove(requester);
+            _requestedAt.Remove(requester);
             if (host.Bonds.Find(requester) is not { } bond)
                 continue;
             replica.History?.Estimator.OnServing(bond);
@@ -88,21 +88,21 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
 
     public override void BondDown(BondView bond)
     {
-        _askedAt.Remove(bond.Peer);
+        _requestedAt.Remove(bond.Peer);
         _forks.Remove(bond.Peer);
-        _asked.Forget(bond);
+        _fetches.Forget(bond);
         replica.History?.OnBondDown(host, bond);
     }
 
     public override void Advance(TimeSpan now)
     {
         replica.History?.OnAdvance(host);
-        if (_asked.TryNext(out var requester, out var fetch))
+        if (_fetches.TryNext(out var requester, out var fetch))
             Serve(requester, fetch);
         _retained.RemoveAll(s => s.ExpiresAt <= now);
     }
 
-    private void Answer(BondView sender, SnapshotMessage.Request request)
+    private void HandleRequest(BondView sender, SnapshotMessage.Request request)
     {
         replica.History?.Estimator.OnServing(sender);
         if (request.CausalHistory is not null && replica.History?.ForkWith(host, request.CausalHistory, request.Lineage) is { } fork)
@@ -111,7 +111,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
         {
             if (host.IsSameEntry(last, sender, request.Lineage))
             {
-                host.Repeat(sender, last);
+                host.Resend(sender, last);
                 return;
             }
 
@@ -120,23 +120,23 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
                 host.Send(sender.Peer, SnapshotMessage.UnavailableFrame(shared));
         }
 
-        if (_askedAt.TryGetValue(sender.Peer, out var at))
+        if (_requestedAt.TryGetValue(sender.Peer, out var at))
         {
-            if (host.Now < at + AskedInterval)
+            if (host.Now < at + MinRequestInterval)
                 return; // a request is already in flight
             if (host.Settings.IsMajority)
                 OfferCommitted(sender);
         }
 
-        _askedAt[sender.Peer] = host.Now;
-        host.TryFeed(replica.Ask(sender.Peer));
+        _requestedAt[sender.Peer] = host.Now;
+        host.TryFeed(replica.EncodeSnapshotRequest(sender.Peer));
     }
 
     /// <summary>Offers the committed state directly, because the request may need the requester's own vote to be committed.</summary>
     private void OfferCommitted(BondView requester)
     {
         var anchor = host.Committed;
-        host.Repeat(requester, anchor);
+        host.Resend(requester, anchor);
         if (anchor.Index.IsZero)
             return; // nothing is committed, so the log entries suffice
         Offer(requester.Peer, Retain(anchor, replica.Core.Freeze(anchor.Index.Value).Items), host.CommittedConfigEntry);
@@ -146,7 +146,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
         PeerId requester, RetainedSnapshot snapshot, (LogIndex Index, ConfigEntry Entry)? voters, CausalHistory? history = null, LogSuffix? suffix = null)
     {
         host.Send(requester, SnapshotMessage.OfferFrame(snapshot.Anchor, snapshot.Count, SnapshotVoters.Of(voters), history, suffix));
-        replica.Watch?.Offered();
+        replica.Observer?.OnOffered();
     }
 
     /// <summary>Whether a Rust member can combine this node's chunks with those of other members.</summary>
@@ -154,7 +154,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
     {
         if (replica.Core.Keys is not { } keys)
             return true;
-        if (keys.InRust is not { } hashed)
+        if (keys.RustHashInput is not { } hashed)
             return false;
         if (snapshot.OrderForRust(new RustOrder(hashed), options.FetchBatchSize))
             return true;
@@ -185,20 +185,20 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
     private void Serve(BondView sender, SnapshotMessage.Fetch fetch)
     {
         var snapshot = _retained.Find(s => s.Anchor == fetch.Anchor);
-        var most = Math.Min(fetch.End > fetch.Start ? fetch.End - fetch.Start : 0, (ulong)options.FetchBatchSize);
-        if (snapshot is null || fetch.Start > (ulong)snapshot.Count || most > (ulong)snapshot.Count - fetch.Start)
+        var count = Math.Min(fetch.End > fetch.Start ? fetch.End - fetch.Start : 0, (ulong)options.FetchBatchSize);
+        if (snapshot is null || fetch.Start > (ulong)snapshot.Count || count > (ulong)snapshot.Count - fetch.Start)
         {
             if (sender.IsExtended)
                 host.Send(sender.Peer, SnapshotMessage.UnavailableFrame(fetch.Anchor));
             return;
         }
 
-        if (most == 0)
+        if (count == 0)
             return;
         Renew(snapshot);
         var start = (int)fetch.Start; // below the count
-        var items = snapshot.Cut(
-            start, (int)most, sender.IsExtended ? options.ChunkSoftLimitBytes : MaxRustAnswer, isForRust: !sender.IsExtended);
+        var items = snapshot.GetChunk(
+            start, (int)count, sender.IsExtended ? options.ChunkSoftLimitBytes : MaxRustResponseBytes, isForRust: !sender.IsExtended);
         host.Send(sender.Peer, SnapshotMessage.ChunkFrame(fetch.Anchor, start, items));
     }
 }

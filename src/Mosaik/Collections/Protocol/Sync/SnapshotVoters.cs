@@ -18,7 +18,7 @@ internal sealed class SnapshotVoters(LogIndex index, ReadOnlyMemory<byte> entry)
     {
         var reader = new PostcardReader(bytes);
         config = null;
-        if (!LogIndex.TryRead(ref reader, out var index) || !RaftWire.IsSane(index))
+        if (!LogIndex.TryRead(ref reader, out var index) || !RaftWire.IsInRange(index))
             return false;
         config = new SnapshotVoters(index, reader.Unread.ToArray());
         return true;
@@ -34,7 +34,7 @@ internal sealed class SnapshotVoters(LogIndex index, ReadOnlyMemory<byte> entry)
     }
 
     /// <summary>Decodes the entry. Returns null if it is invalid for a group with this number of voters.</summary>
-    public (LogIndex Index, ConfigEntry Entry)? In(int voters) =>
+    public (LogIndex Index, ConfigEntry Entry)? Decode(int voters) =>
         ConfigEntry.TryRead(entry.Span, voters, out var read) && read is not null ? (index, read) : null;
 
     public static bool AreSame(SnapshotVoters? one, SnapshotVoters? other) =>

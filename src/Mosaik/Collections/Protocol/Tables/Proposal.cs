@@ -48,7 +48,7 @@ internal readonly record struct RowWrite(WriteKind Kind, byte[] SortKey, byte[] 
     public bool IsValid()
     {
         var reader = new PostcardReader(Content, PostcardForm.Canonical);
-        return SortKey.Length <= TableLimits.SortKeyBytes && Milliseconds is >= 0 and <= AgreedClock.Latest
+        return SortKey.Length <= TableLimits.SortKeyBytes && Milliseconds is >= 0 and <= AgreedClock.MaxTimestamp
             && (Kind != WriteKind.Set || (reader.TryReadBytes(TableLimits.KeyBytes, out _) && reader.TryReadBytes(TableLimits.ValueBytes, out _)))
             && reader.IsAtEnd;
     }

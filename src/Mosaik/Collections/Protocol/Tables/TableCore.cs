@@ -84,7 +84,7 @@ internal sealed partial class TableCore(TableLimits limits)
         while (_tombstones.Count > limits.Tombstones || _tombstoneBytes > TableLimits.TombstoneBytes)
         {
             _horizon = _tombstonesByAge[0].Revision;
-            Forget(_tombstonesByAge[0]);
+            RemoveTombstone(_tombstonesByAge[0]);
         }
 
         Invariant.Holds(_tombstones.Count == _tombstonesByAge.Count && _byExpiry.Count + _byOwner.Count <= Count && _leases.Count <= _byOwner.Count);
@@ -147,7 +147,7 @@ internal sealed partial class TableCore(TableLimits limits)
 
         var (expiresAt, owner) = write.Lifetime switch
         {
-            LifetimeKind.Duration => (Math.Clamp(Time + write.Milliseconds, 1, AgreedClock.Latest), 0UL),
+            LifetimeKind.Duration => (Math.Clamp(Time + write.Milliseconds, 1, AgreedClock.MaxTimestamp), 0UL),
             LifetimeKind.Until => (Math.Max(1, write.Milliseconds), 0UL),
             LifetimeKind.Process => (0L, session),
             LifetimeKind.Unchanged when old is not null => (old.ExpiresAt, old.Owner),
@@ -186,7 +186,7 @@ internal sealed partial class TableCore(TableLimits limits)
         }
         else if (_tombstones.TryGetValue(row.SortKey, out var tombstone))
         {
-            Forget(tombstone);
+            RemoveTombstone(tombstone);
         }
 
         if (isLive)
@@ -206,7 +206,7 @@ internal sealed partial class TableCore(TableLimits limits)
             _leases.Remove(old.Owner);
     }
 
-    private void Forget(TableItem tombstone)
+    private void RemoveTombstone(TableItem tombstone)
     {
         _tombstones.Remove(tombstone.SortKey);
         _tombstonesByAge.Remove(tombstone);

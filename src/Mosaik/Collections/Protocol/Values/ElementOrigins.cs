@@ -7,7 +7,7 @@ internal sealed class ElementOrigins(JsonView[] stored, JsonView[] updated)
     private const long MaxPairs = 1 << 20;
 
     private readonly JsonView?[] _origins = new JsonView?[updated.Length];
-    private readonly SortedSet<int> _old = [.. Enumerable.Range(0, stored.Length)], _new = [.. Enumerable.Range(0, updated.Length)];
+    private readonly SortedSet<int> _unmatchedStored = [.. Enumerable.Range(0, stored.Length)], _unmatchedUpdated = [.. Enumerable.Range(0, updated.Length)];
 
     /// <summary>The origin of each element, which is null for a new one. The result is null if unknown properties could end up lost or misplaced.</summary>
     public JsonView?[]? Find()
@@ -16,21 +16,21 @@ internal sealed class ElementOrigins(JsonView[] stored, JsonView[] updated)
             return PairEqual(static element => element.Id) ? _origins : null;
         if (!PairEqual(static element => element.Fingerprint))
             return null;
-        if (!_old.Any(i => stored[i].HasUnknown))
+        if (!_unmatchedStored.Any(i => stored[i].HasUnknown))
             return _origins;
-        if ((long)_old.Count * _new.Count > MaxPairs)
+        if ((long)_unmatchedStored.Count * _unmatchedUpdated.Count > MaxPairs)
             return null;
-        foreach (var i in _old.Where(IsEditedInPlace).ToArray())
+        foreach (var i in _unmatchedStored.Where(IsEditedInPlace).ToArray())
             Pair(i, i);
-        return _old.Any(i => stored[i].HasUnknown && _new.Any(j => MayBeEdit(i, j))) ? null : _origins;
+        return _unmatchedStored.Any(i => stored[i].HasUnknown && _unmatchedUpdated.Any(j => MayBeEdit(i, j))) ? null : _origins;
     }
 
     private static bool HaveIds(JsonView[] elements) => elements.Select(static element => element.Id).OfType<string>().Distinct(StringComparer.Ordinal).Count() == elements.Length;
 
     private bool PairEqual(Func<JsonView, string?> keyOf)
     {
-        var candidates = _new.ToLookup(j => keyOf(updated[j]), StringComparer.Ordinal);
-        foreach (var equal in _old.ToLookup(i => keyOf(stored[i]), StringComparer.Ordinal))
+        var candidates = _unmatchedUpdated.ToLookup(j => keyOf(updated[j]), StringComparer.Ordinal);
+        foreach (var equal in _unmatchedStored.ToLookup(i => keyOf(stored[i]), StringComparer.Ordinal))
         {
             int[] from = [.. equal], to = [.. candidates[equal.Key]], stayed = from.Length == to.Length ? [] : [.. from.Intersect(to)];
 
@@ -48,17 +48,17 @@ internal sealed class ElementOrigins(JsonView[] stored, JsonView[] updated)
     private void Pair(int i, int j)
     {
         _origins[j] = stored[i];
-        _old.Remove(i);
-        _new.Remove(j);
+        _unmatchedStored.Remove(i);
+        _unmatchedUpdated.Remove(j);
     }
 
-    private int Shared(int i, int j) => stored[i].Members.Count(member => member.Value.Fingerprint == updated[j].Members.GetValueOrDefault(member.Key)?.Fingerprint);
+    private int CountEqualMembers(int i, int j) => stored[i].Members.Count(member => member.Value.Fingerprint == updated[j].Members.GetValueOrDefault(member.Key)?.Fingerprint);
 
     private bool HasSameHead(int i, int j) => stored[i].IsSameCase(updated[j]) && stored[i].Head == updated[j].Head;
 
-    private bool IsEditedInPlace(int i) => _new.Contains(i) && HasSameHead(i, i)
-        && !_old.Any(other => other != i && HasSameHead(other, i) && Shared(other, i) >= Shared(i, i))
-        && !_new.Any(other => other != i && HasSameHead(i, other) && Shared(i, other) >= Shared(i, i));
+    private bool IsEditedInPlace(int i) => _unmatchedUpdated.Contains(i) && HasSameHead(i, i)
+        && !_unmatchedStored.Any(other => other != i && HasSameHead(other, i) && CountEqualMembers(other, i) >= CountEqualMembers(i, i))
+        && !_unmatchedUpdated.Any(other => other != i && HasSameHead(i, other) && CountEqualMembers(i, other) >= CountEqualMembers(i, i));
 
-    private bool MayBeEdit(int i, int j) => stored[i].IsSameCase(updated[j]) && (i == j || HasSameHead(i, j) || 2 * Shared(i, j) >= stored[i].Members.Count);
+    private bool MayBeEdit(int i, int j) => stored[i].IsSameCase(updated[j]) && (i == j || HasSameHead(i, j) || 2 * CountEqualMembers(i, j) >= stored[i].Members.Count);
 }

@@ -15,21 +15,21 @@ internal sealed class UnknownJsonProperties(bool entersConverters)
     /// <exception cref="InvalidDataException">They cannot be kept.</exception>
     public byte[] Keep(JsonView stored, JsonView replacement, JsonSerializerOptions options)
     {
-        if (All(stored).Any(static part => part.Type?.HasProperties() == true && part.Type.Find("$id") is null
+        if (DescendantsAndSelf(stored).Any(static part => part.Type?.HasProperties() == true && part.Type.Find("$id") is null
             && part.Json.ValueKind == JsonValueKind.Object && part.Json.TryGetProperty("$id", out _)))
-            throw Refusal(stored, "the ids of ReferenceHandler.Preserve change with every write");
+            throw CannotKeepError(stored, "the ids of ReferenceHandler.Preserve change with every write");
         Match(stored, replacement);
 
         // An object that has disappeared in one place and appeared in another has moved.
         var used = _origins.Values.ToHashSet();
         var removed = Removed(stored, used).Where(static part => part.HasUnknown)
             .ToLookup(static part => (part.Type, part.Id ?? part.Head));
-        foreach (var part in All(replacement).Where(part => removed.Count > 0 && !_origins.ContainsKey(part)))
+        foreach (var part in DescendantsAndSelf(replacement).Where(part => removed.Count > 0 && !_origins.ContainsKey(part)))
         {
             var similar = removed[(part.Type, part.Id ?? part.Head)];
             var same = similar.Where(other => part.Id is not null || other.Fingerprint == part.Fingerprint).DistinctBy(static other => other.Json.GetRawText(), StringComparer.Ordinal);
             if (similar.FirstOrDefault() is { } first)
-                Match(same.ToArray() is [var origin] ? origin : throw Refusal(first, "it may have moved an object that has no unique Id property"), part);
+                Match(same.ToArray() is [var origin] ? origin : throw CannotKeepError(first, "it may have moved an object that has no unique Id property"), part);
         }
 
         var output = new ArrayBufferWriter<byte>();
@@ -38,7 +38,7 @@ internal sealed class UnknownJsonProperties(bool entersConverters)
         return output.WrittenSpan.ToArray();
     }
 
-    private static IEnumerable<JsonView> All(JsonView value) => value.Children.SelectMany(All).Prepend(value);
+    private static IEnumerable<JsonView> DescendantsAndSelf(JsonView value) => value.Children.SelectMany(DescendantsAndSelf).Prepend(value);
 
     /// <summary>
     /// Returns the outermost stored objects that match nothing in the replacement. Their nested objects, such as an amount, are left out
@@ -47,9 +47,9 @@ internal sealed class UnknownJsonProperties(bool entersConverters)
     private static IEnumerable<JsonView> Removed(JsonView value, HashSet<JsonView> used) =>
         value.Type?.Kind == JsonTypeInfoKind.Object && !used.Contains(value) ? [value] : value.Children.SelectMany(child => Removed(child, used));
 
-    private static InvalidDataException Refusal(JsonView stored, string reason)
+    private static InvalidDataException CannotKeepError(JsonView stored, string reason)
     {
-        var owner = All(stored).First(static part => part.Unknown.Length > 0);
+        var owner = DescendantsAndSelf(stored).First(static part => part.Unknown.Length > 0);
         return new InvalidDataException(
             $"Another release has stored the property \"{JsonEncodedText.Encode(owner.Unknown[0].Name)}\" in {owner.Type?.Type.Name ?? "the value"}. The update cannot keep it, "
             + $"because {reason}. Retry on a release that declares the property, or replace the value with SetAsync to discard it.");
@@ -65,7 +65,7 @@ internal sealed class UnknownJsonProperties(bool entersConverters)
         if (stored.Elements.Length == 0)
             return;
         var origins = new ElementOrigins(stored.Elements, replacement.Elements).Find()
-            ?? throw Refusal(stored, "the changed array elements have no unique Id property that identifies them");
+            ?? throw CannotKeepError(stored, "the changed array elements have no unique Id property that identifies them");
         foreach (var (origin, element) in origins.Zip(replacement.Elements))
             Match(origin, element);
     }

@@ -117,7 +117,7 @@ internal sealed class SeedSurvey(DiscoveryDriver discovery)
         {
             SinceFirstContact = since,
             Problem = problem,
-            IsRefused = faults.Any(static f => f is { IsAboutKey: true, Kind: not ContactFaultKind.CallerRefused } or { Kind: ContactFaultKind.DifferentNetwork }),
+            IsRefused = faults.Any(static f => f is { IsKeyFault: true, Kind: not ContactFaultKind.CallerRefused } or { Kind: ContactFaultKind.DifferentNetwork }),
         };
     }
 

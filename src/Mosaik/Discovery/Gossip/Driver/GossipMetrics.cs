@@ -36,9 +36,9 @@ internal sealed class GossipMetrics
         _dropped = meter.CreateCounter<long>("mosaik.discovery.gossip.dropped", null, "Gossip messages or data that were dropped.");
         _dials = meter.CreateCounter<long>("mosaik.discovery.gossip.dials", null, "Outgoing connection attempts for gossip.");
         foreach (var labels in _received.Values.Concat(_sent.Values))
-            GuardedCounter.Begin(labels, _messages);
-        _dropped.Begin(_network, "reason", "queue-full", "oversized", "bad-id", "bad-peer-data", "undecodable");
-        _dials.Begin(_network, "result", "success", "failure", "cancelled");
+            GuardedCounter.Initialize(labels, _messages);
+        _dropped.Initialize(_network, "reason", "queue-full", "oversized", "bad-id", "bad-peer-data", "undecodable");
+        _dials.Initialize(_network, "result", "success", "failure", "cancelled");
         SetNeighbors(0);
         SetConnections(0);
     }

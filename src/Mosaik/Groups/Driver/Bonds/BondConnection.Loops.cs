@@ -12,7 +12,7 @@ namespace Mosaik.Groups.Driver.Bonds;
 internal sealed partial class BondConnection
 {
     /// <summary>Unblocks the reader and the writer when the connection closes.</summary>
-    private async Task WatchAsync()
+    private async Task WatchForCloseAsync()
     {
         await _link.Connection.WaitClosedAsync().ConfigureAwait(false);
         _inbox.Close();
@@ -26,7 +26,7 @@ internal sealed partial class BondConnection
         {
             var payload = await _link.Receiver.ReceiveAsync(CancellationToken.None).ConfigureAwait(false);
             var delivered = false;
-            _progress.Reading.OnWhole(_context.Node.TimeOf(LastReadAt));
+            _progress.Reading.OnComplete(_context.Node.TimeOf(LastReadAt));
             do
             {
                 _context.Metrics.Bonds.Received(payload.Length);
@@ -42,10 +42,10 @@ internal sealed partial class BondConnection
                         return;
                 }
 
-                if (_inbox.IsFull)
+                if (_inbox.ExceedsByteLimit)
                 {
                     _owner.OnMessage();
-                    await _inbox.WaitForRoomAsync().ConfigureAwait(false);
+                    await _inbox.WaitForSpaceAsync().ConfigureAwait(false);
                 }
             }
             while (_link.Receiver.TryReceive(out payload));
@@ -60,7 +60,7 @@ internal sealed partial class BondConnection
         message = null;
         if (payload.IsEmpty)
             return false;
-        IsLed = IsExtended && payload.Span[0] == BondMessage.Raft;
+        HasRaftTraffic = IsExtended && payload.Span[0] == BondMessage.Raft;
         switch (payload.Span[0])
         {
             case BondMessage.Ping:
@@ -69,7 +69,7 @@ internal sealed partial class BondConnection
                 return true;
             case BondMessage.Pong:
                 if (IsExtended && payload.Span.SequenceEqual(BondMessage.Receipt))
-                    _progress.OnMoved();
+                    _progress.OnProgress();
                 Pulse?.OnPong(payload.Span);
                 return true;
             case BondMessage.Departure:
@@ -79,10 +79,10 @@ internal sealed partial class BondConnection
             case BondMessage.PeerEntryUpdate or BondMessage.BondFormed:
                 if (!ParsedPeerEntry.TryRead(payload[1..], out var entry))
                     return false;
-                _owner.OnEntry(this, entry.Bytes.ToArray(), payload.Span[0] == BondMessage.PeerEntryUpdate);
+                _owner.OnPeerEntry(this, entry.Bytes.ToArray(), payload.Span[0] == BondMessage.PeerEntryUpdate);
                 return true;
             case BondMessage.Raft:
-                message = InboundMessage.Copy(payload.Span[1..], _context.KeepsStateSync);
+                message = InboundMessage.Copy(payload.Span[1..], _context.RetainsSyncMessages);
                 return true;
             default:
                 return false;
@@ -91,9 +91,9 @@ internal sealed partial class BondConnection
 
     private void OnPartReceived()
     {
-        if (!_progress.Reading.OnPart(_context.Now))
+        if (!_progress.Reading.OnChunk(_context.Now))
             return;
-        _progress.OnMoved();
+        _progress.OnProgress();
         if (IsExtended && IsIdle)
             Send(BondMessage.ReceiptFrame, FrameKind.Message);
     }
@@ -137,15 +137,15 @@ internal sealed partial class BondConnection
         try
         {
             var rest = batch.Join();
-            for (var isLong = rest.Length > LongMessageBytes; isLong && rest.Length > 2 * MaxBatchBytes; rest = rest[MaxBatchBytes..])
+            for (var isLarge = rest.Length > LargeMessageBytes; isLarge && rest.Length > 2 * MaxBatchBytes; rest = rest[MaxBatchBytes..])
             {
                 await _link.Sender.SendFramedAsync(rest[..MaxBatchBytes], 0, CancellationToken.None).ConfigureAwait(false);
-                if (_progress.Writing.OnPart(_context.Now))
-                    _progress.OnMoved();
+                if (_progress.Writing.OnChunk(_context.Now))
+                    _progress.OnProgress();
             }
 
             await _link.Sender.SendFramedAsync(rest, batch.Count, CancellationToken.None).ConfigureAwait(false);
-            _progress.Writing.OnWhole();
+            _progress.Writing.OnComplete();
             _heartbeat.OnWritten();
             _context.Metrics.Bonds.Sent(batch.Count, batch.PayloadLength);
         }

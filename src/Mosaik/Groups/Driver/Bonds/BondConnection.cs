@@ -25,7 +25,7 @@ internal sealed partial class BondConnection
     private const int MaxBatchBytes = 64 * 1024;
 
     /// <summary>Larger messages are written in chunks, so that each chunk that the transport accepts shows progress.</summary>
-    private const int LongMessageBytes = 512 * 1024;
+    private const int LargeMessageBytes = 512 * 1024;
 
     private readonly GroupContext _context;
     private readonly IBondOwner _owner;
@@ -81,7 +81,7 @@ internal sealed partial class BondConnection
     public long LastReadAt => _link.Receiver.LastReadAt;
 
     /// <summary>When the peer last sent data on this bond, or a shared heartbeat on its connection.</summary>
-    public TimeSpan HeardAt => _context.Node.TimeOf(LastReadAt) is var read && Pulse?.HeardAt > read ? Pulse.HeardAt : read;
+    public TimeSpan LastHeardAt => _context.Node.TimeOf(LastReadAt) is var read && Pulse?.HeardAt > read ? Pulse.HeardAt : read;
 
     /// <summary>The extension block of the peer's handshake, or null if the peer does not support the .NET extensions.</summary>
     public BondExtension? Extension { get; }
@@ -104,22 +104,22 @@ internal sealed partial class BondConnection
     /// <summary>Whether the peer has sent a Departure message.</summary>
     public bool HasDeparted { get; private set; }
 
-    public bool HasMissedHeartbeat => _heartbeat.HasMissedOne;
+    public bool HasMissedHeartbeat => _heartbeat.HasMissedHeartbeat;
 
     /// <inheritdoc cref="IBondHeartbeat.Pulse"/>
     public Pulse? Pulse => _heartbeat.Pulse;
 
     /// <summary>Whether a shared heartbeat would be sent without delay on this bond.</summary>
-    public bool MayCarryPulse => IsIdle && _link.Connection.CloseInfo is null;
+    public bool CanSendPulse => IsIdle && _link.Connection.CloseInfo is null;
 
     /// <summary>Whether reading is paused because the group's loop has not drained the inbox.</summary>
-    public bool IsHeldUp => _inbox.HasNoRoom;
+    public bool IsReadPaused => _inbox.IsAtCapacity;
 
     /// <summary>Whether the send queue is empty.</summary>
     public bool IsIdle => _queue.IsEmpty;
 
     /// <summary>Whether the bond is extended and the last received message was a Raft message.</summary>
-    public bool IsLed { get; private set; }
+    public bool HasRaftTraffic { get; private set; }
 
     /// <summary>The close code. It is valid once the bond is closed.</summary>
     public CloseCode EndCode { get; private set; }
@@ -133,7 +133,7 @@ internal sealed partial class BondConnection
     public bool TryTake([MaybeNullWhen(false)] out InboundMessage message) => _inbox.TryTake(out message);
 
     /// <summary>Returns whether a large message has made progress in either direction since the last call.</summary>
-    public bool TakeProgress() => _progress.Take();
+    public bool TakeProgress() => _progress.ReadAndReset();
 
     /// <summary>Queues a frame and wakes the writer.</summary>
     public void Send(SharedFrame frame, FrameKind kind)
@@ -180,7 +180,7 @@ internal sealed partial class BondConnection
     }
 
     /// <summary>Replaces the peer entry if <paramref name="entry"/> is newer.</summary>
-    public void Learn(SignedPeerEntry entry)
+    public void UpdatePeerEntry(SignedPeerEntry entry)
     {
         if (entry.Version.IsNewerThan(Peer.Version))
             Peer = entry;
@@ -214,7 +214,7 @@ internal sealed partial class BondConnection
     public async Task RunAsync()
     {
         var writer = _context.Scheduler.Start(WriteAsync);
-        var watch = _context.Scheduler.Start(WatchAsync);
+        var watch = _context.Scheduler.Start(WatchForCloseAsync);
         _heartbeat.Start();
         try
         {
@@ -233,7 +233,7 @@ internal sealed partial class BondConnection
         var info = await _link.Connection.WaitClosedAsync().ConfigureAwait(false);
         try
         {
-            await _heartbeat.EndAsync().ConfigureAwait(false);
+            await _heartbeat.StopAsync().ConfigureAwait(false);
             await watch.ConfigureAwait(false);
             await writer.ConfigureAwait(false);
             await _link.DisposeAsync().ConfigureAwait(false);
@@ -243,7 +243,7 @@ internal sealed partial class BondConnection
             // This must run even after a failure, because leaving the group waits for every bond to report that it is closed.
             EndCode = info.RemoteCode ?? _link.Receiver.State.ClosedWith ?? CloseCode.None;
             _flushed.TrySetResult();
-            if (!await _owner.OnEndedAsync(this).ConfigureAwait(false))
+            if (!await _owner.OnClosedAsync(this).ConfigureAwait(false))
                 Ended.TrySetResult(EndCode);
         }
     }

@@ -17,16 +17,16 @@ internal sealed class BondInbox(GroupContext context)
     internal const long MaxBytes = 64L * 1024 * 1024;
 
     private readonly Mailbox<InboundMessage> _messages = new(Capacity, context.Scheduler);
-    private readonly Signal _room = new(context.Scheduler, context.TimeProvider);
+    private readonly Signal _spaceAvailable = new(context.Scheduler, context.TimeProvider);
     private long _bytes;
     private bool _isClosed;
 
     public bool HasMessages => _messages.Count > 0;
 
-    public bool IsFull => Volatile.Read(ref _bytes) > MaxBytes;
+    public bool ExceedsByteLimit => Volatile.Read(ref _bytes) > MaxBytes;
 
     /// <summary>Whether the reader is blocked, or will block on the next message.</summary>
-    public bool HasNoRoom => IsFull || _messages.Count >= Capacity;
+    public bool IsAtCapacity => ExceedsByteLimit || _messages.Count >= Capacity;
 
     /// <summary>Dequeues a message, which the caller must release.</summary>
     public bool TryTake([MaybeNullWhen(false)] out InboundMessage message)
@@ -34,7 +34,7 @@ internal sealed class BondInbox(GroupContext context)
         if (!_messages.TryRead(out message))
             return false;
         if (Interlocked.Add(ref _bytes, -message.Bytes.Length) <= MaxBytes)
-            _room.Set();
+            _spaceAvailable.Set();
         return true;
     }
 
@@ -56,10 +56,10 @@ internal sealed class BondInbox(GroupContext context)
     }
 
     /// <summary>Waits until the total size is within <see cref="MaxBytes"/> or the inbox is closed.</summary>
-    public async ValueTask WaitForRoomAsync()
+    public async ValueTask WaitForSpaceAsync()
     {
-        while (IsFull && !Volatile.Read(ref _isClosed))
-            await _room.WaitAsync().ConfigureAwait(false);
+        while (ExceedsByteLimit && !Volatile.Read(ref _isClosed))
+            await _spaceAvailable.WaitAsync().ConfigureAwait(false);
     }
 
     /// <summary>Rejects further messages and unblocks the reader.</summary>
@@ -67,6 +67,6 @@ internal sealed class BondInbox(GroupContext context)
     {
         Volatile.Write(ref _isClosed, true);
         _messages.Complete();
-        _room.Set();
+        _spaceAvailable.Set();
     }
 }

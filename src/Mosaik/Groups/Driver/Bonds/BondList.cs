@@ -9,7 +9,7 @@ namespace Mosaik.Groups.Driver.Bonds;
 internal sealed class BondList(GroupContext context)
 {
     private readonly SortedDictionary<PeerId, BondConnection> _byPeer = [];
-    private readonly List<BondConnection> _ended = [];
+    private readonly List<BondConnection> _closed = [];
     private BondConnection[] _all = [];
 
     /// <summary>The bonds as the application sees them.</summary>
@@ -39,11 +39,11 @@ internal sealed class BondList(GroupContext context)
         Published.Add(bond.Handle);
     }
 
-    /// <summary>Removes a closed bond. <see cref="TellEnded"/> publishes the change.</summary>
+    /// <summary>Removes a closed bond. <see cref="PublishClosed"/> publishes the change.</summary>
     /// <returns>False if another bond has already replaced it.</returns>
     public bool Remove(BondConnection bond)
     {
-        _ended.Add(bond);
+        _closed.Add(bond);
         if (!TryGet(bond.PeerId, out var current) || current != bond)
             return false;
         _byPeer.Remove(bond.PeerId);
@@ -54,22 +54,22 @@ internal sealed class BondList(GroupContext context)
     /// <summary>
     /// Publishes the list without the closed bonds, and then completes their waiters. It is called at the end of a loop step.
     /// </summary>
-    public void TellEnded()
+    public void PublishClosed()
     {
-        if (_ended.Count == 0)
+        if (_closed.Count == 0)
             return;
         Published.Publish([.. _all.Select(static b => b.Handle)]);
-        foreach (var bond in _ended)
+        foreach (var bond in _closed)
             bond.Ended.TrySetResult(bond.EndCode);
-        _ended.Clear();
+        _closed.Clear();
     }
 
     /// <summary>Removes all bonds and fails their waiters, because the group has stopped.</summary>
-    public void End(Exception error)
+    public void Terminate(Exception error)
     {
         _byPeer.Clear();
         OnChanged();
-        TellEnded();
+        PublishClosed();
         Published.Publish([]);
         Published.Fail(error);
     }
@@ -77,6 +77,6 @@ internal sealed class BondList(GroupContext context)
     private void OnChanged()
     {
         _all = [.. _byPeer.Values];
-        context.Metrics.Bonds.Count(_all.Length);
+        context.Metrics.Bonds.SetActive(_all.Length);
     }
 }

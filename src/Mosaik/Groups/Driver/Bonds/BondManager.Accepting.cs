@@ -14,71 +14,71 @@ internal sealed partial class BondManager
     /// <returns>The close code to reject it with, or null if a new bond now owns the link.</returns>
     public async ValueTask<CloseCode?> AdmitAsync(Link link, BondHandshake.Start start, SignedPeerEntry caller)
     {
-        var offer = new Offer(
+        var handshake = new InboundHandshake(
             link,
-            start.Rest,
+            start.Body,
             caller,
-            _context.IsValid(caller.Entry, out _),
-            BondProof.Verify(start.Rest.Proof, _context.Key, BondSecrets.Export(link, _context.GroupId), link.RemoteId));
+            _context.HasValidTickets(caller.Entry, out _),
+            BondProof.Verify(start.Body.Proof, _context.Key, BondSecrets.Export(link, _context.GroupId), link.RemoteId));
         CloseCode? code = null;
-        var isAnswered = await _context.Loop.AskAsync(() =>
+        var wasHandled = await _context.Loop.InvokeAsync(() =>
         {
-            code = Judge(offer);
+            code = AcceptOrReject(handshake);
             return true;
         }).ConfigureAwait(false);
-        if (offer.Explanation is { } explanation)
+        if (handshake.Explanation is { } explanation)
             await ExplainAsync(link, explanation).ConfigureAwait(false);
-        return isAnswered ? code : CloseCode.GroupNotFound;
+        return wasHandled ? code : CloseCode.GroupNotFound;
     }
 
     /// <summary>
     /// Runs the checks in the order of the specification, and creates the bond if they pass. It runs on the loop, so the state cannot
     /// change between checks.
     /// </summary>
-    private CloseCode? Judge(Offer offer)
+    private CloseCode? AcceptOrReject(InboundHandshake handshake)
     {
-        var (peer, extension) = (offer.Link.RemoteId, Understood(offer.Rest.Extension));
-        if (_stopped || _context.IsSuspended || !_context.Node.Cluster.Admits(offer.Caller))
+        var (peer, extension) = (handshake.Link.RemoteId, IfExtended(handshake.Body.Extension));
+        if (_stopped || _context.IsSuspended || !_context.Node.Cluster.Admits(handshake.Caller))
             return CloseCode.GroupNotFound;
         var isSilent = _bonds.TryGet(peer, out var existing) && existing.HasMissedHeartbeat;
         var verdict = _table.CheckInbound(peer, extension?.Process, isSilent);
         if (verdict == InboundVerdict.AlreadyBonded)
             return CloseCode.AlreadyBonded;
-        if (!offer.IsValid || !IsSufficient(extension))
+        if (!handshake.HasValidTickets || !HasRequiredExtension(extension))
             return CloseCode.GroupNotAllowed;
-        if (!offer.IsProven)
+        if (!handshake.HasValidProof)
             return CloseCode.InvalidProof;
         if (IsOutdated(peer, extension))
             return CloseCode.GroupNotAllowed;
-        if (offer.Link.Connection.CloseInfo is not null)
+        if (handshake.Link.Connection.CloseInfo is not null)
             return CloseCode.Cancelled; // the peer disconnected during validation
         if (!AdmitsLevel(peer, extension))
         {
             // A version without feature levels would mistake the explanation for an admission.
-            offer.Explanation = extension?.Profile.Levels is null ? null : EncodeEnd(offer.Link, []);
+            handshake.Explanation = extension?.Profile.Levels is null ? null : EncodeResponse(handshake.Link, []);
             return CloseCode.GroupNotAllowed;
         }
 
-        if (!AdmitsTypes(offer.Caller, extension))
+        if (!AdmitsTypes(handshake.Caller, extension))
         {
-            offer.Explanation = EncodeEnd(offer.Link, []);
+            handshake.Explanation = EncodeResponse(handshake.Link, []);
             return CloseCode.GroupNotAllowed;
         }
 
         var number = ++_lastBond;
-        var entries = EntriesOfBonds(offer.Link);
+        var entries = EntriesOfBonds(handshake.Link);
         _table.AcceptInbound(peer, number, extension?.Process, _context.Now);
-        CarryOut();
-        var bond = new BondConnection(_context, this, offer.Link, number, offer.Caller, extension);
-        SendEnd(bond, entries);
-        Register(bond, offer.Rest.Entries);
+        ApplyEffects();
+        var bond = new BondConnection(_context, this, handshake.Link, number, handshake.Caller, extension);
+        SendResponse(bond, entries);
+        Register(bond, handshake.Body.Entries);
         return null;
     }
 
     /// <summary>Queues the handshake response as the bond's first frame, so that no other message can precede it.</summary>
-    private void SendEnd(BondConnection bond, List<SignedPeerEntry> entries)
+    private void SendResponse(BondConnection bond, List<SignedPeerEntry> entries)
     {
-        var bytes = EncodeEnd(bond.Link, entries);
+        var bytes = EncodeResponse(bond.Link, entries);
         var frame = SharedFrame.Rent(bytes.Length);
         bytes.CopyTo(frame.Room);
         frame.Seal(bytes.Length);
@@ -86,10 +86,10 @@ internal sealed partial class BondManager
         frame.Release();
     }
 
-    private byte[] EncodeEnd(Link link, List<SignedPeerEntry> entries) =>
+    private byte[] EncodeResponse(Link link, List<SignedPeerEntry> entries) =>
         BondHandshake.EncodeEnd(BondProof.Of(_context.Key, BondSecrets.Export(link, _context.GroupId), _context.LocalId), entries, OwnExtension());
 
-    private sealed record Offer(Link Link, BondHandshake.End Rest, SignedPeerEntry Caller, bool IsValid, bool IsProven)
+    private sealed record InboundHandshake(Link Link, BondHandshake.End Body, SignedPeerEntry Caller, bool HasValidTickets, bool HasValidProof)
     {
         /// <summary>The response that a rejected peer receives before the link is closed, or null to send none.</summary>
         public byte[]? Explanation { get; set; }

@@ -10,9 +10,9 @@ namespace Mosaik.Groups.Driver.Bonds;
 internal sealed partial class BondManager
 {
     /// <summary>How many times in a row a dial exchanges catalogs and retries after the peer has responded with UnknownPeer.</summary>
-    private const int MaxUnknown = 3;
+    private const int MaxUnknownPeerRetries = 3;
 
-    private bool _isShutOut;
+    private bool _isExcluded;
 
     private void StartDial(PeerId peer, long number)
     {
@@ -48,28 +48,28 @@ internal sealed partial class BondManager
     /// <summary>Connects and performs the handshake. If the peer does not know this node, it exchanges catalogs and retries.</summary>
     private async Task<Outcome> AttemptAsync(DialAttempt dial, SignedPeerEntry entry)
     {
-        for (var unknown = 0; ; unknown++)
+        for (var retries = 0; ; retries++)
         {
             var mayShare = _context.Node.Options.SharesConnections && !entry.Entry.IsPlain && !_context.Options.IsPlain;
             var link = await _context.Node.Connections.OpenLinkAsync(entry.Entry.Address, mayShare, dial.Token).ConfigureAwait(false);
-            var isKept = false;
+            var keepLink = false;
             try
             {
                 if (!dial.TryAttach(link))
                     throw new OperationCanceledException(dial.Token);
-                var outcome = await ShakeHandsAsync(dial, link).ConfigureAwait(false);
-                isKept = outcome.Link is not null;
+                var outcome = await HandshakeAsync(dial, link).ConfigureAwait(false);
+                keepLink = outcome.Link is not null;
                 return outcome;
             }
-            catch (LinkException error) when (error.RemoteCode == CloseCode.UnknownPeer && unknown < MaxUnknown)
+            catch (LinkException error) when (error.RemoteCode == CloseCode.UnknownPeer && retries < MaxUnknownPeerRetries)
             {
-                if (!await _context.Loop.AskAsync(() => _table.OnStartSent(dial.Peer, dial.Number, sent: false)).ConfigureAwait(false))
+                if (!await _context.Loop.InvokeAsync(() => _table.OnStartSent(dial.Peer, dial.Number, sent: false)).ConfigureAwait(false))
                     throw new OperationCanceledException(dial.Token);
-                await _context.Node.Introductions.MeetAsync(_context.Node, entry.Entry.Address, dial.Token).ConfigureAwait(false);
+                await _context.Node.CatalogExchanges.ExchangeAsync(_context.Node, entry.Entry.Address, dial.Token).ConfigureAwait(false);
             }
             finally
             {
-                if (!isKept)
+                if (!keepLink)
                 {
                     dial.Detach();
                     await link.DisposeAsync().ConfigureAwait(false);
@@ -78,12 +78,12 @@ internal sealed partial class BondManager
         }
     }
 
-    private async ValueTask<Outcome> ShakeHandsAsync(DialAttempt dial, Link link)
+    private async ValueTask<Outcome> HandshakeAsync(DialAttempt dial, Link link)
     {
         var exporter = BondSecrets.Export(link, _context.GroupId);
         List<SignedPeerEntry> entries = [];
         BondExtension? extension = null;
-        if (!await _context.Loop.AskAsync(() =>
+        if (!await _context.Loop.InvokeAsync(() =>
             {
                 (entries, extension) = (EntriesOfBonds(link), OwnExtension());
                 return _table.OnStartSent(dial.Peer, dial.Number);
@@ -95,17 +95,17 @@ internal sealed partial class BondManager
             _context.NetworkId, _context.GroupId, BondProof.Of(_context.Key, exporter, _context.LocalId), entries, extension);
         await link.SendRawAsync(start, deadline).ConfigureAwait(false);
         var payload = await link.ReceiveAsync(deadline).ConfigureAwait(false);
-        if (!BondHandshake.TryReadEnd(payload.ToArray(), out var end))
+        if (!BondHandshake.TryReadEnd(payload.ToArray(), out var response))
             return await RefuseAsync(link, CloseCode.InvalidHandshake).ConfigureAwait(false);
-        end = end with { Extension = Understood(end.Extension) };
-        if (!BondProof.Verify(end.Proof, _context.Key, exporter, dial.Peer))
+        response = response with { Extension = IfExtended(response.Extension) };
+        if (!BondProof.Verify(response.Proof, _context.Key, exporter, dial.Peer))
             return await RefuseAsync(link, CloseCode.InvalidProof).ConfigureAwait(false);
-        if (!IsSufficient(end.Extension))
+        if (!HasRequiredExtension(response.Extension))
             return await RefuseAsync(link, CloseCode.GroupNotAllowed).ConfigureAwait(false);
-        if (_context.CountsVoters && end.Extension?.Profile.DesiredVoters is null
-            && await _context.Loop.AskAsync(() => IsOutdated(dial.Peer, end.Extension)).ConfigureAwait(false))
+        if (_context.RequiresQuorum && response.Extension?.Profile.DesiredVoters is null
+            && await _context.Loop.InvokeAsync(() => IsOutdated(dial.Peer, response.Extension)).ConfigureAwait(false))
             return await RefuseAsync(link, CloseCode.GroupNotAllowed).ConfigureAwait(false);
-        return new Outcome(link, end, null, null);
+        return new Outcome(link, response, null, null);
     }
 
     private static async ValueTask<Outcome> RefuseAsync(Link link, CloseCode code)
@@ -130,7 +130,7 @@ internal sealed partial class BondManager
         dial.Dispose();
         if (outcome.Link is { } link)
         {
-            OnDialCompleted(dial, link, outcome.End);
+            OnDialCompleted(dial, link, outcome.Response);
         }
         else if (_table.IsCurrentDial(dial.Peer, dial.Number))
         {
@@ -141,46 +141,46 @@ internal sealed partial class BondManager
                 _context.GroupId,
                 dial.Peer,
                 outcome.Problem ?? "");
-            if (_table.NoteRoom(dial.Peer, hasRoom: !IsForLackOfRoom(dial, outcome.Code)))
-                GroupsLog.NoRoom(_context.Logger, _context.GroupId, dial.Peer);
+            if (_table.RecordCapacity(dial.Peer, hasCapacity: !IsCapacityRejection(dial, outcome.Code)))
+                GroupsLog.ConnectionLimitReached(_context.Logger, _context.GroupId, dial.Peer);
             _table.OnDialFailed(dial.Peer, dial.Number, isRefused, _context.Now);
             if (outcome.Code == CloseCode.GroupNotFound && _evidence.TryGetValue(dial.Peer, out var evidence))
             {
                 // The peer has left the group, so the hint was stale. If the peer rejoins, its peer entry will list the group.
                 evidence.IsHinted = false;
-                Decide(dial.Peer, evidence, entryChanged: false);
+                UpdateDialTarget(dial.Peer, evidence, entryChanged: false);
             }
         }
 
-        CarryOut();
+        ApplyEffects();
     }
 
     // A node closes a connection over its limit with Cancelled (102). All other causes of that code during a handshake are transient. Rust
     // nodes have no limit.
-    private bool IsForLackOfRoom(DialAttempt dial, CloseCode? code) => code == CloseCode.NoCapacity
+    private bool IsCapacityRejection(DialAttempt dial, CloseCode? code) => code == CloseCode.NoCapacity
         || (code == CloseCode.Cancelled && !dial.IsShared && _evidence.GetValueOrDefault(dial.Peer)?.Entry?.Entry.IsPlain == false);
 
     /// <summary>
     /// Reports whether this node is suspended, or is alone only because members are at their connection limit. It must not start a separate
     /// history then. Groups with a quorum do not need the second condition.
     /// </summary>
-    private void CheckRoom()
+    private void CheckExclusion()
     {
-        var isShutOut = _context.IsSuspended || (All.Length == 0 && !_context.CountsVoters && _table.IsRefusedForRoom);
-        if (isShutOut != _isShutOut)
-            _observer.OnShutOut(_isShutOut = isShutOut);
+        var isExcluded = _context.IsSuspended || (All.Length == 0 && !_context.RequiresQuorum && _table.IsRejectedForCapacity);
+        if (isExcluded != _isExcluded)
+            _observer.OnExcluded(_isExcluded = isExcluded);
     }
 
-    private void OnDialCompleted(DialAttempt dial, Link link, BondHandshake.End end)
+    private void OnDialCompleted(DialAttempt dial, Link link, BondHandshake.End response)
     {
         var number = ++_lastBond;
         var entry = _context.Discovery.Catalog.GetSigned(dial.Peer) ?? _evidence.GetValueOrDefault(dial.Peer)?.Entry;
         var isIncompatible = entry is not null && _table.IsCurrentDial(dial.Peer, dial.Number)
-            && !(AdmitsLevel(dial.Peer, end.Extension) && AdmitsTypes(entry, end.Extension));
+            && !(AdmitsLevel(dial.Peer, response.Extension) && AdmitsTypes(entry, response.Extension));
         if (isIncompatible)
             _table.OnDialFailed(dial.Peer, dial.Number, isRefused: true, _context.Now);
         var isWanted = !_stopped && entry is not null
-            && _table.OnDialCompleted(dial.Peer, dial.Number, number, end.Extension?.Process, _context.Now);
+            && _table.OnDialCompleted(dial.Peer, dial.Number, number, response.Extension?.Process, _context.Now);
         if (!isWanted)
         {
             link.Abort(isIncompatible ? CloseCode.GroupNotAllowed : _stopped ? CloseCode.Cancelled : CloseCode.AlreadyBonded);
@@ -188,12 +188,12 @@ internal sealed partial class BondManager
             return;
         }
 
-        Register(new BondConnection(_context, this, link, number, entry!, end.Extension), end.Entries); // isWanted implies an entry
+        Register(new BondConnection(_context, this, link, number, entry!, response.Extension), response.Entries); // isWanted implies an entry
     }
 
     /// <param name="Link">The link of a handshake that succeeded.</param>
-    /// <param name="End">The peer's handshake response.</param>
+    /// <param name="Response">The peer's handshake response.</param>
     /// <param name="Code">The close code of a failed attempt, if any.</param>
     /// <param name="Problem">A description of the failure, for the log.</param>
-    private sealed record Outcome(Link? Link, BondHandshake.End End, CloseCode? Code, string? Problem);
+    private sealed record Outcome(Link? Link, BondHandshake.End Response, CloseCode? Code, string? Problem);
 }

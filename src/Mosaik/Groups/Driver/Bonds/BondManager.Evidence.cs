@@ -28,17 +28,17 @@ internal sealed partial class BondManager
                 OnEntryChanged(peer, discovery.State.GetSigned(peer, discovery.WallMs));
         }
 
-        CarryOut();
+        ApplyEffects();
     }
 
     /// <summary>Returns whether all known members are bonded and discovery is not expected to find more.</summary>
-    public bool ExpectsNobody()
+    public bool AreAllMembersBonded()
     {
         // Read the catalog directly, because its change notifications reach the groups with a delay.
         var catalog = _context.Discovery.Driver.State;
-        var named = _evidence.Where(static e => e.Value.IsMember).Select(static e => e.Key)
+        var knownMembers = _evidence.Where(static e => e.Value.IsMember).Select(static e => e.Key)
             .Concat(catalog.ByGroup.TryGetValue(_context.GroupId, out var listed) ? listed : []);
-        return !_stopped && named.All(peer => _bonds.TryGet(peer, out _)) && _rollCall.IsComplete(catalog);
+        return !_stopped && knownMembers.All(peer => _bonds.TryGet(peer, out _)) && _memberDiscovery.IsComplete(catalog);
     }
 
     /// <summary>Sends a new version of the local peer entry to all members, and revalidates the local tickets.</summary>
@@ -50,15 +50,15 @@ internal sealed partial class BondManager
         _ownVersion = own.Version;
         if (_ownAddress is not null && !_ownAddress.Equals(own.Entry.Address))
         {
-            _table.OnMoved(_context.Now);
-            CarryOut();
+            _table.OnAddressChanged(_context.Now);
+            ApplyEffects();
         }
 
         _ownAddress = own.Entry.Address;
         SharedFrame? frame = null;
         foreach (var bond in All)
         {
-            if (_context.Node.Told.TryTell(bond.Link, own))
+            if (_context.Node.SentEntries.TryMarkSent(bond.Link, own))
                 bond.Send(frame ??= BondMessage.OfEntry(BondMessage.PeerEntryUpdate, own.Bytes), FrameKind.Message);
         }
 
@@ -67,20 +67,20 @@ internal sealed partial class BondManager
     }
 
     /// <inheritdoc/>
-    void IBondOwner.OnEntry(BondConnection bond, ReadOnlyMemory<byte> entry, bool isUpdate)
+    void IBondOwner.OnPeerEntry(BondConnection bond, ReadOnlyMemory<byte> entry, bool isUpdate)
     {
         if (ParsedPeerEntry.TryRead(entry, out var parsed))
-            LearnEntries(bond.PeerId, [parsed], isHint: !isUpdate);
+            ImportEntries(bond.PeerId, [parsed], isHint: !isUpdate);
     }
 
     /// <summary>Verifies peer entries that a member has sent, and passes them to discovery. It may be called from any thread.</summary>
-    private void LearnEntries(PeerId sender, IReadOnlyList<ParsedPeerEntry> entries, bool isHint = true)
+    private void ImportEntries(PeerId sender, IReadOnlyList<ParsedPeerEntry> entries, bool isHint = true)
     {
         if (entries.Count == 0)
             return;
-        if (Interlocked.Increment(ref _entriesInWork) > MaxEntriesInWork)
+        if (Interlocked.Increment(ref _pendingVerifications) > MaxPendingVerifications)
         {
-            Interlocked.Decrement(ref _entriesInWork);
+            Interlocked.Decrement(ref _pendingVerifications);
             return;
         }
 
@@ -98,7 +98,7 @@ internal sealed partial class BondManager
             }
             finally
             {
-                Interlocked.Decrement(ref _entriesInWork);
+                Interlocked.Decrement(ref _pendingVerifications);
             }
         });
     }
@@ -153,7 +153,7 @@ internal sealed partial class BondManager
             Evaluate(peer, evidence, contentChanged: evidence.IsValid is null);
         }
 
-        CarryOut();
+        ApplyEffects();
     }
 
     private PeerEvidence EvidenceOf(PeerId peer)
@@ -169,10 +169,10 @@ internal sealed partial class BondManager
         if (entry is null)
         {
             // An existing bond stays open and keeps the last known peer entry.
-            if (_evidence.TryGetValue(peer, out var gone))
+            if (_evidence.TryGetValue(peer, out var removed))
             {
-                gone.IsListed = gone.IsHinted = false;
-                Decide(peer, gone, entryChanged: false);
+                removed.IsListed = removed.IsHinted = false;
+                UpdateDialTarget(peer, removed, entryChanged: false);
             }
 
             return;
@@ -185,7 +185,7 @@ internal sealed partial class BondManager
         var contentChanged = evidence.Entry is null || !evidence.Entry.Entry.ContentEquals(entry.Entry);
         evidence.Entry = entry;
         evidence.IsListed = isListed;
-        bond?.Learn(entry);
+        bond?.UpdatePeerEntry(entry);
         Evaluate(peer, evidence, contentChanged);
     }
 
@@ -198,12 +198,12 @@ internal sealed partial class BondManager
         {
             _tasks.Start(async () =>
             {
-                var isValid = _context.IsValid(entry.Entry, out var expires);
+                var isValid = _context.HasValidTickets(entry.Entry, out var expires);
                 await _context.Loop.PostAsync(() => OnEvaluated(peer, entry, isValid, expires)).ConfigureAwait(false);
             });
         }
 
-        Decide(peer, evidence, contentChanged);
+        UpdateDialTarget(peer, evidence, contentChanged);
     }
 
     private void OnEvaluated(PeerId peer, SignedPeerEntry entry, bool isValid, Expiration expires)
@@ -212,13 +212,13 @@ internal sealed partial class BondManager
             return; // a newer peer entry is being validated
         evidence.IsValid = isValid;
         evidence.Expires = isValid ? expires : Expiration.Never;
-        Decide(peer, evidence, entryChanged: true);
-        CarryOut();
+        UpdateDialTarget(peer, evidence, entryChanged: true);
+        ApplyEffects();
     }
 
-    private void Decide(PeerId peer, PeerEvidence evidence, bool entryChanged)
+    private void UpdateDialTarget(PeerId peer, PeerEvidence evidence, bool entryChanged)
     {
-        var isTarget = !_stopped && !_isKeptOut && !_context.IsSuspended && evidence.IsMember && evidence.IsValid == true && !_context.Node.IsTooFar(peer, null)
+        var isTarget = !_stopped && !_isDuplicateIdentity && !_context.IsSuspended && evidence.IsMember && evidence.IsValid == true && !_context.Node.ExceedsMaxRtt(peer, null)
             && _context.Node.Cluster.Admits(evidence.Entry);
         _table.SetTarget(peer, isTarget, entryChanged, _context.Now);
         if (_bonds.TryGet(peer, out var bond))
@@ -240,7 +240,7 @@ internal sealed partial class BondManager
         var earliest = _ownTickets.Expires;
         foreach (var evidence in _evidence.Values)
             earliest = evidence.Expires < earliest ? evidence.Expires : earliest;
-        return earliest.Remaining(_context.TimeProvider.GetUtcNow()) is { } left ? _context.Now + left : null;
+        return earliest.Remaining(_context.TimeProvider.GetUtcNow()) is { } remaining ? _context.Now + remaining : null;
     }
 
     private void CheckExpirations()

@@ -6,10 +6,10 @@ namespace Mosaik.Groups.Driver.Bonds;
 // that process until it exits (docs/protocol/discovery.md#two-processes-with-one-key).
 internal sealed partial class BondManager
 {
-    private bool _isKeptOut;
+    private bool _isDuplicateIdentity;
 
     // Tracked separately, because a node that needs tickets starts unauthorized and may never be authorized.
-    private bool _isToldOff;
+    private bool _hasLoggedUnauthorized;
 
     /// <summary>Closes all bonds. New bonds are created only if <paramref name="isSuspended"/> is false.</summary>
     public void SetSuspended(bool isSuspended)
@@ -18,19 +18,19 @@ internal sealed partial class BondManager
         foreach (var bond in All)
             bond.Close(CloseCode.Cancelled);
         foreach (var (peer, evidence) in _evidence.ToArray())
-            Decide(peer, evidence, entryChanged: true);
-        CarryOut();
-        CheckRoom();
+            UpdateDialTarget(peer, evidence, entryChanged: true);
+        ApplyEffects();
+        CheckExclusion();
     }
 
     /// <summary>Checks whether this node must yield to another process with its identity. It runs in every loop step.</summary>
     private void CheckIdentity()
     {
-        var isKeptOut = _context.Discovery.Driver.Twins.MustYield;
-        if (_stopped || isKeptOut == _isKeptOut)
+        var isDuplicate = _context.Discovery.Driver.Twins.MustYield;
+        if (_stopped || isDuplicate == _isDuplicateIdentity)
             return;
-        _isKeptOut = isKeptOut;
-        if (isKeptOut)
+        _isDuplicateIdentity = isDuplicate;
+        if (isDuplicate)
         {
             Authorize(false);
             foreach (var bond in All)
@@ -46,14 +46,14 @@ internal sealed partial class BondManager
         }
 
         foreach (var (peer, evidence) in _evidence.ToArray())
-            Decide(peer, evidence, entryChanged: true);
+            UpdateDialTarget(peer, evidence, entryChanged: true);
     }
 
     private void Authorize(bool isAuthorized)
     {
-        if (!isAuthorized && !_isToldOff)
+        if (!isAuthorized && !_hasLoggedUnauthorized)
             GroupsLog.Unauthorized(_context.Logger, _context.GroupId);
-        _isToldOff = !isAuthorized;
+        _hasLoggedUnauthorized = !isAuthorized;
         _observer.OnAuthorized(isAuthorized);
     }
 }

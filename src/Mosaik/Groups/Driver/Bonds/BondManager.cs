@@ -24,7 +24,7 @@ internal sealed partial class BondManager : IBondOwner
     /// <summary>
     /// The limit for concurrent verifications of received peer entries. Further entries are dropped, because gossip also delivers them.
     /// </summary>
-    internal const int MaxEntriesInWork = 64;
+    internal const int MaxPendingVerifications = 64;
 
     /// <summary>The space for peer entries in a handshake message, which is limited to 4 MiB.</summary>
     private const int MaxHandshakeEntryBytes = 3 * 1024 * 1024;
@@ -34,13 +34,13 @@ internal sealed partial class BondManager : IBondOwner
     private readonly BondTableCore _table;
     private readonly TaskSet _tasks;
     private readonly BondList _bonds;
-    private readonly OwnTickets _ownTickets;
-    private readonly RollCall _rollCall;
+    private readonly LocalTicketCheck _ownTickets;
+    private readonly MemberDiscoveryCheck _memberDiscovery;
     private readonly SortedDictionary<PeerId, PeerEvidence> _evidence = [];
     private readonly SortedDictionary<PeerId, DialAttempt> _dials = [];
     private GroupRole? _role;
     private long _lastBond;
-    private int _entriesInWork;
+    private int _pendingVerifications;
     private bool _stopped;
 
     public BondManager(GroupContext context, IBondObserver observer)
@@ -51,8 +51,8 @@ internal sealed partial class BondManager : IBondOwner
         _role = context.Options.AnnouncedRole;
         _tasks = new TaskSet(context.Scheduler);
         _bonds = new BondList(context);
-        _rollCall = new RollCall(context);
-        _ownTickets = new OwnTickets(context, _tasks, isValid => Authorize(isValid && !_isKeptOut));
+        _memberDiscovery = new MemberDiscoveryCheck(context);
+        _ownTickets = new LocalTicketCheck(context, _tasks, isValid => Authorize(isValid && !_isDuplicateIdentity));
     }
 
     /// <summary>The bonds as the application sees them.</summary>
@@ -62,7 +62,7 @@ internal sealed partial class BondManager : IBondOwner
     public ReadOnlySpan<BondConnection> All => _bonds.All;
 
     /// <summary>Whether any bond has a message in its inbox.</summary>
-    public bool HaveMessages
+    public bool HasMessages
     {
         get
         {
@@ -82,8 +82,8 @@ internal sealed partial class BondManager : IBondOwner
         get
         {
             var next = _table.NextDeadline;
-            if (_rollCall.NextDeadline is { } look && !(next <= look))
-                next = look;
+            if (_memberDiscovery.NextDeadline is { } check && !(next <= check))
+                next = check;
             return NextExpiration() is { } expiration && !(next <= expiration) ? expiration : next;
         }
     }
@@ -93,9 +93,9 @@ internal sealed partial class BondManager : IBondOwner
     {
         foreach (var evidence in _evidence.Values)
             evidence.IsListed = evidence.IsHinted = false;
-        if (_isShutOut)
-            _observer.OnShutOut(isShutOut: true);
-        if (_isKeptOut)
+        if (_isExcluded)
+            _observer.OnExcluded(isExcluded: true);
+        if (_isDuplicateIdentity)
             _observer.OnAuthorized(isAuthorized: false);
         var state = _context.Discovery.Driver.State;
         OnCatalogChanged(state.ByGroup.TryGetValue(_context.GroupId, out var listed) ? listed : []);
@@ -109,9 +109,9 @@ internal sealed partial class BondManager : IBondOwner
         CheckExpirations();
         CheckLevels();
         _table.Advance(_context.Now);
-        CarryOut();
-        CheckRoom();
-        _rollCall.Pause();
+        ApplyEffects();
+        CheckExclusion();
+        _memberDiscovery.Pause();
     }
 
     public bool TryGet(PeerId peer, [MaybeNullWhen(false)] out BondConnection bond) => _bonds.TryGet(peer, out bond);
@@ -153,12 +153,12 @@ internal sealed partial class BondManager : IBondOwner
     }
 
     /// <summary>Publishes the removal of closed bonds, at the end of a loop step.</summary>
-    public void TellEnded() => _bonds.TellEnded();
+    public void PublishClosed() => _bonds.PublishClosed();
 
-    public void End(Exception error) => _bonds.End(error);
+    public void Terminate(Exception error) => _bonds.Terminate(error);
 
     /// <summary>Closes all bonds so that they reconnect, because only a handshake can announce this node's new role.</summary>
-    public void Renew(GroupRole role)
+    public void ReconnectWithRole(GroupRole role)
     {
         _role = role;
         foreach (var dial in _dials.Values)
@@ -190,15 +190,15 @@ internal sealed partial class BondManager : IBondOwner
     }
 
     /// <summary>Waits for all background tasks. The loop must either still process posted work or be closed.</summary>
-    public ValueTask WhenEndedAsync() => _tasks.WhenEmptyAsync();
+    public ValueTask WhenStoppedAsync() => _tasks.WhenEmptyAsync();
 
     /// <inheritdoc/>
     void IBondOwner.OnMessage() => _context.Loop.Wake();
 
     /// <inheritdoc/>
-    ValueTask<bool> IBondOwner.OnEndedAsync(BondConnection bond) => _context.Loop.AskAsync(() =>
+    ValueTask<bool> IBondOwner.OnClosedAsync(BondConnection bond) => _context.Loop.InvokeAsync(() =>
     {
-        OnEnded(bond);
+        OnClosed(bond);
         return true;
     });
 
@@ -206,10 +206,10 @@ internal sealed partial class BondManager : IBondOwner
     {
         _stopped = true;
         _table.Stop();
-        CarryOut();
+        ApplyEffects();
     }
 
-    private void CarryOut()
+    private void ApplyEffects()
     {
         foreach (var effect in _table.TakeEffects())
         {
@@ -235,19 +235,19 @@ internal sealed partial class BondManager : IBondOwner
     {
         // The peer entry may have changed during the handshake, and that change is not reported again.
         if (_context.Discovery.Catalog.GetSigned(bond.PeerId) is { } entry)
-            bond.Learn(entry);
+            bond.UpdatePeerEntry(entry);
         _bonds.Add(bond);
         _tasks.Start(bond.RunAsync);
         GroupsLog.BondFormed(_context.Logger, _context.GroupId, bond.PeerId);
-        TellOthers(bond);
-        LearnEntries(bond.PeerId, entries);
+        AnnounceBond(bond);
+        ImportEntries(bond.PeerId, entries);
         var evidence = EvidenceOf(bond.PeerId);
         evidence.Entry ??= bond.Peer;
         Evaluate(bond.PeerId, evidence, contentChanged: false);
         _observer.OnBondUp(bond);
     }
 
-    private void OnEnded(BondConnection bond)
+    private void OnClosed(BondConnection bond)
     {
         GroupsLog.BondLost(_context.Logger, _context.GroupId, bond.PeerId, bond.EndCode);
         if (!_bonds.Remove(bond))
@@ -258,19 +258,19 @@ internal sealed partial class BondManager : IBondOwner
         {
             if (bond.HasDeparted)
                 evidence.IsHinted = false;
-            Decide(bond.PeerId, evidence, entryChanged: false);
+            UpdateDialTarget(bond.PeerId, evidence, entryChanged: false);
         }
 
-        CarryOut();
+        ApplyEffects();
     }
 
     /// <summary>Announces a new bond to the other members, so that they also connect to its peer.</summary>
-    private void TellOthers(BondConnection formed)
+    private void AnnounceBond(BondConnection formed)
     {
         SharedFrame? frame = null;
         foreach (var bond in All)
         {
-            if (bond != formed && IsHint(bond.Link, formed.Peer))
+            if (bond != formed && ShouldSendHint(bond.Link, formed.Peer))
                 bond.Send(frame ??= BondMessage.OfEntry(BondMessage.BondFormed, formed.Peer.Bytes), FrameKind.Message);
         }
 
@@ -278,20 +278,20 @@ internal sealed partial class BondManager : IBondOwner
     }
 
     /// <summary>Whether to send a member's peer entry on a link. A large entry that lists this group is sent only once for all groups.</summary>
-    private bool IsHint(Link link, SignedPeerEntry member) =>
-        _context.Node.Told.TryTell(link, member) || !member.Entry.Groups.Contains(_context.GroupId);
+    private bool ShouldSendHint(Link link, SignedPeerEntry member) =>
+        _context.Node.SentEntries.TryMarkSent(link, member) || !member.Entry.Groups.Contains(_context.GroupId);
 
     /// <summary>The peer entries of the bonded members, as many as fit into a handshake message.</summary>
     private List<SignedPeerEntry> EntriesOfBonds(Link link)
     {
         var entries = new List<SignedPeerEntry>();
-        var room = MaxHandshakeEntryBytes;
+        var remainingBytes = MaxHandshakeEntryBytes;
         foreach (var bond in All)
         {
-            if (!IsHint(link, bond.Peer))
+            if (!ShouldSendHint(link, bond.Peer))
                 continue;
-            room -= bond.Peer.Bytes.Length;
-            if (room < 0)
+            remainingBytes -= bond.Peer.Bytes.Length;
+            if (remainingBytes < 0)
                 break;
             entries.Add(bond.Peer);
         }
@@ -302,12 +302,12 @@ internal sealed partial class BondManager : IBondOwner
     /// <summary>The extension block that this node sends in a handshake request or response.</summary>
     private BondExtension? OwnExtension()
     {
-        var capabilities = BondExtension.TrailingTlvs | (_context.CountsVoters ? BondExtension.SupportsBootstrapQuorum : 0)
+        var capabilities = BondExtension.TrailingTlvs | (_context.RequiresQuorum ? BondExtension.SupportsBootstrapQuorum : 0)
             | BondExtension.Pulses | BondExtension.AnnouncesDeparture | BondExtension.PreVote | BondExtension.Reduction
             | BondExtension.CapabilitiesOf(_observer.Traits);
-        return Understood(new BondExtension(capabilities, _role, _context.Incarnation)
+        return IfExtended(new BondExtension(capabilities, _role, _context.Incarnation)
         {
-            Start = _context.Start,
+            StartId = _context.StartId,
             Profile = _observer.Profile,
             Layouts = OwnClaim(),
             History = _observer.History,
@@ -315,7 +315,7 @@ internal sealed partial class BondManager : IBondOwner
     }
 
     /// <summary>Returns null if this node simulates a Rust member, which neither sends nor reads extensions.</summary>
-    private BondExtension? Understood(BondExtension? extension) => _context.Options.IsPlain ? null : extension;
+    private BondExtension? IfExtended(BondExtension? extension) => _context.Options.IsPlain ? null : extension;
 
     /// <summary>Whether a peer has to be refused because its version cannot read the log of a resized group. Logs the refusal.</summary>
     private bool IsOutdated(PeerId peer, BondExtension? extension)
@@ -327,9 +327,9 @@ internal sealed partial class BondManager : IBondOwner
         return true;
     }
 
-    private bool IsSufficient(BondExtension? extension)
+    private bool HasRequiredExtension(BondExtension? extension)
     {
-        if (_context.CountsVoters)
+        if (_context.RequiresQuorum)
             return extension is { Role: not null, Incarnation: not null };
         return extension is not null || !_context.RequiresExtendedPeers;
     }

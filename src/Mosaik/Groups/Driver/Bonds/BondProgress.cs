@@ -8,7 +8,7 @@ namespace Mosaik.Groups.Driver.Bonds;
 /// </summary>
 internal sealed class BondProgress(ConsensusOptions options, IBondOwner owner)
 {
-    private int _hasMoved;
+    private int _hasProgress;
 
     /// <summary>The progress of the incoming message. Only the reader uses it.</summary>
     public MessageProgress Reading { get; } = new(options);
@@ -17,12 +17,12 @@ internal sealed class BondProgress(ConsensusOptions options, IBondOwner owner)
     public MessageProgress Writing { get; } = new(options);
 
     /// <summary>Records progress in either direction, and wakes the group's loop.</summary>
-    public void OnMoved()
+    public void OnProgress()
     {
-        Volatile.Write(ref _hasMoved, 1);
+        Volatile.Write(ref _hasProgress, 1);
         owner.OnMessage();
     }
 
     /// <summary>Returns whether there was progress since the last call.</summary>
-    public bool Take() => Volatile.Read(ref _hasMoved) != 0 && Interlocked.Exchange(ref _hasMoved, 0) != 0;
+    public bool ReadAndReset() => Volatile.Read(ref _hasProgress) != 0 && Interlocked.Exchange(ref _hasProgress, 0) != 0;
 }

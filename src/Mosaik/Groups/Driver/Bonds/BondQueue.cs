@@ -58,10 +58,10 @@ internal sealed class BondQueue(bool isExtended = true)
         {
             if (_closed)
                 return Result.Closed;
-            var isTooMuch = _bytes > 0 && _bytes + frame.Bytes.Length > MaxBytes;
-            if (kind.MayBeSkipped(isExtended) && (_bytes > SkipAboveBytes || isTooMuch))
+            var exceedsLimit = _bytes > 0 && _bytes + frame.Bytes.Length > MaxBytes;
+            if (kind.MayBeSkipped(isExtended) && (_bytes > SkipAboveBytes || exceedsLimit))
                 return Result.Skipped;
-            if (_frames.Count >= MaxMessages || isTooMuch)
+            if (_frames.Count >= MaxMessages || exceedsLimit)
                 return Result.Full;
             frame.AddReference();
             _frames.Enqueue(frame);

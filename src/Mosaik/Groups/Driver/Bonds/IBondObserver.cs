@@ -34,5 +34,5 @@ internal interface IBondObserver
     void OnAuthorized(bool isAuthorized);
 
     /// <summary>Reports whether this node is suspended, or is alone only because members are at their connection limit.</summary>
-    void OnShutOut(bool isShutOut);
+    void OnExcluded(bool isExcluded);
 }

@@ -7,11 +7,11 @@ internal interface IBondOwner
     void OnMessage();
 
     /// <summary>Delivers an unverified peer entry. The callee may keep the bytes, and must not block.</summary>
-    void OnEntry(BondConnection bond, ReadOnlyMemory<byte> entry, bool isUpdate);
+    void OnPeerEntry(BondConnection bond, ReadOnlyMemory<byte> entry, bool isUpdate);
 
     /// <summary>
     /// Reports that the bond is closed, as its last callback. Returns false if the owner has stopped, in which case the bond must complete
     /// <see cref="BondConnection.Ended"/> itself.
     /// </summary>
-    ValueTask<bool> OnEndedAsync(BondConnection bond);
+    ValueTask<bool> OnClosedAsync(BondConnection bond);
 }

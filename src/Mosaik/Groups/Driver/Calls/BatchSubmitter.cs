@@ -21,7 +21,7 @@ internal abstract class BatchSubmitter
         var pause = new Signal(context.Scheduler, context.TimeProvider);
         var (isFinished, outcome) = (false, BatchOutcome.NotSubmitted);
         var batch = NotSubmitted;
-        while (await loop.AskAsync(Step).ConfigureAwait(false))
+        while (await loop.InvokeAsync(Step).ConfigureAwait(false))
         {
             if (isFinished)
                 return true;
@@ -34,7 +34,7 @@ internal abstract class BatchSubmitter
 
         bool Step()
         {
-            OnEnded(outcome);
+            OnBatchCompleted(outcome);
             isFinished = IsFinished;
             batch = isFinished ? NotSubmitted : TrySubmit();
             return true;
@@ -45,7 +45,7 @@ internal abstract class BatchSubmitter
     protected abstract Task<BatchOutcome> TrySubmit();
 
     /// <summary>Handles the outcome of the last <see cref="TrySubmit"/> on the group's loop.</summary>
-    protected abstract void OnEnded(BatchOutcome outcome);
+    protected abstract void OnBatchCompleted(BatchOutcome outcome);
 }
 
 /// <summary>The outcome of one step of a <see cref="BatchSubmitter"/>.</summary>

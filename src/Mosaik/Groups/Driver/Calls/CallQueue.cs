@@ -41,7 +41,7 @@ internal sealed class CallQueue(int maxCommands, Action wake)
         lock (_lock)
         {
             _isHeld = isHeld;
-            return _calls.TryPeek(out var next) && IsNext(next);
+            return _calls.TryPeek(out var next) && CanDequeue(next);
         }
     }
 
@@ -51,7 +51,7 @@ internal sealed class CallQueue(int maxCommands, Action wake)
         get
         {
             lock (_lock)
-                return _calls.TryPeek(out var next) && next.CommandCount > 0 && HasRoom(next);
+                return _calls.TryPeek(out var next) && next.CommandCount > 0 && HasCapacity(next);
         }
     }
 
@@ -68,28 +68,28 @@ internal sealed class CallQueue(int maxCommands, Action wake)
     public void Add(GroupCall call)
     {
         Exception? closed;
-        bool isAwaited;
+        bool shouldWake;
         lock (_lock)
         {
             closed = _closed?.Invoke(OutcomeOf(call));
-            isAwaited = IsNext(call);
+            shouldWake = CanDequeue(call);
             if (closed is null)
                 _calls.Enqueue(call);
         }
 
         if (closed is not null)
             call.Fail(closed);
-        else if (isAwaited)
+        else if (shouldWake)
             wake();
     }
 
     /// <summary>Dequeues calls as long as their commands fit within the limits.</summary>
-    public void Take(List<GroupCall> taken, int most, bool isHeld)
+    public void Take(List<GroupCall> taken, int maxCalls, bool isHeld)
     {
         lock (_lock)
         {
             _isHeld = isHeld;
-            while (taken.Count < most && _calls.TryPeek(out var call) && IsNext(call))
+            while (taken.Count < maxCalls && _calls.TryPeek(out var call) && CanDequeue(call))
             {
                 taken.Add(_calls.Dequeue());
                 _commands += call.CommandCount;
@@ -99,7 +99,7 @@ internal sealed class CallQueue(int maxCommands, Action wake)
     }
 
     /// <summary>Releases the capacity of commands that are no longer in flight.</summary>
-    public void Ended(long commands, long bytes)
+    public void ReleaseCapacity(long commands, long bytes)
     {
         lock (_lock)
         {
@@ -137,9 +137,9 @@ internal sealed class CallQueue(int maxCommands, Action wake)
     /// <summary>The outcome of a call that never left the queue.</summary>
     private static OfflineOutcome? OutcomeOf(GroupCall call) => call.CommandCount > 0 ? OfflineOutcome.NotSubmitted : null;
 
-    private bool IsNext(GroupCall call) => call.CommandCount == 0 || (!_isHeld && HasRoom(call));
+    private bool CanDequeue(GroupCall call) => call.CommandCount == 0 || (!_isHeld && HasCapacity(call));
 
     // A call larger than the limits runs alone.
-    private bool HasRoom(GroupCall call) => _commands == 0 || IgnoresLimits
+    private bool HasCapacity(GroupCall call) => _commands == 0 || IgnoresLimits
         || (_commands + call.CommandCount <= maxCommands && _bytes + call.CommandBytes <= MaxBytes);
 }

@@ -9,7 +9,7 @@ namespace Mosaik.Groups.Driver.Calls;
 internal sealed class CallTrace
 {
     private readonly Activity _span;
-    private readonly DateTimeOffset _begunAt = Tracing.Now;
+    private readonly DateTimeOffset _startedAt = Tracing.Now;
 
     private CallTrace(Activity span) => _span = span;
 
@@ -36,7 +36,7 @@ internal sealed class CallTrace
     public void Committed(LogRange range, Term term, DateTimeOffset appliedFrom)
     {
         SetPosition(range, term);
-        Tracing.Add("commit", _span.Context, _begunAt, appliedFrom);
+        Tracing.Add("commit", _span.Context, _startedAt, appliedFrom);
     }
 
     /// <summary>Awaits the call's result, and then ends the span.</summary>

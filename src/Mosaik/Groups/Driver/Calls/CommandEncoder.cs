@@ -12,7 +12,7 @@ internal static class CommandEncoder
     // Below the threshold of the large object heap, which only a full garbage collection frees.
     private const int BlockBytes = 32 * 1024;
 
-    private const int KeptScratch = 2 * BlockBytes;
+    private const int MaxScratchBytes = 2 * BlockBytes;
 
     [ThreadStatic]
     private static ArrayBufferWriter<byte>? Scratch;
@@ -51,7 +51,7 @@ internal static class CommandEncoder
             first = i + 1;
         }
 
-        if (writer.Capacity <= KeptScratch)
+        if (writer.Capacity <= MaxScratchBytes)
             Scratch = writer; // a buffer that a large command has grown is not kept
         return (encoded, total);
     }

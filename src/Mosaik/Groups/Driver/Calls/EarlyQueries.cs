@@ -33,7 +33,7 @@ internal sealed class EarlyQueries(GroupOptions options, GroupLoop loop)
     public void Expire(TimeSpan now)
     {
         while (NextDeadline <= now)
-            _waiting.Dequeue().Call.GiveUp();
+            _waiting.Dequeue().Call.FailWithTimeout();
     }
 
     /// <summary>Fails all waiting queries, because the group has stopped.</summary>

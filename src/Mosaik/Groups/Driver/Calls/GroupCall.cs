@@ -21,7 +21,7 @@ internal abstract class GroupCall
     public abstract void Fail(Exception error);
 
     /// <summary>Fails the call because the node did not come online in time.</summary>
-    public virtual void GiveUp() => throw new NotSupportedException(
+    public virtual void FailWithTimeout() => throw new NotSupportedException(
         "Only local queries wait for the node to come online.");
 
     /// <summary>A call that is retried until its caller cancels it.</summary>
@@ -55,13 +55,13 @@ internal class CommandCall(
     public Completion<CommandCompletion> Result { get; } = new(scheduler);
 
     /// <summary>Whether a retry was refused because the group may have evicted the deduplication id of an earlier attempt.</summary>
-    public bool MayBeForgotten => Retry is Deduplicated { MayBeForgotten: true };
+    public bool IdMayBeEvicted => Retry is Deduplicated { IdMayBeEvicted: true };
 
-    /// <summary>Enables retries. With <paramref name="once"/>, they stop when deduplication is no longer certain.</summary>
-    public void RetryWith(RetrySettings settings, TimeSpan now, DeduplicatedCall? once, CancellationToken cancellationToken)
+    /// <summary>Enables retries. With <paramref name="deduplicated"/>, they stop when deduplication is no longer certain.</summary>
+    public void RetryWith(RetrySettings settings, TimeSpan now, DeduplicatedCall? deduplicated, CancellationToken cancellationToken)
     {
         if (settings.Timeout != TimeSpan.Zero)
-            Retry = once is null ? new Cancelable(this, _commands, now, settings, cancellationToken) : new Deduplicated(this, now, settings, once, cancellationToken);
+            Retry = deduplicated is null ? new Cancelable(this, _commands, now, settings, cancellationToken) : new Deduplicated(this, now, settings, deduplicated, cancellationToken);
     }
 
     public override void Begin(GroupDriver driver) => driver.Submit(this);
@@ -75,17 +75,17 @@ internal class CommandCall(
 
     public override void Fail(Exception error) => Result.TrySetException(error);
 
-    private sealed class Deduplicated(CommandCall call, TimeSpan now, RetrySettings settings, DeduplicatedCall once, CancellationToken cancellationToken)
+    private sealed class Deduplicated(CommandCall call, TimeSpan now, RetrySettings settings, DeduplicatedCall deduplicated, CancellationToken cancellationToken)
         : Cancelable(call, call._commands, now, settings, cancellationToken)
     {
         private int _gapsBeforeSending;
 
         /// <summary>A snapshot that this node has installed since the first attempt may contain the command but no longer its id.</summary>
-        public bool MayBeForgotten => WasSent && once.Gaps != _gapsBeforeSending;
+        public bool IdMayBeEvicted => WasSent && deduplicated.Gaps != _gapsBeforeSending;
 
-        public override bool IsAbandoned => base.IsAbandoned || once.Applied is not null || MayBeForgotten;
+        public override bool IsAbandoned => base.IsAbandoned || deduplicated.Applied is not null || IdMayBeEvicted;
 
-        public override void OnSubmitting() => _gapsBeforeSending = WasSent ? _gapsBeforeSending : once.Gaps;
+        public override void OnSubmitting() => _gapsBeforeSending = WasSent ? _gapsBeforeSending : deduplicated.Gaps;
     }
 }
 
@@ -107,17 +107,17 @@ internal sealed class StrongQueryCall(ReadOnlyMemory<byte> query, TaskScheduler 
     public void RetryWith(RetrySettings settings, TimeSpan now, CancellationToken cancellationToken) =>
         Retry = new Cancelable(this, [query], now, settings, cancellationToken);
 
-    public override void Begin(GroupDriver driver) => driver.Ask(this);
+    public override void Begin(GroupDriver driver) => driver.SubmitQuery(this);
 
     public override void Fail(Exception error) => Result.TrySetException(error);
 }
 
 /// <summary>A weak query, which is answered from this node's own state machine.</summary>
-internal sealed class LocalQueryCall<TResult>(Func<TResult> query, Func<Exception> tooEarly, TaskScheduler scheduler) : GroupCall
+internal sealed class LocalQueryCall<TResult>(Func<TResult> query, Func<Exception> createTimeoutError, TaskScheduler scheduler) : GroupCall
 {
     public Completion<QueryResultAt<TResult>> Result { get; } = new(scheduler);
 
-    public override void GiveUp() => Fail(tooEarly());
+    public override void FailWithTimeout() => Fail(createTimeoutError());
 
     public override void Begin(GroupDriver driver)
     {
@@ -127,7 +127,7 @@ internal sealed class LocalQueryCall<TResult>(Func<TResult> query, Func<Exceptio
             return;
         }
 
-        if (driver.MustWait(this))
+        if (driver.TryDeferQuery(this))
             return;
         try
         {

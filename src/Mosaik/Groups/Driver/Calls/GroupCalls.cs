@@ -11,7 +11,7 @@ namespace Mosaik.Groups.Driver.Calls;
 internal sealed class GroupCalls
 {
     // Large enough to fill a batch: a call is cheap, whereas each step sends a message.
-    private const int CallsPerTurn = 4096;
+    private const int MaxCallsPerStep = 4096;
 
     private readonly GroupContext _context;
     private readonly HashSet<GroupCall> _open = [];
@@ -19,8 +19,8 @@ internal sealed class GroupCalls
     private readonly EarlyQueries _early;
     private RaftCore _core;
     private readonly CallRetrier _retrier;
-    private readonly FedCommands _fed = new();
-    private readonly BatchPace _pace = new();
+    private readonly UncommittedFeeds _fed = new();
+    private readonly BatchPacer _pacer = new();
 
     // Open calls that a leader rejected during a leadership transfer, in their order. The queue's capacity bounds their commands.
     private readonly List<GroupCall> _redirected = [];
@@ -30,7 +30,7 @@ internal sealed class GroupCalls
     public GroupCalls(GroupContext context, RaftCore core)
     {
         (_context, _core) = (context, core);
-        _retrier = new CallRetrier(core, isCommitFinal: context.CountsVoters, (context.Options.CommandQueueCapacity, CallQueue.MaxBytes));
+        _retrier = new CallRetrier(core, isCommitFinal: context.RequiresQuorum, (context.Options.CommandQueueCapacity, CallQueue.MaxBytes));
         _early = new EarlyQueries(context.Options, context.Loop);
         Queue = new CallQueue(context.Options.CommandQueueCapacity, context.Loop.Wake);
     }
@@ -47,7 +47,7 @@ internal sealed class GroupCalls
     public TimeSpan NextDeadline(VoterPromotion promotion)
     {
         var next = _early.NextDeadline < _retrier.NextDeadline ? _early.NextDeadline : _retrier.NextDeadline;
-        var opensAt = promotion.RenewedBy ?? _pace.OpensAt;
+        var opensAt = promotion.ReconnectDeadline ?? _pacer.NextBatchAt;
         return _isHeld && !_core.HoldsCalls && opensAt < next ? opensAt : next;
     }
 
@@ -60,7 +60,7 @@ internal sealed class GroupCalls
         _retrier.TimeoutsStartAt = _context.Loop.TimeoutsStartAt;
         _retrier.Advance(_context.Now, effects);
         Queue.IgnoresLimits = _retrier.WaitsIndefinitely;
-        Queue.Take(_taken, CallsPerTurn, isHeld);
+        Queue.Take(_taken, MaxCallsPerStep, isHeld);
         foreach (var call in _taken)
             call.Begin(driver);
         _taken.Clear();
@@ -69,7 +69,7 @@ internal sealed class GroupCalls
 
     /// <summary>Whether commands must stay queued: during a leadership transfer or a promotion, or briefly while a batch is in flight.</summary>
     public bool MustHold(RaftCore core, VoterPromotion promotion) => core.HoldsCalls || promotion.HoldsCalls(_context.Now)
-        || (core.Role == RaftRole.Leader && !_pace.IsOpen(core.Committed.Index, _context.Now));
+        || (core.Role == RaftRole.Leader && !_pacer.CanStartBatch(core.Committed.Index, _context.Now));
 
     /// <summary>Whether a call can be taken now.</summary>
     public bool HasWork(bool isHeld) => Queue.HasWork(_isHeld = isHeld) || _retrier.HasWork || CanResubmit;
@@ -78,7 +78,7 @@ internal sealed class GroupCalls
     public Completion Drain() => _drained ??= new Completion(_context.Scheduler);
 
     /// <summary>Records that the leader has appended a batch, which paces the next one.</summary>
-    public void OnBatch(LogIndex end) => _pace.OnBatch(end, _context.Now);
+    public void OnBatch(LogIndex end) => _pacer.OnBatch(end, _context.Now);
 
     /// <summary>Registers a call that is passed to the Raft core. The core reports its completion.</summary>
     public void Open(GroupCall call)
@@ -92,8 +92,8 @@ internal sealed class GroupCalls
     {
         Open(call);
         if (call.Mode == SubmitMode.Execute)
-            _context.Account.OnWriteBegun(call);
-        if (call is ReplyCall<bool> { Retry: not null, CommandCount: 1 } && _context.CountsVoters)
+            _context.Statistics.OnWriteStarted(call);
+        if (call is ReplyCall<bool> { Retry: not null, CommandCount: 1 } && _context.RequiresQuorum)
             _context.RecentReplies ??= new RecentReplies();
         if (call.Retry is { } retry)
             _retrier.Submit(retry, _context.Now, effects);
@@ -125,11 +125,11 @@ internal sealed class GroupCalls
             bytes += call.CommandBytes;
         }
 
-        var settled = _fed.TakeSettled(batch.Status.Committed.Index, batch.Status.Leader, batch.Status.Term);
+        var settled = _fed.RemoveCompleted(batch.Status.Committed.Index, batch.Status.Leader, batch.Status.Term);
         commands += settled.Commands;
         bytes += settled.Bytes;
         if (commands > 0)
-            Queue.Ended(commands, bytes);
+            Queue.ReleaseCapacity(commands, bytes);
         foreach (var completion in batch.Queries)
             Complete(completion, batch.Status);
         if (_drained is not null && ((_open.Count == 0 && Queue.IsEmpty) || !(_core.Online || _core.HoldsCalls) || batch.Status.QuorumStatus.LacksQuorum))
@@ -184,7 +184,7 @@ internal sealed class GroupCalls
     private CommandCall? Complete(in CommandCompletion completion, in RaftStatus status, GroupTraces traces)
     {
         var call = (CommandCall)completion.Token; // Submit passes the call as the token
-        if (call.Retry is { } retry && !_retrier.TryEnd(retry, completion, _context.Now))
+        if (call.Retry is { } retry && !_retrier.TryComplete(retry, completion, _context.Now))
             return null;
         if (call.Retry is null && completion.Failure == CommandFailure.Redirected)
         {
@@ -201,14 +201,14 @@ internal sealed class GroupCalls
             unanswered.Replies = [reply];
         }
 
-        _context.Account.OnWriteEnded(call, completion.IsDone);
+        _context.Statistics.OnWriteCompleted(call, completion.IsDone);
         if (call is { Mode: SubmitMode.Feed, Trace: { } trace } && completion is { IsDone: true, Assigned: { } fed })
-            traces.Fed(trace, fed, status.Term);
-        var isUnderWay = call.Mode == SubmitMode.Feed && completion.Assigned is { } range && range.End > status.Committed.Index;
-        if (isUnderWay)
+            traces.OnFed(trace, fed, status.Term);
+        var isInFlight = call.Mode == SubmitMode.Feed && completion.Assigned is { } range && range.End > status.Committed.Index;
+        if (isInFlight)
             _fed.Appended(completion.Assigned!.Value.End, call.CommandCount, call.CommandBytes); // isInFlight implies an assigned range
         call.Result.TrySetResult(completion);
-        return isUnderWay ? null : call;
+        return isInFlight ? null : call;
     }
 
     private void Complete(in QueryCompletion completion, in RaftStatus status)

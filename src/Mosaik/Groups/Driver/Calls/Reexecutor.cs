@@ -90,7 +90,7 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
         return OutcomeOf(call);
     }
 
-    protected override void OnEnded(BatchOutcome outcome)
+    protected override void OnBatchCompleted(BatchOutcome outcome)
     {
         _mayLag = outcome != BatchOutcome.Executed;
         if (!_mayLag)
@@ -101,18 +101,18 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
     private int FirstPending()
     {
         var at = divergence.Lost.Count;
-        while (at > _done.Count && !machine.Once!.Contains(IdOf(at - 1))) // re-execution requires deduplication
+        while (at > _done.Count && !machine.Deduplication!.Contains(IdOf(at - 1))) // re-execution requires deduplication
             at--;
         return at;
     }
 
-    private bool IsApplied(UniqueId id) => machine.Once!.Contains(id) || driver.HasOriginalOf(id); // re-execution requires deduplication
+    private bool IsApplied(UniqueId id) => machine.Deduplication!.Contains(id) || driver.HasOriginalOf(id); // re-execution requires deduplication
 
     private UniqueId IdOf(int at)
     {
         var (from, lost) = (divergence.From.Index.Value, divergence.Lost);
         var entry = new LogCursor(lost[at].Term, new LogIndex(from - (ulong)(lost.Count - 1 - at)));
-        return LostCallId.Of(driver.GroupId, entry, divergence.Lineage);
+        return ReexecutionId.Of(driver.GroupId, entry, divergence.Lineage);
     }
 
     /// <summary>Lets the state machine reconsider a command, and encodes the result. Returns null if the command is skipped.</summary>

@@ -17,7 +17,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessPart
     private IReadOnlyList<Guid> _announced = [];
     private volatile GroupSuspension? _mismatch;
     private volatile bool _isEstablished;
-    private long _peersSeen;
+    private long _peersVersion;
 
     public string Kind => "cluster";
 
@@ -46,10 +46,10 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessPart
     /// Whether the configured cluster id lets this node bootstrap a group. Groups without a quorum can merge later, so they only require
     /// that the cluster id is confirmed.
     /// </summary>
-    public bool AllowsBootstrap(bool countsVoters)
+    public bool AllowsBootstrap(bool requiresQuorum)
     {
         lock (_lock)
-            return countsVoters ? _core.AllowsBootstrap : _core.IsConfirmed;
+            return requiresQuorum ? _core.AllowsBootstrap : _core.IsConfirmed;
     }
 
     /// <summary>Whether groups may bond with a peer. Returns false if the peer's cluster differs from the configured one.</summary>
@@ -88,7 +88,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessPart
         context.Definitions.Peers.Refresh(() => context.Discovery.Driver.State);
         lock (_lock)
         {
-            if (_peersSeen != context.Definitions.Peers.Version)
+            if (_peersVersion != context.Definitions.Peers.Version)
                 Update();
         }
     }
@@ -121,7 +121,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessPart
 
     private void Update()
     {
-        _peersSeen = context.Definitions.Peers.Version;
+        _peersVersion = context.Definitions.Peers.Version;
         _core.OnPeers(context.Definitions.Peers.ClusterIds());
         _isEstablished = _core is { HasData: true, Ids.Count: > 0 };
         if (DescribeMismatch() is var mismatch && mismatch != _mismatch)

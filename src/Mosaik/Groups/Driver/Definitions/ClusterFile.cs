@@ -36,7 +36,7 @@ internal sealed class ClusterFile(GroupsContext context, DataFolder data)
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            throw data.Explain(data.Root.Path, error);
+            throw data.ToStorageException(data.Root.Path, error);
         }
     }
 

@@ -12,15 +12,15 @@ namespace Mosaik.Groups.Driver.Definitions;
 internal sealed class DefinitionDriver(GroupContext context, GroupListing listing)
 {
     private readonly DefinitionResolver _resolver = new(listing.Definition, listing);
-    private readonly HolderMemory _holders = new(listing.Definition);
+    private readonly StoredGroupTracker _holders = new(listing.Definition);
     private List<GroupSighting> _peers = [];
     private (long Peers, int Siblings, LocalProgress Progress)? _seen;
     private (bool IsListed, SightingFacts Facts, Resolution Group)? _announced;
     private GroupSuspension? _mismatch;
-    private BootstrapWatch? _bootstrap;
+    private BootstrapGuard? _bootstrap;
 
     /// <summary>The groups of the same name in the data directory; null before it has been read.</summary>
-    public FolderSurvey? Survey { get; set; }
+    public DirectoryScan? Scan { get; set; }
 
     /// <summary>The group that the definition resolves to.</summary>
     public Resolution Resolution => _resolver.Current;
@@ -29,7 +29,7 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
     public GroupSuspension? Conflict { get => _mismatch ?? field; private set; }
 
     /// <summary>Whether this voter may bootstrap the group; null once its log has a voter set.</summary>
-    public BootstrapVerdict? Bootstrap { get; private set; }
+    public BootstrapDecision? Bootstrap { get; private set; }
 
     /// <summary>When <see cref="Advance"/> has to be called again.</summary>
     public TimeSpan NextDeadline => _bootstrap?.NextDeadline ?? TimeSpan.MaxValue;
@@ -42,7 +42,7 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
 
     /// <summary>Returns whether the local member has bootstrapped and has log entries.</summary>
     public static LocalProgress ProgressOf(RaftCore core, GroupContext context) => !core.LogPosition.Index.IsZero ? LocalProgress.HasEntries
-        : !context.CountsVoters && !core.Term.IsZero ? LocalProgress.Bootstrapped
+        : !context.RequiresQuorum && !core.Term.IsZero ? LocalProgress.Bootstrapped
         : LocalProgress.None;
 
     /// <summary>Resolves the group to join and updates the context's group id. It is called before the Raft core starts.</summary>
@@ -64,16 +64,16 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
     {
         var progress = ProgressOf(core, context);
         Resolve(progress);
-        if (!context.CountsVoters || !core.IsVoter || core.VotersInForce.Count > 0 || context.IsSuspended)
+        if (!context.RequiresQuorum || !core.IsVoter || core.CurrentVoters.Count > 0 || context.IsSuspended)
         {
-            var isOutside = !context.CountsVoters && progress == LocalProgress.None && !context.Node.Cluster.AllowsBootstrap(countsVoters: false);
-            (_bootstrap, Bootstrap) = (null, isOutside ? BootstrapVerdict.OutsideCluster : null);
+            var isOutside = !context.RequiresQuorum && progress == LocalProgress.None && !context.Node.Cluster.AllowsBootstrap(requiresQuorum: false);
+            (_bootstrap, Bootstrap) = (null, isOutside ? BootstrapDecision.OutsideCluster : null);
             return;
         }
 
-        Bootstrap = (_bootstrap ??= new BootstrapWatch(context)).Judge(Resolution, _peers, Survey?.Company ?? [], bonds);
+        Bootstrap = (_bootstrap ??= new BootstrapGuard(context)).Evaluate(Resolution, _peers, Scan?.SeedMembers ?? [], bonds);
         if (progress == LocalProgress.HasEntries)
-            Bootstrap = Bootstrap with { Converts = false }; // this node is already receiving the data that another node has converted
+            Bootstrap = Bootstrap with { ConvertsSeed = false }; // this node is already receiving the data that another node has converted
     }
 
     /// <summary>Updates the local peer entry after a loop step, if the member's state has changed.</summary>
@@ -82,13 +82,13 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
     public void Announce(RaftCore core, bool isStored)
     {
         // Only voters confirm the cluster: reading another service's group does not prove that this service still has its own data.
-        if (context.CountsVoters && !context.IsSuspended && core is { IsVoter: true, Online: true, Voters.Count: > 0, Leader: { } leader })
+        if (context.RequiresQuorum && !context.IsSuspended && core is { IsVoter: true, Online: true, Voters.Count: > 0, Leader: { } leader })
             context.Node.Cluster.OnGroupOnline(leader);
         var hasEntries = !core.LogPosition.Index.IsZero;
-        var isBootstrapped = context.CountsVoters ? core.Voters.Count > 0 : hasEntries || !core.Term.IsZero;
+        var isBootstrapped = context.RequiresQuorum ? core.Voters.Count > 0 : hasEntries || !core.Term.IsZero;
         var facts = (isBootstrapped ? SightingFacts.Bootstrapped : SightingFacts.None)
             | (isStored && hasEntries ? SightingFacts.Stored : SightingFacts.None)
-            | (!context.CountsVoters || core.IsVoter ? SightingFacts.Voter : SightingFacts.None);
+            | (!context.RequiresQuorum || core.IsVoter ? SightingFacts.Voter : SightingFacts.None);
         if (_announced is var (wasListed, before, group) && wasListed != context.IsSuspended && before == facts && group == Resolution)
             return;
         _announced = (!context.IsSuspended, facts, Resolution);
@@ -106,7 +106,7 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
     {
         const SightingFacts OnDisk = SightingFacts.Bootstrapped | SightingFacts.Stored;
         var own = new GroupSighting(context.GroupId, context.Safety, facts) { Description = listing.Definition.Description };
-        var stored = Survey?.Groups.FirstOrDefault(s => s.Id == own.Id && s.Has(OnDisk));
+        var stored = Scan?.Groups.FirstOrDefault(s => s.Id == own.Id && s.Has(OnDisk));
         facts |= stored is not null || context.Layouts is { RefusesDirectory: true } ? OnDisk : SightingFacts.None;
         if (!context.IsSuspended)
             return Describe(context.Options, own with { Seed = facts.HasFlag(SightingFacts.Bootstrapped) ? null : Resolution.Seed?.Seed }, facts);
@@ -127,11 +127,11 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
         if (seen == _seen || context.Options.IsPlain)
             return;
         _seen = seen;
-        _peers = peers.Find(listing.Definition, infers: progress == LocalProgress.None || Conflict is not null);
+        _peers = peers.Find(listing.Definition, includeInferred: progress == LocalProgress.None || Conflict is not null);
         if (progress == LocalProgress.None && context.Options.Safety is Safety.MajorityProfile)
-            _peers = _holders.Complete(_peers);
+            _peers = _holders.AddRemembered(_peers);
         var before = Resolution;
-        if (_resolver.Resolve(Survey?.Groups ?? [], _peers, progress) is var after && after.Conflict != before.Conflict)
+        if (_resolver.Resolve(Scan?.Groups ?? [], _peers, progress) is var after && after.Conflict != before.Conflict)
             Conflict = after.Conflict is { } other ? ConflictText.Of(listing.Definition, other, context.Options.ConflictFix) : null;
     }
 }

@@ -75,7 +75,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     {
         lock (_lock)
         {
-            if (!_isStopped && !_byFamily.ContainsKey(family) && TryKeepClosed(family, group))
+            if (!_isStopped && !_byFamily.ContainsKey(family) && TryAddClosed(family, group))
                 Publish(null, null);
         }
     }
@@ -122,10 +122,10 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     {
         lock (_lock)
         {
-            if (!Holds(listing))
+            if (!IsRegistered(listing))
                 return;
             if (_announced.GetValueOrDefault(listing.Definition.Id) is (var key, { Safety: Safety.MajorityProfile } last) && last.Has(SightingFacts.Stored))
-                TryKeepClosed(key, last with { Facts = SightingFacts.Bootstrapped | SightingFacts.Stored | SightingFacts.Suspended | SightingFacts.Closed });
+                TryAddClosed(key, last with { Facts = SightingFacts.Bootstrapped | SightingFacts.Stored | SightingFacts.Suspended | SightingFacts.Closed });
             Write(listing, null, null);
             _byId.Remove(listing.Id);
             _byDefinition.Remove(listing.Definition.Id);
@@ -154,7 +154,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     {
         lock (_lock)
         {
-            if (!Holds(listing) || IsOpenBeside(listing, id))
+            if (!IsRegistered(listing) || IsOpenByOther(listing, id))
                 return false;
             _byId.Remove(listing.Id);
             _anchors.Remove(listing.Id);
@@ -168,7 +168,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     {
         lock (_lock)
         {
-            if (!Holds(listing))
+            if (!IsRegistered(listing))
                 return;
             Write(listing, isListed ? listing.Id : default(GroupId?), group);
             if (isAnchor)
@@ -179,22 +179,22 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     }
 
     /// <inheritdoc cref="ILocalGroups.IsOpen"/>
-    internal bool IsOpenBeside(GroupListing listing, GroupId id)
+    internal bool IsOpenByOther(GroupListing listing, GroupId id)
     {
         lock (_lock)
             return (_byId.GetValueOrDefault(id) ?? listing) != listing || (_byDefinition.GetValueOrDefault(id) ?? listing) != listing;
     }
 
     /// <inheritdoc cref="ILocalGroups.WasOpen"/>
-    internal bool WasOpenBeside(GroupListing listing, GroupId id)
+    internal bool WasOpenByOther(GroupListing listing, GroupId id)
     {
         lock (_lock)
-            return _formerIds.Contains(id) || IsOpenBeside(listing, id);
+            return _formerIds.Contains(id) || IsOpenByOther(listing, id);
     }
 
-    private bool Holds(GroupListing listing) => _byDefinition.GetValueOrDefault(listing.Definition.Id) == listing;
+    private bool IsRegistered(GroupListing listing) => _byDefinition.GetValueOrDefault(listing.Definition.Id) == listing;
 
-    private bool TryKeepClosed(UniqueId family, GroupSighting group)
+    private bool TryAddClosed(UniqueId family, GroupSighting group)
     {
         if (_closed.Count == MaxClosedGroups && !_closed.ContainsKey(group.Id))
             return false;

@@ -39,8 +39,8 @@ internal sealed class GroupListing(DefinitionRegistry registry, GroupDefinition 
     }
 
     /// <inheritdoc/>
-    public bool IsOpen(GroupId id) => registry.IsOpenBeside(this, id);
+    public bool IsOpen(GroupId id) => registry.IsOpenByOther(this, id);
 
     /// <inheritdoc/>
-    public bool WasOpen(GroupId id) => registry.WasOpenBeside(this, id);
+    public bool WasOpen(GroupId id) => registry.WasOpenByOther(this, id);
 }

@@ -15,7 +15,7 @@ internal sealed class PeerDefinitions
     private const int MaxInferredVoters = 15;
 
     private readonly Lock _lock = new();
-    private readonly SortedDictionary<PeerId, Announcer> _peers = [];
+    private readonly SortedDictionary<PeerId, PeerAnnouncement> _peers = [];
 
     // Hashing the ids again for each change of the catalog would dominate the startup of a node with many groups.
     private readonly ConditionalWeakTable<GroupDefinition, List<GroupSighting>> _variants = [];
@@ -39,7 +39,7 @@ internal sealed class PeerDefinitions
             {
                 if (_peers.TryGetValue(id, out var known) && known.TryUpdate(peer.Entry))
                     continue;
-                _peers[id] = new Announcer(peer.Entry);
+                _peers[id] = new PeerAnnouncement(peer.Entry);
                 hasChanged |= known is not null || !peer.Entry.Groups.IsEmpty || !peer.Entry.Tickets.IsEmpty;
             }
 
@@ -56,20 +56,20 @@ internal sealed class PeerDefinitions
 
     /// <summary>Returns the peers' groups that have the same name as a definition, ordered by peer.</summary>
     /// <param name="definition">The definition.</param>
-    /// <param name="infers">Whether to also match the group ids that peers list without a definition.</param>
-    public List<GroupSighting> Find(GroupDefinition definition, bool infers)
+    /// <param name="includeInferred">Whether to also match the group ids that peers list without a definition.</param>
+    public List<GroupSighting> Find(GroupDefinition definition, bool includeInferred)
     {
         var key = DefinitionCodec.KeyOf(definition.Family);
         List<GroupSighting> found = [];
-        if (!infers)
+        if (!includeInferred)
             _variants.Remove(definition);
         lock (_lock)
         {
             foreach (var (id, peer) in _peers)
             {
                 found.AddRange(peer.Groups[key]);
-                if (infers && peer.Unexplained.Count > 0)
-                    found.AddRange(_variants.GetValue(definition, VariantsOf).Where(v => peer.Unexplained.Contains(v.Id)).Select(v => v with { Peer = id }));
+                if (includeInferred && peer.IdsWithoutDefinition.Count > 0)
+                    found.AddRange(_variants.GetValue(definition, VariantsOf).Where(v => peer.IdsWithoutDefinition.Contains(v.Id)).Select(v => v with { Peer = id }));
             }
         }
 
@@ -91,24 +91,24 @@ internal sealed class PeerDefinitions
                 GroupIdentity.WithSafety(definition.BaseId, safety), safety, SightingFacts.Inferred | SightingFacts.Bootstrapped | SightingFacts.Voter)),
     ];
 
-    private sealed class Announcer
+    private sealed class PeerAnnouncement
     {
         private PeerEntry _entry;
 
-        public Announcer(PeerEntry entry)
+        public PeerAnnouncement(PeerEntry entry)
         {
             _entry = entry;
             var bytes = entry.TicketsOf(Descriptions.GroupDefinitions).FirstOrDefault() is { } ticket ? ticket.Data.Span : [];
             var records = DefinitionCodec.Decode(bytes, entry);
             Cluster = DefinitionCodec.DecodeCluster(bytes);
             Groups = records.ToLookup(static r => r.Family, static r => r.Group);
-            Unexplained = [.. entry.Groups];
-            Unexplained.ExceptWith(records.Select(static r => r.Group.Id));
+            IdsWithoutDefinition = [.. entry.Groups];
+            IdsWithoutDefinition.ExceptWith(records.Select(static r => r.Group.Id));
         }
 
         public ILookup<ulong, GroupSighting> Groups { get; }
 
-        public HashSet<GroupId> Unexplained { get; }
+        public HashSet<GroupId> IdsWithoutDefinition { get; }
 
         public List<Guid> Cluster { get; }
 

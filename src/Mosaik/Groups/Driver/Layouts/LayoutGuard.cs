@@ -22,7 +22,7 @@ internal sealed class LayoutGuard
     private string? _reported;
 
     // The peer process that caused the conflict, if the conflict is resolved when that process exits.
-    private (PeerId Peer, long Start)? _holder;
+    private (PeerId Peer, long Start)? _conflictingProcess;
 
     private LayoutGuard(GroupContext context, GroupLayouts own) => (_context, _own, _group, Record) = (context, own, context.GroupId, new(own.Data));
 
@@ -53,7 +53,7 @@ internal sealed class LayoutGuard
     public void Prepare()
     {
         if (_group != _context.GroupId)
-            (_group, Record, Conflict, RefusesDirectory, _holder) = (_context.GroupId, new(_own.Data), null, false, null);
+            (_group, Record, Conflict, RefusesDirectory, _conflictingProcess) = (_context.GroupId, new(_own.Data), null, false, null);
     }
 
     /// <summary>
@@ -75,7 +75,7 @@ internal sealed class LayoutGuard
         if (stored.Equals(Record.Layout) || !FolderProbe.Of(directory, file).HasEntries)
             return true;
         if (Record.Layout.FindConflict(stored) is { } conflict)
-            (Conflict, RefusesDirectory, _holder) = (Suspension("its data directory was written by a release", conflict), true, null);
+            (Conflict, RefusesDirectory, _conflictingProcess) = (Suspension("its data directory was written by a release", conflict), true, null);
         else
             Record = Record.With(stored);
         return !RefusesDirectory;
@@ -112,11 +112,11 @@ internal sealed class LayoutGuard
             return true;
         }
 
-        if (own.YieldsTo(claim, _context.CountsVoters) && Conflict is null)
+        if (own.YieldsTo(claim, _context.RequiresQuorum) && Conflict is null)
         {
             // Persisted data returns when its node restarts, so starting empty in the meantime would split the group.
-            var isLasting = extension.Start is not null && claim.Progress == LocalProgress.HasEntries && own.Progress != LocalProgress.HasEntries;
-            (Conflict, _holder) = (Suspension($"it exists on {peer.Id:N}, which runs a release", conflict), isLasting ? null : (peer.Id, peer.Version.Start));
+            var isPermanent = extension.StartId is not null && claim.Progress == LocalProgress.HasEntries && own.Progress != LocalProgress.HasEntries;
+            (Conflict, _conflictingProcess) = (Suspension($"it exists on {peer.Id:N}, which runs a release", conflict), isPermanent ? null : (peer.Id, peer.Version.Start));
         }
         else if (conflict != _reported)
         {
@@ -129,9 +129,9 @@ internal sealed class LayoutGuard
     /// <summary>Removes the state of peers that have left. It runs in every step.</summary>
     public void Advance(RaftCore core, BondManager bonds)
     {
-        if (_holder is var (peer, start)
+        if (_conflictingProcess is var (peer, start)
             && !(_context.Discovery.Catalog.GetSigned(peer) is { } entry && entry.Version.Start == start && entry.Entry.Groups.Contains(_group)))
-            (Conflict, _holder) = (null, null);
+            (Conflict, _conflictingProcess) = (null, null);
 
         // A voter that is restarting will have to apply what is committed meanwhile, perhaps with the same release.
         foreach (var member in Members.Peers)

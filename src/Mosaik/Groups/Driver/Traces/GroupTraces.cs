@@ -12,87 +12,87 @@ namespace Mosaik.Groups.Driver.Traces;
 /// </summary>
 internal sealed class GroupTraces(GroupContext context, GroupBonds members, Func<bool> isLeader)
 {
-    private readonly TraceLedger _ledger = new();
+    private readonly TraceCorrelator _correlator = new();
     private TagList _labels; // the tags that all spans share, created on first use
     private long _dropped;
 
     /// <summary>The type of the state machine. It is set when the group is joined.</summary>
     public Type? Machine { get; set; }
 
-    /// <inheritdoc cref="TraceLedger.NextDeadline"/>
-    public TimeSpan NextDeadline => _ledger.NextDeadline;
+    /// <inheritdoc cref="TraceCorrelator.NextDeadline"/>
+    public TimeSpan NextDeadline => _correlator.NextDeadline;
 
     /// <summary>Records when a batch of commands was applied.</summary>
-    public void Applied(LogRange range, Term term, DateTimeOffset from, DateTimeOffset to)
+    public void OnApplied(LogRange range, Term term, DateTimeOffset from, DateTimeOffset to)
     {
         Invariant.Holds(context.Loop.IsCurrent);
-        _ledger.Applied(new AppliedBatch(term, range, from, to, isLeader()), context.Now);
-        MakeSpans();
+        _correlator.OnApplied(new AppliedBatch(term, range, from, to, isLeader()), context.Now);
+        EmitSpans();
     }
 
     /// <summary>Records that the last command of a local call has just been applied.</summary>
-    public void Executed(CallTrace call, LogRange range)
+    public void OnExecuted(CallTrace call, LogRange range)
     {
         Invariant.Holds(context.Loop.IsCurrent);
-        if (_ledger.Find(range.End) is not { } batch)
+        if (_correlator.Find(range.End) is not { } batch)
             return; // the listener was attached after the batch was applied
         call.Committed(range, batch.Term, batch.From);
-        Tell(call, range, batch.Term);
+        ShareContext(call, range, batch.Term);
     }
 
     /// <summary>Records that the leader has appended a local <c>FeedAsync</c> call, whose caller does not wait until it is applied.</summary>
-    public void Fed(CallTrace call, LogRange range, Term term)
+    public void OnFed(CallTrace call, LogRange range, Term term)
     {
         Invariant.Holds(context.Loop.IsCurrent);
         call.SetPosition(range, term);
-        Tell(call, range, term);
+        ShareContext(call, range, term);
     }
 
     /// <summary>Adds the trace contexts that other nodes have sent for their commands.</summary>
-    public void Add(IEnumerable<TraceNote> notes)
+    public void Add(IEnumerable<TraceRecord> records)
     {
         Invariant.Holds(context.Loop.IsCurrent);
-        foreach (var note in notes)
-            _ledger.Add(note, context.Now);
-        MakeSpans();
+        foreach (var record in records)
+            _correlator.Add(record, context.Now);
+        EmitSpans();
     }
 
     /// <summary>Expires unmatched batches and trace contexts. It runs in every step.</summary>
     public void Advance()
     {
         Invariant.Holds(context.Loop.IsCurrent);
-        if (_ledger.IsEmpty)
+        if (_correlator.IsEmpty)
             return;
-        _ledger.Advance(context.Now);
-        MakeSpans();
+        _correlator.Advance(context.Now);
+        EmitSpans();
     }
 
     /// <summary>Emits the remaining spans when the group stops.</summary>
-    public void End()
+    public void Flush()
     {
-        _ledger.End();
-        MakeSpans();
+        _correlator.Flush();
+        EmitSpans();
     }
 
-    private void Tell(CallTrace call, LogRange range, Term term)
+    private void ShareContext(CallTrace call, LogRange range, Term term)
     {
-        var note = new TraceNote(context.GroupId, term, range, call.Context);
-        _ledger.Add(note, context.Now);
-        MakeSpans();
-        if (call.Context.TraceFlags.HasFlag(ActivityTraceFlags.Recorded) && context.Node.Traces is { } others)
-            context.Metrics.TraceNotesDropped(others.Tell(members, note));
+        var record = new TraceRecord(context.GroupId, term, range, call.Context);
+        _correlator.Add(record, context.Now);
+        EmitSpans();
+        if (call.Context.TraceFlags.HasFlag(ActivityTraceFlags.Recorded) && context.Node.Traces is { } sender)
+            context.Metrics.TraceRecordsDropped(sender.Send(members, record));
     }
 
-    private void MakeSpans()
+    private void EmitSpans()
     {
-        foreach (var (parent, batch) in _ledger.Spans)
-            MakeSpan(parent, batch);
-        _ledger.Spans.Clear();
-        context.Metrics.TraceNotesDropped(_ledger.Dropped - _dropped);
-        _dropped = _ledger.Dropped;
+        foreach (var (parent, batch) in _correlator.Spans)
+            EmitSpan(parent, batch);
+        _correlator.Spans.Clear();
+        context.Metrics.TraceRecordsDropped(_correlator.Dropped - _dropped);
+        _dropped = _correlator.Dropped;
     }
 
-    private void MakeSpan(ActivityContext parent, in AppliedBatch batch)
+    private void EmitSpan(ActivityContext parent, in AppliedBatch batch)
     {
         if (_labels.Count == 0)
         {

@@ -23,7 +23,7 @@ internal sealed class DataFolder : IDisposable
     private readonly TaskScheduler _scheduler;
 
     // For each group, the latest reservation of its directory. It completes when it is released.
-    private readonly Dictionary<GroupId, Completion> _users = [];
+    private readonly Dictionary<GroupId, Completion> _reservations = [];
     private bool _isDisposed;
 
     private DataFolder(IDisk groups, IDisposable folderLock, SecretKey key, DiskSetup setup, TaskScheduler scheduler)
@@ -68,9 +68,9 @@ internal sealed class DataFolder : IDisposable
                 return null;
             held = disk.TryLock() ?? throw Refused(disk, "is in use by another node; give each node its own "
                 + "data directory");
-            key = Identify(disk, network, key, random);
+            key = LoadOrCreateIdentity(disk, network, key, random);
             var groups = disk.Open(GroupsName);
-            disk.FlushNames(); // a killed process may have created the directory without an fsync
+            disk.FlushDirectory(); // a killed process may have created the directory without an fsync
             var folder = new DataFolder(groups, held, key, setup, scheduler) { Root = disk };
             held = null;
             return folder;
@@ -93,8 +93,8 @@ internal sealed class DataFolder : IDisposable
         var released = new Completion(_scheduler);
         lock (_lock)
         {
-            var free = _users.TryGetValue(group, out var before) ? before.WaitAsync().AsTask() : Task.CompletedTask;
-            _users[group] = released;
+            var free = _reservations.TryGetValue(group, out var before) ? before.WaitAsync().AsTask() : Task.CompletedTask;
+            _reservations[group] = released;
             return (free, () => Release(group, released));
         }
     }
@@ -103,7 +103,7 @@ internal sealed class DataFolder : IDisposable
     public string PathOf(GroupId group) => Path.Combine(Groups.Path, $"{group}");
 
     /// <summary>Classifies an error in a directory.</summary>
-    public StorageException Explain(string path, Exception error) => new(path, error switch
+    public StorageException ToStorageException(string path, Exception error) => new(path, error switch
     {
         JournalDamagedException => StorageProblem.Damaged,
         JournalFormatException => StorageProblem.NewerFormat,
@@ -122,7 +122,7 @@ internal sealed class DataFolder : IDisposable
         }
     }
 
-    private static SecretKey Identify(IDisk disk, NetworkId network, SecretKey? given, RandomSource random)
+    private static SecretKey LoadOrCreateIdentity(IDisk disk, NetworkId network, SecretKey? given, RandomSource random)
     {
         var node = TextFile.Read(disk, NodeName, "peer", "network");
         var key = given ?? ReadKey(disk);
@@ -155,8 +155,8 @@ internal sealed class DataFolder : IDisposable
         {
             lock (_lock)
             {
-                if (_users.GetValueOrDefault(group) == released)
-                    _users.Remove(group);
+                if (_reservations.GetValueOrDefault(group) == released)
+                    _reservations.Remove(group);
                 CloseIfUnused();
             }
         }
@@ -168,7 +168,7 @@ internal sealed class DataFolder : IDisposable
 
     private void CloseIfUnused()
     {
-        if (!_isDisposed || _users.Count > 0)
+        if (!_isDisposed || _reservations.Count > 0)
             return;
         Workers.Close();
         _folderLock.Dispose();

@@ -12,7 +12,7 @@ namespace Mosaik.Groups.Persistence.Driver;
 internal sealed class DiskJobs(GroupContext context, DiskWorkers workers, Func<bool> isLeaving)
 {
     /// <summary>How long a group that is being left waits for a disk that completes nothing.</summary>
-    public static readonly TimeSpan LeavingPatience = TimeSpan.FromSeconds(10);
+    public static readonly TimeSpan ShutdownTimeout = TimeSpan.FromSeconds(10);
 
     private readonly ConcurrentQueue<DiskJob> _done = new();
     private readonly Signal _finished = new(context.Scheduler, context.TimeProvider);
@@ -32,7 +32,7 @@ internal sealed class DiskJobs(GroupContext context, DiskWorkers workers, Func<b
     }
 
     /// <summary>Marks the jobs that have completed.</summary>
-    public void TakeDone()
+    public void ProcessCompleted()
     {
         for (; _done.TryDequeue(out var job); _running--)
         {
@@ -48,7 +48,7 @@ internal sealed class DiskJobs(GroupContext context, DiskWorkers workers, Func<b
     {
         var job = new DiskJob(body) { OpensGroup = opensGroup };
         Start(job);
-        for (TakeDone(); !job.IsDone; TakeDone())
+        for (ProcessCompleted(); !job.IsDone; ProcessCompleted())
             await WaitAsync(Timeout.InfiniteTimeSpan).ConfigureAwait(false);
         if (job.Error is { } error)
             ExceptionDispatchInfo.Throw(error);
@@ -56,34 +56,34 @@ internal sealed class DiskJobs(GroupContext context, DiskWorkers workers, Func<b
 
     /// <summary>Waits for a task that depends on the disk.</summary>
     /// <exception cref="DiskHangsException">The group is being left, and the disk does not respond.</exception>
-    public async Task WaitForAsync(Task task, bool isEnding = false)
+    public async Task WaitForAsync(Task task, bool isClosing = false)
     {
         if (!task.IsCompleted)
             _ = task.ContinueWith(_ => context.Loop.Wake(), CancellationToken.None, TaskContinuationOptions.None, context.Scheduler);
         while (!task.IsCompleted)
-            await WaitAsync(Timeout.InfiniteTimeSpan, isEnding).ConfigureAwait(false);
+            await WaitAsync(Timeout.InfiniteTimeSpan, isClosing).ConfigureAwait(false);
         await task.ConfigureAwait(false);
     }
 
     /// <summary>Waits until the loop is woken.</summary>
     /// <exception cref="DiskHangsException">The group is being left, and the disk does not respond.</exception>
-    public async ValueTask WaitAsync(TimeSpan longest, bool isEnding = false)
+    public async ValueTask WaitAsync(TimeSpan timeout, bool isClosing = false)
     {
-        if (isEnding || isLeaving())
+        if (isClosing || isLeaving())
         {
-            var left = (_waitingSince ??= context.Now) + LeavingPatience - context.Now;
-            if (left <= TimeSpan.Zero)
+            var remaining = (_waitingSince ??= context.Now) + ShutdownTimeout - context.Now;
+            if (remaining <= TimeSpan.Zero)
                 throw new DiskHangsException();
-            longest = longest == Timeout.InfiniteTimeSpan || left < longest ? left : longest;
+            timeout = timeout == Timeout.InfiniteTimeSpan || remaining < timeout ? remaining : timeout;
         }
 
-        await context.Loop.WaitAsync(longest).ConfigureAwait(false);
+        await context.Loop.WaitAsync(timeout).ConfigureAwait(false);
     }
 
     /// <summary>After the loop has ended: waits for the remaining jobs, however long they take.</summary>
     public async Task DrainAsync()
     {
-        for (TakeDone(); !IsIdle; TakeDone())
+        for (ProcessCompleted(); !IsIdle; ProcessCompleted())
             await _finished.WaitAsync(Timeout.InfiniteTimeSpan).ConfigureAwait(false);
     }
 

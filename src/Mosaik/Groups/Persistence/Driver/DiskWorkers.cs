@@ -8,14 +8,14 @@ namespace Mosaik.Groups.Persistence.Driver;
 /// which start on demand and exit when idle. With a custom scheduler, jobs run on that scheduler, so that a simulation stays on one thread.
 /// </remarks>
 /// <param name="scheduler">The node's scheduler.</param>
-/// <param name="before">For simulations: a delay that is awaited before each job.</param>
-internal sealed class DiskWorkers(TaskScheduler scheduler, Func<Task>? before)
+/// <param name="latency">For simulations: a delay that is awaited before each job.</param>
+internal sealed class DiskWorkers(TaskScheduler scheduler, Func<Task>? latency)
 {
     private const int MaxThreads = 16;
 
     // Creating a group takes several fsyncs. The other threads stay free for the writes of the groups that are already running.
     private const int MaxOpening = 4;
-    private static readonly TimeSpan LongestIdle = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(10);
 
     // Also the monitor that idle threads wait on.
     private readonly Queue<(DiskJob Job, Action<DiskJob> Done)> _queue = new();
@@ -61,9 +61,9 @@ internal sealed class DiskWorkers(TaskScheduler scheduler, Func<Task>? before)
     /// <summary>Runs an action as a job, and rethrows its exception.</summary>
     public ValueTask RunAsync(Action body)
     {
-        var ended = new Completion(scheduler);
-        Start(new DiskJob(body), job => _ = job.Error is { } error ? ended.TrySetException(error) : ended.TrySetResult());
-        return ended.WaitAsync();
+        var completion = new Completion(scheduler);
+        Start(new DiskJob(body), job => _ = job.Error is { } error ? completion.TrySetException(error) : completion.TrySetResult());
+        return completion.WaitAsync();
     }
 
     /// <summary>Makes the threads exit as soon as they are idle.</summary>
@@ -98,7 +98,7 @@ internal sealed class DiskWorkers(TaskScheduler scheduler, Func<Task>? before)
         {
             scheduler.Post(async () =>
             {
-                await (before?.Invoke() ?? Task.CompletedTask).ConfigureAwait(ConfigureAwaitOptions.ContinueOnCapturedContext);
+                await (latency?.Invoke() ?? Task.CompletedTask).ConfigureAwait(ConfigureAwaitOptions.ContinueOnCapturedContext);
                 job.Run();
                 done(job);
             });
@@ -131,16 +131,16 @@ internal sealed class DiskWorkers(TaskScheduler scheduler, Func<Task>? before)
     {
         lock (_queue)
         {
-            for (var isWanted = true; !_queue.TryDequeue(out next);)
+            for (var wasSignaled = true; !_queue.TryDequeue(out next);)
             {
-                if (!isWanted || _isClosed)
+                if (!wasSignaled || _isClosed)
                 {
                     _threads--;
                     return false;
                 }
 
                 _idle++;
-                isWanted = Monitor.Wait(_queue, LongestIdle);
+                wasSignaled = Monitor.Wait(_queue, IdleTimeout);
                 _idle--;
             }
 

@@ -113,7 +113,7 @@ internal sealed class JournalDriver
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            throw _data.Explain(Path, error);
+            throw _data.ToStorageException(Path, error);
         }
 
         if (TakeOpened() is not { } opened)
@@ -121,17 +121,17 @@ internal sealed class JournalDriver
         _journal = (new JournalCore(opened, machine, settings.IsDurable, _data.Limits), new JournalWriter(opened));
         _recorder?.Start(_log.Last, History = opened.History);
         if (opened.Damage is { } damage)
-            StorageLog.PutAside(_context.Logger, _id, Path, damage);
+            StorageLog.Quarantined(_context.Logger, _id, Path, damage);
         else if (!opened.IsNew)
             StorageLog.Restored(_context.Logger, _id, _log.Last, opened.HardState.Committed, opened.HardState.Term);
         foreach (var name in opened.Files.SkippedSnapshots)
             StorageLog.SnapshotSkipped(_context.Logger, _id, name, Path);
-        settings.MayFound &= !opened.IsRenewed;
+        settings.AllowBootstrap &= !opened.IsReplacement;
 
         // Available fsyncs lazily, so a crash can lose a term that the node has led. The node therefore gets a new incarnation at every start.
         if (settings.IsDurable)
             settings.Incarnation = opened.Files.Incarnation;
-        _context.Remember(settings.Incarnation);
+        _context.RestoreIncarnation(settings.Incarnation);
         return opened;
     }
 
@@ -140,7 +140,7 @@ internal sealed class JournalDriver
     /// <exception cref="StorageException">The disk has failed.</exception>
     public LogIndex? Advance()
     {
-        _jobs.TakeDone();
+        _jobs.ProcessCompleted();
         try
         {
             if (!IsFull)
@@ -178,7 +178,7 @@ internal sealed class JournalDriver
 
         _recorder?.Plan(_context.Layouts?.Record, History, _log.Last);
         if (Journal.TakeSnapshotError() is { } failure)
-            StorageLog.StateNotSaved(_context.Logger, failure, _id, Path);
+            StorageLog.SnapshotNotSaved(_context.Logger, failure, _id, Path);
         while (_recorder is not ({ IsWriting: true } or { LacksRecovery: true }) && Journal.Jobs.TryDequeue(out var job))
             Start(job);
     }
@@ -191,7 +191,7 @@ internal sealed class JournalDriver
     }
 
     /// <summary>Writes what is pending while the group is being left. Returns whether nothing is left to wait for.</summary>
-    public bool TrySettle()
+    public bool TryDrain()
     {
         if (IsFull)
             return true;
@@ -202,7 +202,7 @@ internal sealed class JournalDriver
     }
 
     /// <summary>Creates the exception for a stale restore. Passing it to <see cref="CloseAsync"/> marks the directory.</summary>
-    public StorageException OldCopy(string evidence) => new(Path, StorageProblem.OldCopy, new IOException($"{evidence}."));
+    public StorageException CreateStaleCopyError(string evidence) => new(Path, StorageProblem.OldCopy, new IOException($"{evidence}."));
 
     /// <summary>Waits for the jobs that are running, and releases the directory. If the disk hangs, that continues in the background.</summary>
     /// <param name="cause">Why the member has stopped; null if it was left.</param>
@@ -211,11 +211,11 @@ internal sealed class JournalDriver
         var closing = _context.Scheduler.Start(() => ReleaseAsync(cause));
         try
         {
-            await _jobs.WaitForAsync(closing, isEnding: true).ConfigureAwait(false);
+            await _jobs.WaitForAsync(closing, isClosing: true).ConfigureAwait(false);
         }
         catch (DiskHangsException)
         {
-            StorageLog.Abandoned(_context.Logger, _id, Path, DiskJobs.LeavingPatience);
+            StorageLog.Abandoned(_context.Logger, _id, Path, DiskJobs.ShutdownTimeout);
         }
     }
 
@@ -244,7 +244,7 @@ internal sealed class JournalDriver
     private OpenedJournal? Open(RaftSettings settings, GroupId? seed, bool converts)
     {
         var disk = _data.Groups.Open($"{_id}");
-        _data.Groups.FlushNames(); // a killed process may have created the directory without an fsync
+        _data.Groups.FlushDirectory(); // a killed process may have created the directory without an fsync
         if (_context.Layouts is { } layouts && !(layouts.Admits(disk) && (seed is null || layouts.Admits(_data.Groups.Open($"{seed}")))))
             return null;
         if (converts && seed is { } source)
@@ -262,8 +262,8 @@ internal sealed class JournalDriver
         _voters = new VoterRecorder(_context, _jobs, disk, settings.StoredVoters);
 
         var record = _context.Layouts?.RecordAtOpen(disk);
-        var about = _context.About with { ConvertedFrom = seed?.ToString(null, null), Layout = record?.Text };
-        var folder = new GroupFolder(disk, _id, about, settings.Voters) { MaxLevel = settings.MaxLevel };
+        var metadata = _context.Metadata with { ConvertedFrom = seed?.ToString(null, null), Layout = record?.Text };
+        var folder = new GroupFolder(disk, _id, metadata, settings.Voters) { MaxLevel = settings.MaxLevel };
         _folder = folder;
         _recorder = new GroupFileRecorder(_context, _jobs, folder, record);
         if (Replaces is { } yield)
@@ -307,13 +307,13 @@ internal sealed class JournalDriver
             durable = Journal.Complete(job, work.Error, Opened.Writer.Usage) ?? durable;
         }
 
-        Watch();
+        CheckForHungFlush();
         return durable;
     }
 
     private void OnError(Exception error)
     {
-        if (_data.Explain(Path, error) is { Problem: not StorageProblem.Full } failure)
+        if (_data.ToStorageException(Path, error) is { Problem: not StorageProblem.Full } failure)
             throw failure;
         Outage = Full;
         _retry.Schedule();
@@ -361,7 +361,7 @@ internal sealed class JournalDriver
             _metrics.Flushed(_context.Now - _watched.Since, journal.Writer.Usage.LogBytes + journal.Writer.Usage.SnapshotBytes);
     }
 
-    private void Watch()
+    private void CheckForHungFlush()
     {
         if (!Journal.IsWriting)
             Outage = null;

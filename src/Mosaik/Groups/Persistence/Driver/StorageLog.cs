@@ -13,8 +13,8 @@ internal static partial class StorageLog
     [LoggerMessage(4102, LogLevel.Error,
         "Group {Group:N}: the directory '{Folder}' is corrupted ({Damage}). Its files were renamed to *.damaged. "
         + "This member waits to fetch the state from other members, and will not bootstrap an empty group unless you "
-        + "delete the directory. Check the disk.")]
-    public static partial void PutAside(ILogger logger, GroupId group, string folder, string damage);
+        + "delete the directory. Check the disk.", EventName = "PutAside")]
+    public static partial void Quarantined(ILogger logger, GroupId group, string folder, string damage);
 
     [LoggerMessage(4250, LogLevel.Warning,
         "Group {Group:N}: the snapshot '{File}' in '{Folder}' is corrupt and was deleted. The state was rebuilt from older files, so no " +
@@ -23,13 +23,13 @@ internal static partial class StorageLog
 
     [LoggerMessage(4103, LogLevel.Warning,
         "Group {Group:N}: could not save a snapshot in '{Folder}'. The log on disk keeps growing until a retry "
-        + "succeeds.")]
-    public static partial void StateNotSaved(ILogger logger, Exception error, GroupId group, string folder);
+        + "succeeds.", EventName = "StateNotSaved")]
+    public static partial void SnapshotNotSaved(ILogger logger, Exception error, GroupId group, string folder);
 
     [LoggerMessage(4104, LogLevel.Warning,
         "Group {Group:N} ({Label}) starts with an empty directory, and '{Folder}' belongs to another group with the same key or name. " +
-        "That is expected after a new Signature, with AllowEmptyStart, and for a name that is used twice. Otherwise restore the earlier definition.")]
-    public static partial void BeginsBesideRelative(ILogger logger, GroupId group, string label, string folder);
+        "That is expected after a new Signature, with AllowEmptyStart, and for a name that is used twice. Otherwise restore the earlier definition.", EventName = "BeginsBesideRelative")]
+    public static partial void StartsEmptyWithRelatedGroup(ILogger logger, GroupId group, string label, string folder);
 
     [LoggerMessage(4105, LogLevel.Warning,
         "Group {Group:N}: a flush (fsync) in '{Folder}' has been pending for more than {Time}. Check the disk.")]

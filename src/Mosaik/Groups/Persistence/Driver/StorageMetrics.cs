@@ -24,7 +24,7 @@ internal sealed class StorageMetrics
         _bytes = meter.CreateGauge<long>(
             "mosaik.groups.disk.bytes", "By", "Bytes that a restart must read: the latest snapshot and the "
             + "log after it.");
-        GuardedCounter.Begin(_labels, _flushes, _time);
+        GuardedCounter.Initialize(_labels, _flushes, _time);
     }
 
     /// <summary>The same values, for the node's status report. Any thread may read them.</summary>

@@ -19,7 +19,7 @@ internal readonly record struct BatchHeader(
 {
     public const int Length = 104;
 
-    private const int SumAt = Length - sizeof(ulong);
+    private const int ChecksumOffset = Length - sizeof(ulong);
 
     /// <summary>The number of the next batch.</summary>
     public ulong Next => Number + Covers;
@@ -39,7 +39,7 @@ internal readonly record struct BatchHeader(
 
     /// <summary>Completes a header with the checksum that <see cref="WriteFields"/> has started.</summary>
     public static void WriteChecksum(Span<byte> head, XxHash3 checksum) =>
-        BinaryPrimitives.WriteUInt64LittleEndian(head[SumAt..], checksum.GetCurrentHashAsUInt64());
+        BinaryPrimitives.WriteUInt64LittleEndian(head[ChecksumOffset..], checksum.GetCurrentHashAsUInt64());
 
     /// <summary>Writes all fields but the checksum. Returns the checksum so far, to which the caller appends the body.</summary>
     public XxHash3 WriteFields(Span<byte> head)
@@ -69,7 +69,7 @@ internal readonly record struct BatchHeader(
             return false;
         var length = BinaryPrimitives.ReadInt32LittleEndian(bytes[24..]);
         if (length < 0 || length > bytes.Length - Length
-            || BinaryPrimitives.ReadUInt64LittleEndian(bytes[SumAt..]) != SumOf(bytes, length))
+            || BinaryPrimitives.ReadUInt64LittleEndian(bytes[ChecksumOffset..]) != ChecksumOf(bytes, length))
             return false;
         header = new BatchHeader(
             salt,
@@ -97,14 +97,14 @@ internal readonly record struct BatchHeader(
     private static XxHash3 StartChecksum(ReadOnlySpan<byte> head)
     {
         var checksum = new XxHash3();
-        checksum.Append(head[..SumAt]);
+        checksum.Append(head[..ChecksumOffset]);
         return checksum;
     }
 
-    private static ulong SumOf(ReadOnlySpan<byte> batch, int bodyLength)
+    private static ulong ChecksumOf(ReadOnlySpan<byte> batch, int bodyLength)
     {
-        var sum = StartChecksum(batch);
-        sum.Append(batch.Slice(Length, bodyLength));
-        return sum.GetCurrentHashAsUInt64();
+        var checksum = StartChecksum(batch);
+        checksum.Append(batch.Slice(Length, bodyLength));
+        return checksum.GetCurrentHashAsUInt64();
     }
 }

@@ -17,10 +17,10 @@ internal sealed class FolderProbe : IJournalReader
     /// <summary>Whether the member has had log entries. A directory that cannot be read is assumed to have some.</summary>
     public bool HasEntries { get; private set; }
 
-    public static FolderProbe Of(IDisk disk, GroupFile about)
+    public static FolderProbe Of(IDisk disk, GroupFile metadata)
     {
         var names = disk.List();
-        var probe = new FolderProbe { HasEntries = about.Condition != FolderCondition.Whole || names.Any(JournalFiles.IsState) };
+        var probe = new FolderProbe { HasEntries = metadata.Condition != FolderCondition.Intact || names.Any(JournalFiles.IsSnapshot) };
         try
         {
             foreach (var name in names.Where(JournalFiles.IsSegment).TakeWhile(_ => !probe.HasEntries))

@@ -10,7 +10,7 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// <param name="Safety">The safety mode, as it is written in settings.</param>
 /// <param name="Family">A value that all groups with the same key share.</param>
 /// <param name="Condition">The condition of the journal.</param>
-internal sealed record GroupFile(string Label, string Safety, string Family, FolderCondition Condition = FolderCondition.Whole)
+internal sealed record GroupFile(string Label, string Safety, string Family, FolderCondition Condition = FolderCondition.Intact)
 {
     public const string FileName = "group";
 
@@ -80,14 +80,14 @@ internal sealed record GroupFile(string Label, string Safety, string Family, Fol
 internal enum FolderCondition
 {
     /// <summary>The journal is intact.</summary>
-    Whole,
+    Intact,
 
     /// <summary>The journal is corrupted, and its files are being quarantined.</summary>
     Damaged,
 
     /// <summary>The journal has replaced a corrupted one, or one of another history.</summary>
-    Renewed,
+    Replaced,
 
     /// <summary>The directory is a stale restore: it lacks data that other members know it had persisted.</summary>
-    OldCopy,
+    StaleCopy,
 }

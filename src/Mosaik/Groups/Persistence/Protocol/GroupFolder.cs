@@ -9,11 +9,11 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// <summary>Opens the directory of one group, and handles corruption and stale restores (docs/protocol/storage.md#starting).</summary>
 /// <param name="disk">The directory.</param>
 /// <param name="group">The group's id.</param>
-/// <param name="about">The content for its <c>group</c> file.</param>
+/// <param name="metadata">The content for its <c>group</c> file.</param>
 /// <param name="voters">The n of Majority(n), or 0 in Available.</param>
-internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, int voters)
+internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile metadata, int voters)
 {
-    private GroupFile _about = about;
+    private GroupFile _metadata = metadata;
 
     /// <summary>The highest feature level that may be opened. Tools that apply no commands can open every level.</summary>
     public int MaxLevel { get; init; } = int.MaxValue;
@@ -27,26 +27,26 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
     public OpenedJournal Open(ILogStore log, bool mayQuarantine, RandomSource random, SegmentSizes sizes)
     {
         var found = GroupFile.Read(disk);
-        _about = _about with
+        _metadata = _metadata with
         {
-            ConvertedFrom = found?.ConvertedFrom ?? _about.ConvertedFrom,
-            Name = _about.Name ?? found?.Name,
-            Layout = _about.Layout ?? found?.Layout,
+            ConvertedFrom = found?.ConvertedFrom ?? _metadata.ConvertedFrom,
+            Name = _metadata.Name ?? found?.Name,
+            Layout = _metadata.Layout ?? found?.Layout,
             History = found?.History,
         };
-        if (found?.Condition == FolderCondition.OldCopy)
+        if (found?.Condition == FolderCondition.StaleCopy)
             throw new StaleRestoreException();
         if (found?.Condition == FolderCondition.Damaged)
-            return Renew("detected at an earlier startup", log, random, sizes);
+            return QuarantineAndRecreate("detected at an earlier startup", log, random, sizes);
         try
         {
-            return Read(found, found?.Condition ?? FolderCondition.Whole, log, random, sizes);
+            return Read(found, found?.Condition ?? FolderCondition.Intact, log, random, sizes);
         }
         catch (JournalDamagedException damage) when (mayQuarantine)
         {
             // Record the condition first. After a crash, the remaining files would look like the same incarnation with fewer votes and entries.
-            (_about with { Condition = FolderCondition.Damaged }).Write(disk);
-            return Renew(damage.Message, log, random, sizes);
+            (_metadata with { Condition = FolderCondition.Damaged }).Write(disk);
+            return QuarantineAndRecreate(damage.Message, log, random, sizes);
         }
     }
 
@@ -87,24 +87,24 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
         suffix = $".replaced-{yield.History.ToString(null, null)[..8]}";
         while (names.Contains(GroupFile.FileName + suffix + (isResumed ? "+" : ""), StringComparer.Ordinal))
             suffix += "+";
-        _about = _about with { ConvertedFrom = found?.ConvertedFrom };
+        _metadata = _metadata with { ConvertedFrom = found?.ConvertedFrom };
         if (!isResumed)
             TextFile.WriteText(disk, GroupFile.FileName + suffix, TextFile.ReadText(disk, GroupFile.FileName) ?? "");
 
         // After a crash, every release finishes the renaming of a directory with this condition.
-        (_about with { Condition = FolderCondition.Damaged }).Write(disk);
+        (_metadata with { Condition = FolderCondition.Damaged }).Write(disk);
         JournalFiles.Quarantine(disk, suffix);
-        return Read(null, yield.AwaitsData ? FolderCondition.Renewed : FolderCondition.Whole, log, random, sizes) with { IsNew = false };
+        return Read(null, yield.AwaitsData ? FolderCondition.Replaced : FolderCondition.Intact, log, random, sizes) with { IsNew = false };
     }
 
     /// <summary>Marks the directory as a stale restore, so that later starts refuse it even if no member is there to detect that again.</summary>
-    public void MarkAsStaleRestore() => (_about with { Condition = FolderCondition.OldCopy }).Write(disk);
+    public void MarkAsStaleRestore() => (_metadata with { Condition = FolderCondition.StaleCopy }).Write(disk);
 
     /// <summary>Atomically replaces the history of an open directory, and its layout unless that is null.</summary>
     public void Record(string? layout, GroupHistory? history)
     {
-        _about = _about with { Layout = layout ?? _about.Layout, History = history };
-        (_about with { Condition = GroupFile.Read(disk)?.Condition ?? FolderCondition.Whole }).Write(disk);
+        _metadata = _metadata with { Layout = layout ?? _metadata.Layout, History = history };
+        (_metadata with { Condition = GroupFile.Read(disk)?.Condition ?? FolderCondition.Intact }).Write(disk);
     }
 
     /// <summary>The last configuration entry. It may be null if that entry has neither a target size nor a feature level.</summary>
@@ -119,11 +119,11 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
         return journal.VoterSet?.Entry;
     }
 
-    private OpenedJournal Renew(string damage, ILogStore log, RandomSource random, SegmentSizes sizes)
+    private OpenedJournal QuarantineAndRecreate(string damage, ILogStore log, RandomSource random, SegmentSizes sizes)
     {
-        _about = _about with { History = null };
+        _metadata = _metadata with { History = null };
         JournalFiles.Quarantine(disk);
-        return Read(null, FolderCondition.Renewed, log, random, sizes) with { Damage = damage, IsNew = false };
+        return Read(null, FolderCondition.Replaced, log, random, sizes) with { Damage = damage, IsNew = false };
     }
 
     private OpenedJournal Read(GroupFile? found, FolderCondition condition, ILogStore log, RandomSource random, SegmentSizes sizes)
@@ -139,14 +139,14 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
                 files.Write(new JournalBatch(), Term.Zero, null, LogIndex.Zero);
             var journal = new OpenedJournal(files, log, restored, restored.HardState)
             {
-                VoterSet = RosterOf(restored),
-                IsRenewed = condition == FolderCondition.Renewed,
+                VoterSet = VoterSetOf(restored),
+                IsReplacement = condition == FolderCondition.Replaced,
                 IsNew = isNew,
-                History = _about.History,
+                History = _metadata.History,
             };
             if (voters > 0 && LastSizedEntryOf(journal) is { } last && last.Level > MaxLevel)
                 throw new JournalFormatException(last.Level, MaxLevel);
-            if (_about with { Condition = condition } is var wanted && wanted != found)
+            if (_metadata with { Condition = condition } is var wanted && wanted != found)
                 wanted.Write(disk);
             return journal;
         }
@@ -157,7 +157,7 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
         }
     }
 
-    private (LogIndex, ConfigEntry)? RosterOf(RestoredLog restored)
+    private (LogIndex, ConfigEntry)? VoterSetOf(RestoredLog restored)
     {
         if (restored.State is not { Header.ConfigIndex.IsZero: false } state)
             return null;

@@ -45,7 +45,7 @@ internal sealed partial class JournalBatch
 
     /// <summary>An upper bound for the size of the serialized body.</summary>
     public long MaxBytes => EntryBytes + ((long)_entries.Count * MaxEntryOverhead) + ((long)_records.Count * MaxRecordBytes)
-        + MostFor(_knownPeers?.Count) + MostFor(_watermarks?.Count);
+        + MaxBytesFor(_knownPeers?.Count) + MaxBytesFor(_watermarks?.Count);
 
     /// <summary>An upper bound for the bytes that <see cref="AddMetadata"/> adds.</summary>
     public static int MaxMetadataBytes(in HardState state) => (3 * MaxRecordBytes) + ((state.KnownPeers.Count + state.Watermarks.Count) * MaxMemberBytes);
@@ -184,7 +184,7 @@ internal sealed partial class JournalBatch
         WriteMembers(ref writer);
     }
 
-    private static int MostFor(int? members) => (members * MaxMemberBytes) + MaxRecordBytes ?? 0;
+    private static int MaxBytesFor(int? members) => (members * MaxMemberBytes) + MaxRecordBytes ?? 0;
 
     private void WriteMembers(ref PostcardWriter writer)
     {

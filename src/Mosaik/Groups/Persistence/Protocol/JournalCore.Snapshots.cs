@@ -83,7 +83,7 @@ internal sealed partial class JournalCore
         saver.Suffix.AddMetadata(_requested, since: HardState.Empty);
         var changes = _pending.BeginBatch(isCheckpoint: true);
         if (!changes.IsEmpty)
-            changes.AddMetadata(_requested, since: _begun);
+            changes.AddMetadata(_requested, since: _started);
         _saver = null;
         _lastSnapshot = saver.Point.Cursor;
         _isSealed = false;

@@ -25,7 +25,7 @@ internal sealed partial class JournalCore
     private readonly PendingLog _pending;
 
     // The hard state of the last write request, of the last batch that was started, and of the last batch that was fsynced.
-    private HardState _requested, _begun, _durable;
+    private HardState _requested, _started, _durable;
     private JournalUsage _usage;
     private TimeSpan _lastBatchAt;
     private ulong _preallocatedAfter;
@@ -68,15 +68,15 @@ internal sealed partial class JournalCore
     public TimeSpan NextDeadline => _isWriting || (_isPreallocating && NeedsSegment) ? TimeSpan.MaxValue : BatchDueAt;
 
     /// <summary>Whether the next batch may start a new segment, which it must not do while that segment is being preallocated.</summary>
-    private bool NeedsSegment => !_usage.HasRoomFor(_pending.Batch.MaxBytes + JournalBatch.MaxMetadataBytes(_requested));
+    private bool NeedsSegment => !_usage.HasSpaceFor(_pending.Batch.MaxBytes + JournalBatch.MaxMetadataBytes(_requested));
 
     private TimeSpan BatchDueAt
     {
         get
         {
-            if (!_pending.Batch.IsEmpty || !_requested.HasSameVote(_begun))
+            if (!_pending.Batch.IsEmpty || !_requested.HasSameVote(_started))
                 return _isSynchronous || _isClosing ? TimeSpan.Zero : _lastBatchAt + _limits.LazyInterval;
-            if (_isSealed && (_pending.NeedsSnapshot || _requested == _begun))
+            if (_isSealed && (_pending.NeedsSnapshot || _requested == _started))
                 return TimeSpan.MaxValue;
             return _isClosing ? TimeSpan.Zero : _lastBatchAt + _limits.IdleAfter;
         }
@@ -132,7 +132,7 @@ internal sealed partial class JournalCore
             return null;
         if (error is not null)
             ExceptionDispatchInfo.Throw(error);
-        Invariant.Always(_isWriting && batch.HardState == _begun, "batches complete in the order in which they began");
+        Invariant.Always(_isWriting && batch.HardState == _started, "batches complete in the order in which they began");
         _isWriting = false;
         _durable = batch.HardState;
         _usage = usage;
@@ -164,7 +164,7 @@ internal sealed partial class JournalCore
     [MemberNotNull(nameof(_usage))]
     private void Load(OpenedJournal journal)
     {
-        _begun = _durable = journal.HardState;
+        _started = _durable = journal.HardState;
         _usage = journal.Usage;
         _entryBytes = journal.Restored.EntryBytes;
         _lastSnapshot = journal.Restored.State?.Header.Cursor ?? default;
@@ -173,17 +173,17 @@ internal sealed partial class JournalCore
     private JournalJob.Append NextBatch()
     {
         // The rest of the hard state describes the new log, so it must not be written next to the old one.
-        var state = _pending.NeedsSnapshot ? _begun with { Term = _requested.Term, Vote = _requested.Vote } : _requested;
+        var state = _pending.NeedsSnapshot ? _started with { Term = _requested.Term, Vote = _requested.Vote } : _requested;
         var batch = _pending.BeginBatch(isCheckpoint: false);
-        batch.AddMetadata(state, since: _begun);
-        _isSealed = batch.IsEmpty && state.HasSameVote(_begun);
+        batch.AddMetadata(state, since: _started);
+        _isSealed = batch.IsEmpty && state.HasSameVote(_started);
         return new JournalJob.Append(batch, state);
     }
 
     private void Begin(JournalJob.Batch job, TimeSpan now)
     {
         _isWriting = true;
-        _begun = job.HardState;
+        _started = job.HardState;
         _lastBatchAt = now;
         Jobs.Enqueue(job);
     }

@@ -6,33 +6,33 @@ namespace Mosaik.Groups.Persistence.Protocol;
 internal sealed partial class JournalFiles
 {
     /// <summary>The file extension of the marker.</summary>
-    public const string NewestEnding = ".newest";
+    public const string MarkerExtension = ".newest";
 
-    private ulong _named;
+    private ulong _markedSegment;
 
     /// <summary>Checks that the segment named by the marker, or a later one, exists. It must be called before the directory is modified.</summary>
     /// <exception cref="JournalDamagedException">The segment is missing.</exception>
     public static void CheckNewest(IDisk disk)
     {
         var names = disk.List();
-        if (names.Max(static name => NumberOf(name, NewestEnding)) is { } newest && !names.Any(name => NumberOf(name, SegmentExtension) >= newest))
+        if (names.Max(static name => NumberOf(name, MarkerExtension)) is { } newest && !names.Any(name => NumberOf(name, SegmentExtension) >= newest))
             throw new JournalDamagedException($"{NameOf(newest, SegmentExtension)} is missing");
     }
 
     /// <summary>Updates the marker before a batch is acknowledged. An older marker that a power failure brings back is harmless.</summary>
     public void UpdateNewestMarker()
     {
-        if (_named == _segment.Number)
+        if (_markedSegment == _segment.Number)
             return;
-        var name = NameOf(_named = _segment.Number, NewestEnding);
+        var name = NameOf(_markedSegment = _segment.Number, MarkerExtension);
         _disk.CreateFile(name).Dispose();
-        _disk.FlushNames();
-        DeleteMarkers(_disk, but: name);
+        _disk.FlushDirectory();
+        DeleteMarkers(_disk, except: name);
     }
 
-    private static void DeleteMarkers(IDisk disk, string? but = null)
+    private static void DeleteMarkers(IDisk disk, string? except = null)
     {
-        foreach (var name in disk.List().Where(name => name != but && NumberOf(name, NewestEnding) is not null))
+        foreach (var name in disk.List().Where(name => name != except && NumberOf(name, MarkerExtension) is not null))
             disk.Delete(name);
     }
 }

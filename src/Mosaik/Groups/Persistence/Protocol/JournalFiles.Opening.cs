@@ -39,28 +39,28 @@ internal sealed partial class JournalFiles
     {
         var segments = ReadHeaders();
         CheckUnrecordedLength(segments);
-        var restored = ReplayFromNewest(segments, log, out var useless) ?? ReplayAll(segments, log);
-        foreach (var name in _disk.List().Where(n => n.EndsWith(Unfinished, StringComparison.Ordinal)))
+        var restored = ReplayFromNewest(segments, log, out var unusable) ?? ReplayAll(segments, log);
+        foreach (var name in _disk.List().Where(n => n.EndsWith(TempExtension, StringComparison.Ordinal)))
             _disk.Delete(name);
 
         // Delete unusable snapshots. A snapshot whose checkpoint never finished would otherwise be paired with the next batch that gets its number.
-        foreach (var name in useless)
+        foreach (var name in unusable)
             _disk.Delete(name);
 
         // Fsync the directory too, because the previous process may have been killed before it did so.
-        _disk.FlushNames();
+        _disk.FlushDirectory();
         return restored;
     }
 
     /// <summary>Replays from the newest snapshot that is intact and is followed by its segment. Returns null if there is no such snapshot.</summary>
-    private RestoredLog? ReplayFromNewest(List<Segment> segments, ILogStore log, out List<string> useless)
+    private RestoredLog? ReplayFromNewest(List<Segment> segments, ILogStore log, out List<string> unusable)
     {
-        useless = [];
+        unusable = [];
         foreach (var (name, firstBatch) in NamesOf(SnapshotExtension))
         {
             // If several segments start with this batch number, the earlier ones are empty: their process crashed before it wrote the batch.
             var begin = segments.FindLastIndex(s => s.Header.FirstBatch == firstBatch);
-            var isUsed = begin >= 0 && IsBegun(segments[begin]);
+            var isUsed = begin >= 0 && HasBatch(segments[begin]);
             if (isUsed && StoredSnapshot.Read(_disk, name) is { } state)
             {
                 CheckGroup(name, state.Header.Group);
@@ -69,7 +69,7 @@ internal sealed partial class JournalFiles
 
             if (isUsed)
                 SkippedSnapshots.Add(name);
-            useless.Add(name);
+            unusable.Add(name);
         }
 
         return null;
@@ -86,9 +86,9 @@ internal sealed partial class JournalFiles
     }
 
     /// <summary>The numbered files with an extension, in descending order.</summary>
-    private IEnumerable<(string Name, ulong Number)> NamesOf(string ending) =>
+    private IEnumerable<(string Name, ulong Number)> NamesOf(string extension) =>
         from name in _disk.List()
-        let number = NumberOf(name, ending)
+        let number = NumberOf(name, extension)
         where number is not null
         orderby number descending
         select (name, number.Value);
@@ -130,7 +130,7 @@ internal sealed partial class JournalFiles
             throw new IOException($"'{name}' in '{_disk.Path}' belongs to group {group:S}, not to {_group:S}");
     }
 
-    private bool IsBegun(Segment segment)
+    private bool HasBatch(Segment segment)
     {
         var bytes = ReadAll(segment);
         return new SegmentReader(bytes, segment.Header).TryRead(out _, out _);
@@ -157,7 +157,7 @@ internal sealed partial class JournalFiles
             for (var at = reader.Position; reader.TryRead(out var batch, out var body); at = reader.Position)
             {
                 last = at;
-                restored.Take(batch);
+                restored.ApplyHeader(batch);
                 if (!JournalBatch.TryRead(body, restored))
                     throw new JournalFormatException($"batch {batch.Number} of {segment.Name}");
             }

@@ -7,9 +7,9 @@ namespace Mosaik.Groups.Persistence.Protocol;
 internal sealed partial class JournalFiles
 {
     /// <summary>The name of the next segment while it is being preallocated.</summary>
-    public const string Prepared = "next" + Unfinished;
+    public const string Prepared = "next" + TempExtension;
 
-    private const int ZerosAtOnce = 1 << 20;
+    private const int ZeroChunkBytes = 1 << 20;
     private const int BatchesInMean = 8;
 
     // An exponential moving average, in bytes.
@@ -37,10 +37,10 @@ internal sealed partial class JournalFiles
     private static void FillWithZeros(IDisk disk, long length)
     {
         using var file = disk.CreateFile(Prepared);
-        var chunk = ArrayPool<byte>.Shared.Rent((int)Math.Min(length, ZerosAtOnce));
+        var chunk = ArrayPool<byte>.Shared.Rent((int)Math.Min(length, ZeroChunkBytes));
         try
         {
-            var empty = chunk.AsSpan(0, (int)Math.Min(length, ZerosAtOnce));
+            var empty = chunk.AsSpan(0, (int)Math.Min(length, ZeroChunkBytes));
             empty.Clear();
             for (long at = 0; at < length; at += empty.Length)
                 file.Write(at, empty[..(int)Math.Min(empty.Length, length - at)]);
@@ -58,9 +58,9 @@ internal sealed partial class JournalFiles
 
     private void BeginSegment(long batch)
     {
-        var least = JournalBlock.Size + batch;
-        if (!_disk.List().Contains(Prepared, StringComparer.Ordinal) || LengthOf(Prepared) < least)
-            PrepareNow(Math.Max(_sizes.Smallest, least));
+        var minimum = JournalBlock.Size + batch;
+        if (!_disk.List().Contains(Prepared, StringComparer.Ordinal) || LengthOf(Prepared) < minimum)
+            PrepareNow(Math.Max(_sizes.Smallest, minimum));
         _file?.Dispose();
         _file = null;
         var segment = new SegmentHeader(_group, Incarnation, _segment.Number + 1, _nextBatch, NewSalt(), checked((int)LengthOf(Prepared)));
@@ -74,24 +74,24 @@ internal sealed partial class JournalFiles
 
         var name = NameOf(segment.Number, SegmentExtension);
         _disk.Rename(Prepared, name);
-        _disk.FlushNames();
+        _disk.FlushDirectory();
         _file = _disk.OpenFile(name);
         (_segment, _position, _length, NextSegmentBytes) = (segment, JournalBlock.Size, _file.Length, null);
     }
 
     /// <summary>Creates the next segment while a batch waits.</summary>
-    private void PrepareNow(long least)
+    private void PrepareNow(long minimum)
     {
-        if (_sizes.ReservedLength(least, HasLargeBatches) is { } reserved && _disk.TryReserveFile(Prepared, reserved))
+        if (_sizes.ReservedLength(minimum, HasLargeBatches) is { } reserved && _disk.TryReserveFile(Prepared, reserved))
             return;
-        var wanted = Math.Max(NextSegmentBytes ?? 0, least);
+        var wanted = Math.Max(NextSegmentBytes ?? 0, minimum);
         try
         {
             PrepareSegment(_disk, wanted);
         }
-        catch (IOException error) when (wanted > least && _disk.IsFull(error))
+        catch (IOException error) when (wanted > minimum && _disk.IsFull(error))
         {
-            PrepareSegment(_disk, least); // a smaller segment may last until a checkpoint frees up space
+            PrepareSegment(_disk, minimum); // a smaller segment may last until a checkpoint frees up space
         }
     }
 

@@ -5,14 +5,14 @@ namespace Mosaik.Groups.Persistence.Protocol;
 internal sealed partial class JournalFiles
 {
     // The space reserved for a batch is at most this multiple of its size: an empty entry takes one byte, and five are reserved.
-    private const int MostReservedPerByte = 5;
+    private const int MaxReservedPerByte = 5;
 
     /// <summary>Checks a last segment that does not record its length.</summary>
     /// <exception cref="JournalDamagedException">No release can have created the segment with its present length.</exception>
     private void CheckUnrecordedLength(List<Segment> segments)
     {
         // A restored segment ends with its last batch, but no node has written to it, so no marker names it.
-        if (segments is not [.., { Header.Length: 0 } last] || !NamesOf(NewestEnding).Any(mark => mark.Number == last.Header.Number))
+        if (segments is not [.., { Header.Length: 0 } last] || !NamesOf(MarkerExtension).Any(mark => mark.Number == last.Header.Number))
             return;
         var bytes = ReadAll(last);
         var reader = new SegmentReader(bytes, last.Header);
@@ -24,7 +24,7 @@ internal sealed partial class JournalFiles
 
         // Where unused blocks follow the last batch, no batch is missing.
         var isFull = reader.Position == bytes.Length;
-        var mayBeSizedForBatch = bytes.Length > _sizes.Smallest && bytes.Length <= MostReservedPerByte * firstBatch;
+        var mayBeSizedForBatch = bytes.Length > _sizes.Smallest && bytes.Length <= MaxReservedPerByte * firstBatch;
         if (bytes.Length < _sizes.Smallest
             || (isFull && !mayBeSizedForBatch && segments is [.., var previous, _] && !MayFollow(LengthOf(previous.Name), bytes.Length)))
             throw new JournalDamagedException($"{last.Name} is truncated to {bytes.Length} bytes");

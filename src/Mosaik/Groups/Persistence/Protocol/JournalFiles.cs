@@ -22,7 +22,7 @@ internal sealed partial class JournalFiles : IDisposable
 {
     private const string SegmentExtension = ".log";
     private const string SnapshotExtension = ".state";
-    private const string Unfinished = ".tmp";
+    private const string TempExtension = ".tmp";
 
     private readonly IDisk _disk;
     private readonly GroupId _group;
@@ -65,7 +65,7 @@ internal sealed partial class JournalFiles : IDisposable
 
     public static bool IsSegment(string name) => NumberOf(name, SegmentExtension) is not null;
 
-    public static bool IsState(string name) => NumberOf(name, SnapshotExtension) is not null;
+    public static bool IsSnapshot(string name) => NumberOf(name, SnapshotExtension) is not null;
 
     /// <summary>Appends a suffix to the names of all segments and snapshots, so that replay ignores them.</summary>
     public static void Quarantine(IDisk disk, string suffix = ".damaged")
@@ -73,14 +73,14 @@ internal sealed partial class JournalFiles : IDisposable
         var names = disk.List();
         foreach (var name in names.Where(static n => (NumberOf(n, SegmentExtension) ?? NumberOf(n, SnapshotExtension)) is not null))
         {
-            var aside = name + suffix;
-            for (var again = 2; names.Contains(aside, StringComparer.Ordinal); again++)
-                aside = string.Create(CultureInfo.InvariantCulture, $"{name}{suffix}-{again}");
-            disk.Rename(name, aside);
+            var newName = name + suffix;
+            for (var attempt = 2; names.Contains(newName, StringComparer.Ordinal); attempt++)
+                newName = string.Create(CultureInfo.InvariantCulture, $"{name}{suffix}-{attempt}");
+            disk.Rename(name, newName);
         }
 
         DeleteMarkers(disk);
-        disk.FlushNames();
+        disk.FlushDirectory();
     }
 
     /// <summary>The current sizes, given that of the newest snapshot.</summary>
@@ -89,13 +89,13 @@ internal sealed partial class JournalFiles : IDisposable
     /// <summary>Appends a batch with this hard state in its header, and fsyncs it. Starts a new segment if the batch may not fit.</summary>
     public void Write(JournalBatch batch, Term term, GroupMember? vote, LogIndex committed)
     {
-        var most = BatchHeader.SizeOfBatch(batch.MaxBytes);
-        AddToMean(most);
-        if (most > FreeBytes)
-            BeginSegment(most);
+        var maxSize = BatchHeader.SizeOfBatch(batch.MaxBytes);
+        AddToMean(maxSize);
+        if (maxSize > FreeBytes)
+            BeginSegment(maxSize);
         var file = _file!; // BeginSegment has set it
         var header = new BatchHeader(_segment.Salt, _nextBatch, Covers: 1, BodyLength: 0, term, vote, committed);
-        var size = most <= _sizes.MaxSingleWrite
+        var size = maxSize <= _sizes.MaxSingleWrite
             ? BatchWriter.Write(file, _position, batch, header)
             : BatchWriter.WriteInChunks(file, _position, batch, header, _sizes.ChunkBytes);
         file.Flush();
@@ -127,7 +127,7 @@ internal sealed partial class JournalFiles : IDisposable
         state.WriteHeader(new SnapshotHeader(_group, cursor, _nextBatch, configIndex, isEntries));
         state.Dispose();
         _disk.Rename(SnapshotWriter.Name, NameOf(_nextBatch, SnapshotExtension));
-        _disk.FlushNames();
+        _disk.FlushDirectory();
         (_length, Size) = (0, 0);
         Write(rest, term, vote, committed);
         return [.. FindObsolete()];
@@ -136,11 +136,11 @@ internal sealed partial class JournalFiles : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _file?.Dispose();
 
-    private static string NameOf(ulong number, string ending) =>
-        string.Create(CultureInfo.InvariantCulture, $"{number:x16}{ending}");
+    private static string NameOf(ulong number, string extension) =>
+        string.Create(CultureInfo.InvariantCulture, $"{number:x16}{extension}");
 
-    private static ulong? NumberOf(string name, string ending) =>
-        name.Length == 16 + ending.Length && name.EndsWith(ending, StringComparison.Ordinal)
+    private static ulong? NumberOf(string name, string extension) =>
+        name.Length == 16 + extension.Length && name.EndsWith(extension, StringComparison.Ordinal)
         && ulong.TryParse(name.AsSpan(0, 16), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var number)
             ? number
             : null;

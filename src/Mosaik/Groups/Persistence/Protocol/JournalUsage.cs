@@ -9,5 +9,5 @@ namespace Mosaik.Groups.Persistence.Protocol;
 internal sealed record JournalUsage(ulong Segment, long FreeBytes, long? NextSegmentBytes, long LogBytes, long SnapshotBytes)
 {
     /// <summary>Whether a batch with a body of this size fits into the current segment.</summary>
-    public bool HasRoomFor(long bodyBytes) => BatchHeader.SizeOfBatch(bodyBytes) <= FreeBytes;
+    public bool HasSpaceFor(long bodyBytes) => BatchHeader.SizeOfBatch(bodyBytes) <= FreeBytes;
 }

@@ -21,7 +21,7 @@ internal sealed record OpenedJournal(JournalFiles Files, ILogStore Log, Restored
     public JournalUsage Usage => Files.UsageWith(Restored.State?.Bytes ?? 0);
 
     /// <summary>Whether this journal has ever replaced a corrupted one. The group then exists, so this member must not bootstrap it.</summary>
-    public bool IsRenewed { get; init; }
+    public bool IsReplacement { get; init; }
 
     /// <summary>A description of the corruption that this start has found and quarantined, or null.</summary>
     public string? Damage { get; init; }

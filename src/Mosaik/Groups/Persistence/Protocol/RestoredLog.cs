@@ -32,7 +32,7 @@ internal sealed class RestoredLog : IJournalReader
     public bool IsEmpty => State is null && HardState.Term.IsZero && _log.Last.IsZero;
 
     /// <summary>Applies the term, vote and commit index of a batch header. The last header wins.</summary>
-    public void Take(in BatchHeader batch) => HardState = HardState with { Term = batch.Term, Vote = batch.Vote, Committed = batch.Committed };
+    public void ApplyHeader(in BatchHeader batch) => HardState = HardState with { Term = batch.Term, Vote = batch.Vote, Committed = batch.Committed };
 
     /// <inheritdoc/>
     public void Append(LogIndex index, Term term, ReadOnlySpan<byte> bytes)

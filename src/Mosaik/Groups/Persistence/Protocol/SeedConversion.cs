@@ -62,9 +62,9 @@ internal static class SeedConversion
     public static void Clear(IDisk target)
     {
         target.Delete(GroupFile.FileName);
-        target.FlushNames();
+        target.FlushDirectory();
         foreach (var name in target.List())
             target.Delete(name);
-        target.FlushNames();
+        target.FlushDirectory();
     }
 }

@@ -16,7 +16,7 @@ namespace Mosaik.Groups.Persistence.Protocol;
 internal readonly record struct SegmentHeader(
     GroupId Group, Incarnation Incarnation, ulong Number, ulong FirstBatch, ulong Salt, int Length)
 {
-    private const int SumAt = JournalBlock.Size - sizeof(ulong);
+    private const int ChecksumOffset = JournalBlock.Size - sizeof(ulong);
 
     private static ReadOnlySpan<byte> Magic => "MOSKLOG1"u8;
 
@@ -32,7 +32,7 @@ internal readonly record struct SegmentHeader(
         BinaryPrimitives.WriteUInt64LittleEndian(block[72..], FirstBatch);
         BinaryPrimitives.WriteUInt64LittleEndian(block[80..], Salt);
         BinaryPrimitives.WriteInt32LittleEndian(block[88..], Length);
-        BinaryPrimitives.WriteUInt64LittleEndian(block[SumAt..], XxHash3.HashToUInt64(block[..SumAt]));
+        BinaryPrimitives.WriteUInt64LittleEndian(block[ChecksumOffset..], XxHash3.HashToUInt64(block[..ChecksumOffset]));
     }
 
     /// <summary>Returns false if the block is corrupted or is not a segment header.</summary>
@@ -41,7 +41,7 @@ internal readonly record struct SegmentHeader(
     {
         header = default;
         if (block.Length < JournalBlock.Size || !block.StartsWith(Magic)
-            || BinaryPrimitives.ReadUInt64LittleEndian(block[SumAt..]) != XxHash3.HashToUInt64(block[..SumAt]))
+            || BinaryPrimitives.ReadUInt64LittleEndian(block[ChecksumOffset..]) != XxHash3.HashToUInt64(block[..ChecksumOffset]))
             return false;
         var format = BinaryPrimitives.ReadUInt32LittleEndian(block[8..]);
         if (format != JournalBlock.Format)

@@ -14,7 +14,7 @@ namespace Mosaik.Groups.Persistence.Protocol;
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct SnapshotHeader(GroupId Group, LogCursor Cursor, ulong FirstBatch, LogIndex ConfigIndex, bool IsEntries)
 {
-    private const int SumAt = JournalBlock.Size - sizeof(ulong);
+    private const int ChecksumOffset = JournalBlock.Size - sizeof(ulong);
 
     private static ReadOnlySpan<byte> Magic => "MOSKSTA1"u8;
 
@@ -30,7 +30,7 @@ internal readonly record struct SnapshotHeader(GroupId Group, LogCursor Cursor, 
         BinaryPrimitives.WriteUInt64LittleEndian(block[64..], FirstBatch);
         BinaryPrimitives.WriteUInt64LittleEndian(block[72..], ConfigIndex.Value);
         block[80] = IsEntries ? (byte)1 : (byte)0;
-        BinaryPrimitives.WriteUInt64LittleEndian(block[SumAt..], XxHash3.HashToUInt64(block[..SumAt]));
+        BinaryPrimitives.WriteUInt64LittleEndian(block[ChecksumOffset..], XxHash3.HashToUInt64(block[..ChecksumOffset]));
     }
 
     /// <summary>Returns false if the block is corrupted or is not a snapshot header.</summary>
@@ -39,7 +39,7 @@ internal readonly record struct SnapshotHeader(GroupId Group, LogCursor Cursor, 
     {
         header = default;
         if (!block.StartsWith(Magic)
-            || BinaryPrimitives.ReadUInt64LittleEndian(block[SumAt..]) != XxHash3.HashToUInt64(block[..SumAt]))
+            || BinaryPrimitives.ReadUInt64LittleEndian(block[ChecksumOffset..]) != XxHash3.HashToUInt64(block[..ChecksumOffset]))
             return false;
         var format = BinaryPrimitives.ReadUInt32LittleEndian(block[8..]);
         if (format != JournalBlock.Format)

@@ -75,7 +75,7 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader pieces,
 
     private JournalJob.WritePieces? TakePieces()
     {
-        List<byte[]> taken = _lastJob is null && point.VoterSet is { } roster ? [roster.Entry.Encode().ToArray()] : [];
+        List<byte[]> taken = _lastJob is null && point.VoterSet is { } voterSet ? [voterSet.Entry.Encode().ToArray()] : [];
         for (var bytes = 0; _pieces is not null && bytes < BytesPerJob && taken.Count < PiecesPerJob;)
         {
             var found = _pieces.TakeNext(out var piece);

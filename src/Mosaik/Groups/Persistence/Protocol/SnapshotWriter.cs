@@ -24,7 +24,7 @@ internal sealed class SnapshotWriter : IDisposable
 
     private readonly IDiskFile _file;
     private readonly byte[] _buffer = new byte[BufferLength];
-    private long _at = JournalBlock.Size;
+    private long _position = JournalBlock.Size;
     private long _flushedAt;
     private int _used;
     private ulong _pieces;
@@ -41,24 +41,24 @@ internal sealed class SnapshotWriter : IDisposable
     public IDisk Disk { get; }
 
     /// <summary>The size of the file so far, including buffered bytes.</summary>
-    public long Length => _at + _used;
+    public long Length => _position + _used;
 
     public void Write(ReadOnlySpan<byte> piece)
     {
         WriteHead((uint)piece.Length, XxHash3.HashToUInt64(piece));
         Add(piece);
         _pieces++;
-        if (_at - _flushedAt < MaxUnflushedBytes)
+        if (_position - _flushedAt < MaxUnflushedBytes)
             return;
         _file.Flush();
-        _flushedAt = _at;
+        _flushedAt = _position;
     }
 
     /// <summary>Writes the end marker and fsyncs the file. Only the header is missing afterwards.</summary>
     public void Complete()
     {
         WriteHead(End, _pieces);
-        Empty();
+        WriteBuffer();
         _file.Flush();
     }
 
@@ -74,22 +74,22 @@ internal sealed class SnapshotWriter : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _file.Dispose();
 
-    private void WriteHead(uint length, ulong sum)
+    private void WriteHead(uint length, ulong checksum)
     {
         Span<byte> head = stackalloc byte[PiecePrefixBytes];
         BinaryPrimitives.WriteUInt32LittleEndian(head, length);
-        BinaryPrimitives.WriteUInt64LittleEndian(head[sizeof(uint)..], sum);
+        BinaryPrimitives.WriteUInt64LittleEndian(head[sizeof(uint)..], checksum);
         Add(head);
     }
 
     private void Add(ReadOnlySpan<byte> bytes)
     {
         if (bytes.Length > _buffer.Length - _used)
-            Empty();
+            WriteBuffer();
         if (bytes.Length > _buffer.Length)
         {
-            _file.Write(_at, bytes);
-            _at += bytes.Length;
+            _file.Write(_position, bytes);
+            _position += bytes.Length;
             return;
         }
 
@@ -97,10 +97,10 @@ internal sealed class SnapshotWriter : IDisposable
         _used += bytes.Length;
     }
 
-    private void Empty()
+    private void WriteBuffer()
     {
-        _file.Write(_at, _buffer.AsSpan(0, _used));
-        _at += _used;
+        _file.Write(_position, _buffer.AsSpan(0, _used));
+        _position += _used;
         _used = 0;
     }
 }

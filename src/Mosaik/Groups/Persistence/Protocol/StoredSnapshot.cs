@@ -30,15 +30,15 @@ internal sealed record StoredSnapshot(SnapshotHeader Header, IReadOnlyList<ReadO
             file.Read(at, head);
             at += head.Length;
             var length = BinaryPrimitives.ReadUInt32LittleEndian(head);
-            var sum = BinaryPrimitives.ReadUInt64LittleEndian(head[sizeof(uint)..]);
+            var checksum = BinaryPrimitives.ReadUInt64LittleEndian(head[sizeof(uint)..]);
             if (length == SnapshotWriter.End)
-                return sum == (ulong)pieces.Count ? pieces : null;
+                return checksum == (ulong)pieces.Count ? pieces : null;
             if (length > file.Length - at)
                 return null;
             var piece = GC.AllocateUninitializedArray<byte>((int)length);
             file.Read(at, piece);
             at += length;
-            if (XxHash3.HashToUInt64(piece) != sum)
+            if (XxHash3.HashToUInt64(piece) != checksum)
                 return null;
             pieces.Add(piece);
         }

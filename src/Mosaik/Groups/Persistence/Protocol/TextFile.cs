@@ -30,7 +30,7 @@ internal static class TextFile
         }
 
         disk.Rename(name + ".tmp", name);
-        disk.FlushNames();
+        disk.FlushDirectory();
     }
 
     /// <summary>Returns the values of a file, or null if the file does not exist.</summary>

@@ -55,10 +55,10 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     private const uint HistoryType = 7;
     private const uint LevelsType = 8;
     private const int MaxZoneBytes = 256;
-    private const int LongestTlvs = (2 * (16 + Groups.Incarnation.Length)) + 16 + MaxZoneBytes;
+    private const int InitialTlvBytes = (2 * (16 + Groups.Incarnation.Length)) + 16 + MaxZoneBytes;
 
     /// <summary>A random id of this start. Only members with a disk send it, because their incarnation survives restarts.</summary>
-    public Incarnation? Start { get; init; }
+    public Incarnation? StartId { get; init; }
 
     /// <summary>The sender's voter count and zone.</summary>
     public MemberProfile Profile { get; init; }
@@ -70,10 +70,10 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     public HistoryClaim? History { get; init; }
 
     /// <summary>Distinguishes the sender's process from its predecessor.</summary>
-    public Incarnation? Process => Start ?? Incarnation;
+    public Incarnation? Process => StartId ?? Incarnation;
 
     /// <summary>The flags that the Raft core needs.</summary>
-    public BondTraits Traits => (Start is null ? BondTraits.None : BondTraits.Durable)
+    public BondTraits Traits => (StartId is null ? BondTraits.None : BondTraits.Durable)
         | TraitOf(SupportsBootstrapQuorum, BondTraits.SupportsBootstrapQuorum) | TraitOf(IsNew, BondTraits.New) | TraitOf(IsEager, BondTraits.Eager)
         | TraitOf(AnnouncesDeparture, BondTraits.AnnouncesDeparture) | TraitOf(PreVote, BondTraits.PreVote) | TraitOf(Reduction, BondTraits.Reduction);
 
@@ -88,7 +88,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
         writer.WriteRaw(Magic);
         writer.WriteUInt32(Version);
         writer.WriteUInt64(Capabilities);
-        var tlvs = new PostcardWriter(stackalloc byte[LongestTlvs]);
+        var tlvs = new PostcardWriter(stackalloc byte[InitialTlvBytes]);
         if (Role is { } role)
         {
             tlvs.WriteUInt32(RoleType);
@@ -96,7 +96,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
         }
 
         Write(ref tlvs, IncarnationType, Incarnation);
-        Write(ref tlvs, StartType, Start);
+        Write(ref tlvs, StartType, StartId);
         Write(ref tlvs, Profile);
         if (Layouts is not null)
         {
@@ -216,7 +216,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
             }
         }
 
-        extension = new BondExtension(capabilities, role, incarnation) { Start = start, Profile = profile, Layouts = layouts, History = history };
+        extension = new BondExtension(capabilities, role, incarnation) { StartId = start, Profile = profile, Layouts = layouts, History = history };
         return true;
     }
 

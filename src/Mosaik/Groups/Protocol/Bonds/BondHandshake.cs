@@ -27,7 +27,7 @@ internal static class BondHandshake
         var writer = new PostcardWriter(default);
         writer.WriteRaw(network.AsSpan());
         writer.WriteRaw(group.AsSpan());
-        WriteRest(ref writer, proof, entries, extension);
+        WriteBody(ref writer, proof, entries, extension);
         return writer.Finish();
     }
 
@@ -35,7 +35,7 @@ internal static class BondHandshake
     public static byte[] EncodeEnd(UniqueId proof, IReadOnlyCollection<SignedPeerEntry> entries, BondExtension? extension)
     {
         var writer = new PostcardWriter(default);
-        WriteRest(ref writer, proof, entries, extension);
+        WriteBody(ref writer, proof, entries, extension);
         return writer.Finish();
     }
 
@@ -47,9 +47,9 @@ internal static class BondHandshake
         if (!reader.TryReadRaw(UniqueId.Length, out var network) || !reader.TryReadRaw(UniqueId.Length, out var group))
             return false;
         var (networkId, groupId) = (NetworkId.FromRaw(network), GroupId.FromRaw(group));
-        if (!TryReadEnd(payload[reader.Position..], out var rest))
+        if (!TryReadEnd(payload[reader.Position..], out var body))
             return false;
-        start = new Start(networkId, groupId, rest);
+        start = new Start(networkId, groupId, body);
         return true;
     }
 
@@ -79,7 +79,7 @@ internal static class BondHandshake
         return true;
     }
 
-    private static void WriteRest(
+    private static void WriteBody(
         ref PostcardWriter writer, UniqueId proof, IReadOnlyCollection<SignedPeerEntry> entries, BondExtension? extension)
     {
         writer.WriteRaw(proof.AsSpan());
@@ -96,5 +96,5 @@ internal static class BondHandshake
     internal readonly record struct End(UniqueId Proof, IReadOnlyList<ParsedPeerEntry> Entries, BondExtension? Extension);
 
     /// <summary>The initiator's message.</summary>
-    internal readonly record struct Start(NetworkId Network, GroupId Group, End Rest);
+    internal readonly record struct Start(NetworkId Network, GroupId Group, End Body);
 }

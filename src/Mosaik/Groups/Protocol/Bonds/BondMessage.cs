@@ -22,7 +22,7 @@ internal static class BondMessage
     public static ReadOnlySpan<byte> Pulse => [Pong, 2];
 
     /// <summary>The shared heartbeat of a node that has missed the peer's last heartbeat.</summary>
-    public static ReadOnlySpan<byte> DeafPulse => [Pong, 3];
+    public static ReadOnlySpan<byte> PulseWithoutAck => [Pong, 3];
 
     // The initial reference of these frames is never released, so they never return to the pool.
     public static SharedFrame PingFrame { get; } = OfTag(Ping);
@@ -33,7 +33,7 @@ internal static class BondMessage
 
     public static SharedFrame PulseFrame { get; } = OfEntry(Pong, Pulse[1..].ToArray());
 
-    public static SharedFrame DeafPulseFrame { get; } = OfEntry(Pong, DeafPulse[1..].ToArray());
+    public static SharedFrame PulseWithoutAckFrame { get; } = OfEntry(Pong, PulseWithoutAck[1..].ToArray());
 
     public static SharedFrame DepartureFrame { get; } = OfTag(Departure);
 

@@ -19,10 +19,10 @@ namespace Mosaik.Groups.Protocol.Bonds;
 /// </remarks>
 internal sealed class BondTableCore(PeerId self, RandomSource random)
 {
-    private static readonly TimeSpan ShortestDelay = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan LongestDelay = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan MinDelay = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan MaxDelay = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan FirstBackoff = TimeSpan.FromMilliseconds(500);
-    private static readonly TimeSpan LongestBackoff = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan MaxBackoff = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan HealthyAfter = TimeSpan.FromSeconds(10);
 
     // Sorted, so that the order of effects does not depend on hash codes.
@@ -57,7 +57,7 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
     }
 
     /// <summary>Whether any target peer rejected the last dial because of its connection limit.</summary>
-    public bool IsRefusedForRoom => _peers.Values.Any(static peer => peer is { IsTarget: true, HasNoRoom: true });
+    public bool IsRejectedForCapacity => _peers.Values.Any(static peer => peer is { IsTarget: true, IsAtCapacity: true });
 
     public DialPhase PhaseOf(PeerId peer) => _peers.TryGetValue(peer, out var known) ? known.Phase : DialPhase.Idle;
 
@@ -82,7 +82,7 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
         {
             case DialPhase.Idle when isTarget:
             case DialPhase.Backoff when isTarget && entryChanged:
-                Begin(peer, known, now);
+                ScheduleDial(peer, known, now);
                 break;
             case DialPhase.Delayed or DialPhase.Backoff when !isTarget:
                 known.Phase = DialPhase.Idle;
@@ -95,7 +95,7 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
 
         if (!isTarget && known.Phase == DialPhase.Idle)
             _peers.Remove(peer);
-        Check();
+        CheckInvariants();
     }
 
     /// <summary>Starts the dials that are due.</summary>
@@ -107,7 +107,7 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
                 Dial(peer, known);
         }
 
-        Check();
+        CheckInvariants();
     }
 
     /// <summary>
@@ -149,7 +149,7 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
         else if (known.Phase == DialPhase.Dialling)
             Abort(peer, known, known.IsStartSent ? CloseCode.AlreadyBonded : CloseCode.Cancelled);
         SetBonded(known, bond, incarnation, now);
-        Check();
+        CheckInvariants();
     }
 
     /// <summary>Records a successful dial. Returns false if its connection must be discarded.</summary>
@@ -158,18 +158,18 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
         if (!IsCurrentDial(peer, dial))
             return false;
         SetBonded(_peers[peer], bond, incarnation, now);
-        Check();
+        CheckInvariants();
         return true;
     }
 
     /// <summary>
     /// Records whether a dial failed because of the peer's connection limit. Returns true if the peer has newly reached that limit.
     /// </summary>
-    public bool NoteRoom(PeerId peer, bool hasRoom)
+    public bool RecordCapacity(PeerId peer, bool hasCapacity)
     {
-        if (!_peers.TryGetValue(peer, out var known) || known.HasNoRoom != hasRoom)
+        if (!_peers.TryGetValue(peer, out var known) || known.IsAtCapacity != hasCapacity)
             return false;
-        return known.HasNoRoom = !hasRoom;
+        return known.IsAtCapacity = !hasCapacity;
     }
 
     /// <summary>Records a failed dial, and schedules a retry.</summary>
@@ -183,9 +183,9 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
             return;
         var known = _peers[peer];
         if (isRefused)
-            known.Backoff = LongestBackoff;
+            known.Backoff = MaxBackoff;
         BackOff(peer, known, now);
-        Check();
+        CheckInvariants();
     }
 
     /// <summary>Records a closed bond and schedules a reconnect, unless the bond was already replaced.</summary>
@@ -196,20 +196,20 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
         if (now - known.BondedAt >= HealthyAfter)
             known.Backoff = TimeSpan.Zero;
         BackOff(peer, known, now);
-        Check();
+        CheckInvariants();
     }
 
     /// <summary>Resets all backoffs after the local address has changed, because unreachable peers may be reachable now.</summary>
-    public void OnMoved(TimeSpan now)
+    public void OnAddressChanged(TimeSpan now)
     {
         foreach (var (peer, known) in _peers)
         {
             known.Backoff = TimeSpan.Zero;
             if (known.Phase == DialPhase.Backoff)
-                Begin(peer, known, now);
+                ScheduleDial(peer, known, now);
         }
 
-        Check();
+        CheckInvariants();
     }
 
     /// <summary>Aborts all dials, because the node is leaving the group.</summary>
@@ -224,7 +224,7 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
                 known.Phase = DialPhase.Idle;
         }
 
-        Check();
+        CheckInvariants();
     }
 
     private static void SetBonded(Peer known, long bond, Incarnation? incarnation, TimeSpan now)
@@ -233,11 +233,11 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
         known.Bond = bond;
         known.Incarnation = incarnation;
         known.BondedAt = now;
-        known.HasNoRoom = false;
+        known.IsAtCapacity = false;
     }
 
     [Conditional("CHECKED")]
-    private void Check()
+    private void CheckInvariants()
     {
         foreach (var (peer, known) in _peers)
         {
@@ -245,12 +245,12 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
             Invariant.Holds(!known.IsTarget || known.Phase != DialPhase.Idle);
             Invariant.Holds(known.Phase != DialPhase.Delayed || peer < self);
             Invariant.Holds(known.Phase != DialPhase.Dialling || (known.Dial > 0 && known.Dial <= _lastDial));
-            Invariant.Holds(known.Phase != DialPhase.Bonded || !known.HasNoRoom);
-            Invariant.Holds(known.Backoff <= LongestBackoff);
+            Invariant.Holds(known.Phase != DialPhase.Bonded || !known.IsAtCapacity);
+            Invariant.Holds(known.Backoff <= MaxBackoff);
         }
     }
 
-    private void Begin(PeerId peer, Peer known, TimeSpan now)
+    private void ScheduleDial(PeerId peer, Peer known, TimeSpan now)
     {
         if (self < peer)
         {
@@ -259,7 +259,7 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
         }
 
         known.Phase = DialPhase.Delayed;
-        known.Until = now + ShortestDelay + ((LongestDelay - ShortestDelay) * random.NextDouble());
+        known.Until = now + MinDelay + ((MaxDelay - MinDelay) * random.NextDouble());
     }
 
     private void Dial(PeerId peer, Peer known)
@@ -282,7 +282,7 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
 
         known.Phase = DialPhase.Backoff;
         known.Backoff = known.Backoff == TimeSpan.Zero ? FirstBackoff
-            : known.Backoff >= LongestBackoff / 2 ? LongestBackoff : known.Backoff * 2;
+            : known.Backoff >= MaxBackoff / 2 ? MaxBackoff : known.Backoff * 2;
         known.Until = now + (known.Backoff * (0.8 + (0.4 * random.NextDouble())));
     }
 
@@ -302,7 +302,7 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
 
         public bool IsStartSent { get; set; }
 
-        public bool HasNoRoom { get; set; }
+        public bool IsAtCapacity { get; set; }
 
         public long Bond { get; set; }
 

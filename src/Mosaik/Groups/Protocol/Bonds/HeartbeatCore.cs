@@ -35,7 +35,7 @@ internal sealed class HeartbeatCore
         Ping,
 
         /// <summary>The peer has missed too many heartbeats, so the bond must be closed.</summary>
-        GiveUp,
+        Disconnect,
     }
 
     /// <summary>When <see cref="Tick"/> must be called next.</summary>
@@ -46,30 +46,30 @@ internal sealed class HeartbeatCore
 
     /// <summary>Runs a tick if one is due.</summary>
     /// <param name="now">The current time.</param>
-    /// <param name="lastReceipt">When data was last received.</param>
+    /// <param name="lastReceived">When data was last received.</param>
     /// <param name="lastSent">When data was last written.</param>
     /// <param name="isIdle">Whether the send queue is empty.</param>
-    /// <param name="isLed">
+    /// <param name="hasRaftTraffic">
     /// Whether the last received message was a Raft message on an extended bond, so that another is expected within an interval.
     /// </param>
-    public Action Tick(TimeSpan now, TimeSpan lastReceipt, TimeSpan lastSent, bool isIdle, bool isLed = false)
+    public Action Tick(TimeSpan now, TimeSpan lastReceived, TimeSpan lastSent, bool isIdle, bool hasRaftTraffic = false)
     {
-        if (lastReceipt > _lastSeen)
+        if (lastReceived > _lastSeen)
         {
-            _lastSeen = lastReceipt;
+            _lastSeen = lastReceived;
             Missed = 0;
-            NextTick = lastReceipt + Draw();
+            NextTick = lastReceived + NextInterval();
             if (lastSent + _interval < NextTick)
                 NextTick = lastSent + _interval;
         }
 
         if (now < NextTick)
             return Action.None;
-        NextTick = now + Draw();
+        NextTick = now + NextInterval();
         Invariant.Holds(NextTick > now && NextTick <= now + _interval);
         if (IsMissedTooOften(now))
-            return Action.GiveUp;
-        if (isLed && now - _lastSeen < _interval && now - lastSent < _interval)
+            return Action.Disconnect;
+        if (hasRaftTraffic && now - _lastSeen < _interval && now - lastSent < _interval)
             return Action.None;
         return isIdle ? Action.Ping : Action.None;
     }
@@ -77,16 +77,16 @@ internal sealed class HeartbeatCore
     /// <summary>
     /// Returns whether the peer has timed out. Bonds with a shared heartbeat call it once per interval, instead of <see cref="Tick"/>.
     /// </summary>
-    public bool IsLostAtPulse(TimeSpan now, TimeSpan lastReceipt)
+    public bool CheckTimeout(TimeSpan now, TimeSpan lastReceived)
     {
-        if (lastReceipt > _lastSeen)
-            (_lastSeen, Missed) = (lastReceipt, 0);
+        if (lastReceived > _lastSeen)
+            (_lastSeen, Missed) = (lastReceived, 0);
         return IsMissedTooOften(now);
     }
 
     private bool IsMissedTooOften(TimeSpan now) => now - _lastSeen > _interval + _jitter && ++Missed >= _maxMissed;
 
-    private TimeSpan Draw()
+    private TimeSpan NextInterval()
     {
         var jitter = _jitter.Ticks / TimeSpan.TicksPerMillisecond;
         return jitter == 0 ? _interval : _interval - TimeSpan.FromMilliseconds(_random.NextBelow((ulong)jitter));

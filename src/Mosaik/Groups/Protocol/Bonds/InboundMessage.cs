@@ -11,31 +11,31 @@ internal readonly struct InboundMessage
 {
     private readonly byte[] _buffer;
     private readonly int _length;
-    private readonly bool _isBorrowed;
+    private readonly bool _isPooled;
 
-    private InboundMessage(byte[] buffer, int length, bool isBorrowed)
+    private InboundMessage(byte[] buffer, int length, bool isPooled)
     {
         _buffer = buffer;
         _length = length;
-        _isBorrowed = isBorrowed;
+        _isPooled = isPooled;
     }
 
     public ReadOnlyMemory<byte> Bytes => _buffer.AsMemory(0, _length);
 
     /// <summary>Copies a message out of the receive buffer.</summary>
-    public static InboundMessage Copy(ReadOnlySpan<byte> message, bool keepsStateSync)
+    public static InboundMessage Copy(ReadOnlySpan<byte> message, bool retainsSyncMessages)
     {
-        if (RaftWire.IsKept(message, keepsStateSync))
-            return new InboundMessage(message.ToArray(), message.Length, isBorrowed: false);
+        if (RaftWire.IsRetained(message, retainsSyncMessages))
+            return new InboundMessage(message.ToArray(), message.Length, isPooled: false);
         var buffer = ArrayPool<byte>.Shared.Rent(message.Length);
         message.CopyTo(buffer);
-        return new InboundMessage(buffer, message.Length, isBorrowed: true);
+        return new InboundMessage(buffer, message.Length, isPooled: true);
     }
 
     /// <summary>Returns a pooled buffer, after the Raft core has handled the message.</summary>
     public void Release()
     {
-        if (_isBorrowed)
+        if (_isPooled)
             ArrayPool<byte>.Shared.Return(_buffer);
     }
 }

@@ -6,22 +6,22 @@ namespace Mosaik.Groups.Protocol.Bonds;
 /// </summary>
 internal sealed class MessageProgress(ConsensusOptions options)
 {
-    private const int PerHeartbeat = 4;
+    private const int ReportsPerHeartbeat = 4;
 
-    private TimeSpan? _toldAt;
+    private TimeSpan? _reportedAt;
     private TimeSpan? _completedAt;
 
     /// <summary>Records a chunk that is not the last, and returns whether to report progress.</summary>
-    public bool OnPart(TimeSpan now)
+    public bool OnChunk(TimeSpan now)
     {
         // After an idle period, waiting for the second chunk could exceed the election timeout.
-        var endsSilence = _toldAt is null && now - _completedAt >= options.HeartbeatInterval;
-        var isDue = now - (_toldAt ??= now) >= options.HeartbeatInterval / PerHeartbeat || endsSilence;
+        var endsSilence = _reportedAt is null && now - _completedAt >= options.HeartbeatInterval;
+        var isDue = now - (_reportedAt ??= now) >= options.HeartbeatInterval / ReportsPerHeartbeat || endsSilence;
         if (isDue)
-            _toldAt = now;
+            _reportedAt = now;
         return isDue;
     }
 
     /// <summary>Records that the message is complete. Only a receiver passes the time.</summary>
-    public void OnWhole(TimeSpan? receivedAt = null) => (_toldAt, _completedAt) = (null, receivedAt);
+    public void OnComplete(TimeSpan? receivedAt = null) => (_reportedAt, _completedAt) = (null, receivedAt);
 }

@@ -12,7 +12,7 @@ namespace Mosaik.Groups.Protocol.Calls;
 /// <para>With <see cref="RetryPolicy.IfNotExecuted"/>, commands are submitted again only if they are provably not in the log. That also
 /// holds for a command that only sets a value: another client may have set a newer value in between. Commands keep their order: while one
 /// call waits, all later ones do, and such a call is not retried after a later one has been executed.</para> <para>The owner calls
-/// <see cref="Submit"/> instead of the core's, passes each completion to <see cref="TryEnd"/> or <see cref="TryRetry"/>, and calls
+/// <see cref="Submit"/> instead of the core's, passes each completion to <see cref="TryComplete"/> or <see cref="TryRetry"/>, and calls
 /// <see cref="Advance"/> when <see cref="HasWork"/> is true and at <see cref="NextDeadline"/>. Calls that this class completes are added to
 /// the core's effects.</para>
 /// </remarks>
@@ -29,14 +29,14 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     private long _lastNumber;
 
     // The number of the latest call that was executed, or may have been.
-    private long _passed;
+    private long _lastExecuted;
 
     // How many calls are in flight in the Raft core. All of them were submitted in one term.
     private int _submitted;
     private Term _submittedIn;
     private int _inDoubt;
-    private bool _hasEndlessCall;
-    private TimeSpan _doubtedAt;
+    private bool _hasCallWithoutTimeout;
+    private TimeSpan _inDoubtSince;
     private TimeSpan? _stalledSince;
 
     /// <summary>When the waiting calls have to be checked for timeouts.</summary>
@@ -49,7 +49,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     public bool HasWork => CanResumeCommands || (_queries.Count > 0 && HasLeader);
 
     /// <summary>Whether a call without a timeout waits for a leader, so that the calls after it must not wait for its place in the queue.</summary>
-    public bool WaitsIndefinitely => _hasEndlessCall && (_core.Leader is null || _core.IsMinority);
+    public bool WaitsIndefinitely => _hasCallWithoutTimeout && (_core.Leader is null || _core.IsMinority);
 
     private bool HasLeader => _core.Online && !_core.HoldsCalls;
 
@@ -60,14 +60,14 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     private bool HasAppliedEarlierTerms => !isCommitFinal || _core.Committed.Term == _core.Term;
 
     // The same leader may still append what it has received, so the outcome of in-doubt calls cannot be determined.
-    private bool IsSameLeaderAlive => _core.Term == _submittedIn && _core.LeaderHeardAt > _doubtedAt;
+    private bool IsSameLeaderAlive => _core.Term == _submittedIn && _core.LeaderHeardAt > _inDoubtSince;
 
     /// <summary>Continues with a new core, after the previous one has failed all its calls.</summary>
     public void Attach(RaftCore next, RaftEffects effects)
     {
         // The terms and indices of another history cannot determine the outcome of an in-doubt call.
         foreach (var call in _commands.Where(static call => call.Phase == RetryPhase.InDoubt))
-            End(call, call.Failure, effects);
+            Complete(call, call.Failure, effects);
         _commands.RemoveAll(static call => call.Phase == RetryPhase.Ended);
         (_core, _inDoubt) = (next, 0);
     }
@@ -83,14 +83,14 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     }
 
     /// <summary>Handles the outcome of an attempt. Returns false if the call continues, so that its caller is not notified yet.</summary>
-    public bool TryEnd(RetriedCall call, in CommandCompletion completion, TimeSpan now)
+    public bool TryComplete(RetriedCall call, in CommandCompletion completion, TimeSpan now)
     {
         if (call.Phase == RetryPhase.Ended)
             return true;
         _submitted--;
         if (completion.Failure is not { } failure)
         {
-            (call.Phase, _passed, _stalledSince) = (RetryPhase.Ended, Math.Max(_passed, call.Number), null);
+            (call.Phase, _lastExecuted, _stalledSince) = (RetryPhase.Ended, Math.Max(_lastExecuted, call.Number), null);
             return true;
         }
 
@@ -99,7 +99,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         call.Assigned = completion.Assigned;
         call.Phase = RetryPhase.Waiting;
         if (failure.Outcome == OfflineOutcome.Unknown && call.Settings.Policy == RetryPolicy.IfNotExecuted)
-            (call.Phase, _inDoubt, _doubtedAt) = (RetryPhase.InDoubt, _inDoubt + 1, now);
+            (call.Phase, _inDoubt, _inDoubtSince) = (RetryPhase.InDoubt, _inDoubt + 1, now);
         Hold(_commands, call, _stalledSince ??= now, now);
         if (IsFutile(call))
             NextDeadline = now;
@@ -131,7 +131,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
             _queries.Clear();
         }
 
-        _hasEndlessCall &= _commands.Count > 0;
+        _hasCallWithoutTimeout &= _commands.Count > 0;
         if (_commands.Count + _queries.Count == 0)
             NextDeadline = TimeSpan.MaxValue;
         Invariant.Holds(_submitted >= 0 && _inDoubt >= 0 && _inDoubt <= _commands.Count);
@@ -158,19 +158,19 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     {
         call.StartWaiting(stalledSince);
         waiting.Add(call);
-        _hasEndlessCall |= waiting == _commands && call.Deadline == TimeSpan.MaxValue;
+        _hasCallWithoutTimeout |= waiting == _commands && call.Deadline == TimeSpan.MaxValue;
         NextDeadline = Min(NextDeadline, Min(call.Deadline, now + MaxCheckInterval));
     }
 
     private void ResumeCommands(TimeSpan now, RaftEffects effects)
     {
         _commands.Sort(static (one, other) => one.Number.CompareTo(other.Number));
-        var remains = _core.SurvivorsOf(_submittedIn);
-        var passed = _passed;
+        var survivors = _core.SurvivorsOf(_submittedIn);
+        var lastExecuted = _lastExecuted;
         foreach (var call in _commands)
         {
-            if (call.Phase == RetryPhase.InDoubt && !IsLost(call, remains, effects))
-                passed = Math.Max(passed, call.Number);
+            if (call.Phase == RetryPhase.InDoubt && !IsLost(call, survivors, effects))
+                lastExecuted = Math.Max(lastExecuted, call.Number);
         }
 
         var (commands, bytes) = (0L, 0L);
@@ -182,9 +182,9 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
             if (_submitted > 0 && (commands > limit.Commands || bytes > limit.Bytes))
                 break;
             if (call.Veto?.Invoke() is { } reason)
-                End(call, call.Failure with { Reason = reason }, effects);
-            else if ((call.Number < passed && call.Settings.Policy == RetryPolicy.IfNotExecuted) || IsFutile(call) || (call.WasSent && now >= call.Deadline))
-                End(call, call.Failure, effects);
+                Complete(call, call.Failure with { Reason = reason }, effects);
+            else if ((call.Number < lastExecuted && call.Settings.Policy == RetryPolicy.IfNotExecuted) || IsFutile(call) || (call.WasSent && now >= call.Deadline))
+                Complete(call, call.Failure, effects);
             else
                 Send(call, now, effects);
         }
@@ -194,14 +194,14 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     }
 
     /// <summary>Returns true if a call in doubt is provably not in the log. Otherwise the call ends, or waits in the core for its commit.</summary>
-    private bool IsLost(RetriedCall call, EntrySearch? remains, RaftEffects effects)
+    private bool IsLost(RetriedCall call, EntrySearch? survivors, RaftEffects effects)
     {
         // The commands of a call are contiguous, so the last one proves that all are in the log, and the first one that none is.
-        if (call.Assigned is { } assigned && remains?.IsAt(new LogCursor(call.Term, assigned.End), call.Payload[^1]) == true)
+        if (call.Assigned is { } assigned && survivors?.IsAt(new LogCursor(call.Term, assigned.End), call.Payload[^1]) == true)
         {
             if (assigned.End <= _core.Committed.Index)
             {
-                End(call, null, effects);
+                Complete(call, null, effects);
                 return false;
             }
 
@@ -211,9 +211,9 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         }
 
         // An equal entry may belong to another member, and be older than this call.
-        if ((call.Settings.IsCumulative && !isCommitFinal) || remains?.IsAbsent(new LogIndex(call.After), call.Payload[0]) != true)
+        if ((call.Settings.IsCumulative && !isCommitFinal) || survivors?.IsAbsent(new LogIndex(call.After), call.Payload[0]) != true)
         {
-            End(call, call.Failure, effects);
+            Complete(call, call.Failure, effects);
             return false;
         }
 
@@ -229,13 +229,13 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
             call.Postpone(TimeoutsStartAt);
         var next = now + MaxCheckInterval;
         var isDiverged = _core.State == RaftState.Diverged;
-        foreach (var call in _commands.Where(call => isDiverged || IsOver(call)))
+        foreach (var call in _commands.Where(call => isDiverged || IsExpired(call)))
         {
             _inDoubt -= call.Phase == RetryPhase.InDoubt ? 1 : 0;
-            End(call, isDiverged ? call.Failure with { Reason = OfflineReason.Diverged } : call.Failure, effects);
+            Complete(call, isDiverged ? call.Failure with { Reason = OfflineReason.Diverged } : call.Failure, effects);
         }
 
-        foreach (var query in _queries.Where(IsOver))
+        foreach (var query in _queries.Where(IsExpired))
         {
             query.Phase = RetryPhase.Ended;
             effects.Queries.Add(new QueryCompletion(query.Token, QueryOutcome.Offline, default, default, null));
@@ -247,14 +247,14 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
             next = Min(next, call.Deadline);
         NextDeadline = next > now + MinCheckInterval ? next : now + MinCheckInterval;
 
-        bool IsOver(RetriedCall call) => now >= call.Deadline || IsFutile(call);
+        bool IsExpired(RetriedCall call) => now >= call.Deadline || IsFutile(call);
     }
 
-    private void End(RetriedCall call, CommandFailure? failure, RaftEffects effects)
+    private void Complete(RetriedCall call, CommandFailure? failure, RaftEffects effects)
     {
         call.Phase = RetryPhase.Ended;
         if (failure is null or { Outcome: OfflineOutcome.Unknown })
-            _passed = Math.Max(_passed, call.Number);
+            _lastExecuted = Math.Max(_lastExecuted, call.Number);
         effects.Commands.Add(new CommandCompletion(call.Token, failure, call.Assigned));
     }
 }

@@ -12,7 +12,7 @@ internal static class ConflictText
     public static GroupSuspension Of(GroupDefinition own, GroupSighting other, string? fix = null)
     {
         var place = other.Peer is { } peer ? $"on {peer:N}" : "in the data directory";
-        if (own.IsVariant(other) && own.Safety.RosterSize == 0)
+        if (own.IsVariant(other) && own.Safety.VoterCount == 0)
             return Exists($"with a quorum ({other.Safety?.Text}), but Replicas is not set on this node", $"set {Setting} as on the other replicas");
         if (other.Id == own.BaseId && own.Safety is Safety.MajorityProfile)
         {

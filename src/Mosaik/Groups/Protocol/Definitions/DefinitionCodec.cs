@@ -96,7 +96,7 @@ internal static class DefinitionCodec
         writer.WriteRaw(family.AsSpan()[..FamilyBytes]);
         writer.WriteUInt32((uint)(((int)group.Facts & AnnouncedFacts) | (group.Seed is null ? 0 : HasSeed) | (isStrict ? IsStrict : 0)));
         writer.WriteRaw(group.Id.AsSpan()[..(group.Has(SightingFacts.Suspended) ? UniqueId.Length : IdBytes)]);
-        writer.WriteCount(group.Safety?.RosterSize ?? 0);
+        writer.WriteCount(group.Safety?.VoterCount ?? 0);
         writer.WriteCount((group.Safety as Safety.MajorityProfile)?.Members ?? 0);
         if (group.Seed is { } seed)
         {

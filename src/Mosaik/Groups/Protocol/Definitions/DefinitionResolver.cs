@@ -86,9 +86,9 @@ internal sealed class DefinitionResolver(GroupDefinition own, ILocalGroups local
     /// </summary>
     private bool Outweighs(Rival rival, Safety safety, int holders)
     {
-        if (safety.RosterSize > 1 || rival.Group.Has(SightingFacts.AllowsEmptyStart) || rival.Group.Has(SightingFacts.Inferred))
+        if (safety.VoterCount > 1 || rival.Group.Has(SightingFacts.AllowsEmptyStart) || rival.Group.Has(SightingFacts.Inferred))
             return false;
-        return rival.Holders > holders || (rival.Holders == holders && safety.RosterSize == 0 && own.IsVariant(rival.Group));
+        return rival.Holders > holders || (rival.Holders == holders && safety.VoterCount == 0 && own.IsVariant(rival.Group));
     }
 
     private static bool HasBoth(IReadOnlyList<GroupSighting> peers, GroupSighting one, GroupId other) =>

@@ -22,7 +22,7 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
     private const long MaxTime = 253_402_300_799_999;
 
     // Bootstraps that are at most this many milliseconds apart count as simultaneous.
-    private const long SameStart = 1500;
+    private const long SimultaneousWindowMs = 1500;
 
     /// <summary>Stands for a history that has no id, because only earlier releases have run it.</summary>
     public static UniqueId Unnamed => UniqueId.Zero;
@@ -93,7 +93,7 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
 
     /// <summary>Compares the ages. A wrong clock can change which history counts as older, but both sides reach the same result.</summary>
     /// <remarks>Which of two simultaneous bootstraps finishes first is chance, so the history that was used first is then the older one.</remarks>
-    public bool IsOlderThan(GroupHistory other) => Origin != other.Origin && Math.Abs(CreatedAt - other.CreatedAt) <= SameStart && WrittenAt != other.WrittenAt
+    public bool IsOlderThan(GroupHistory other) => Origin != other.Origin && Math.Abs(CreatedAt - other.CreatedAt) <= SimultaneousWindowMs && WrittenAt != other.WrittenAt
         ? WrittenAt < other.WrittenAt
         : (CreatedAt, StartedAt, Id, WrittenAt).CompareTo((other.CreatedAt, other.StartedAt, other.Id, other.WrittenAt)) < 0;
 

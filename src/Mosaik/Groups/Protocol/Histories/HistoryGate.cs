@@ -21,7 +21,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
 
     private GroupHistory? _history = stored;
     private UniqueId? _candidate;
-    private bool _hasWrites, _hasNews;
+    private bool _hasWrites, _hasUnsentClaims;
     private long _servingSince;
 
     // A leader without a claim that has proven to be of another history. Without ids, neither side can tell which one is older.
@@ -37,12 +37,12 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     /// <summary>Once this is set, the driver must replace this member with an empty one.</summary>
     public HistoryYield? Yield { get; private set; }
 
-    /// <summary>Whether this member leads a history without an id, and has to call <see cref="Name"/>.</summary>
+    /// <summary>Whether this member leads a history without an id, and has to call <see cref="AssignId"/>.</summary>
     /// <remarks>
     /// An existing group waits until all its voters can store the id. Otherwise a later leader would not learn it, and would create
     /// another.
     /// </remarks>
-    public bool MustName => _history is null && core.Role == RaftRole.Leader && core.Voters.Count > 0
+    public bool NeedsId => _history is null && core.Role == RaftRole.Leader && core.Voters.Count > 0
         && (_candidate is not null || (core.Committed.Term == core.Term && core.Voters.All(HasClaim)));
 
     private bool IsFenced => _history?.FencedBy is not null || (_provenRival is not null && !_isKept);
@@ -54,8 +54,8 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     public bool Admit(long bond, GroupMember member, bool isVoter, HistoryClaim? claim, TimeSpan now, RaftEffects effects)
     {
         var peer = _peers[member.PeerId] = new Peer(bond, member, isVoter) { Claim = claim, IsNew = true };
-        _hasNews = true;
-        Review(now, effects);
+        _hasUnsentClaims = true;
+        Reevaluate(now, effects);
         peer.IsNew = false;
         return !peer.IsHidden;
     }
@@ -63,7 +63,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     public void BondDown(PeerId peer, TimeSpan now, RaftEffects effects)
     {
         _peers.Remove(peer);
-        Review(now, effects);
+        Reevaluate(now, effects);
     }
 
     /// <summary>Handles a claim, or passes any other message to Raft unless it comes from another history.</summary>
@@ -77,7 +77,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
                 peer.Claim = claim;
             else
                 Close(peer, CloseCode.ProtocolViolation, now, effects);
-            Review(now, effects);
+            Reevaluate(now, effects);
         }
         else if (!peer.IsHidden)
         {
@@ -97,14 +97,14 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             (_provenRival, _isKept) = (_peers[leader].Member, false);
         else
             (effects.Termination, Yield) = (null, YieldTo(_peers[leader]));
-        Review(now, effects);
+        Reevaluate(now, effects);
     }
 
     /// <summary>Brings the claim up to date with the log.</summary>
     public void Refresh(TimeSpan now, RaftEffects effects)
     {
         if (TryUpdateClaim())
-            Review(now, effects);
+            Reevaluate(now, effects);
     }
 
     /// <summary>
@@ -125,10 +125,10 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         Refresh(now, effects);
     }
 
-    public void Name(RandomSource random, DateTimeOffset time, TimeSpan now, RaftEffects effects)
+    public void AssignId(RandomSource random, DateTimeOffset time, TimeSpan now, RaftEffects effects)
     {
         _history = _candidate is { } id ? GroupHistory.Bootstrapped(id, time) : GroupHistory.Assigned(UniqueId.Random(random), time);
-        Review(now, effects);
+        Reevaluate(now, effects);
     }
 
     /// <summary>Makes this member the only voter of a new history. Returns the reason as a clause if that is refused.</summary>
@@ -141,7 +141,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         if (core.ReachesQuorum)
             return "a quorum of its voters is reachable";
         _history = GroupHistory.Succeeding(_history, UniqueId.Random(random), RaftCore.RecoveryTermAfter(core.Term), time);
-        Review(now, effects);
+        Reevaluate(now, effects);
         core.Recover(now, effects);
         return null;
     }
@@ -159,16 +159,16 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         if (!rivals.All(kept.Superseded.Contains))
             return "a history cannot replace itself, or more than 64 others";
         (_history, _isKept) = (kept.Supersede(inherited), true);
-        Review(now, effects);
+        Reevaluate(now, effects);
         return null;
     }
 
     /// <summary>The frames for the peers that do not have the current claim, or null if all of them have it.</summary>
     public List<OutgoingFrame>? TakeClaims()
     {
-        if (!_hasNews)
+        if (!_hasUnsentClaims)
             return null;
-        _hasNews = false;
+        _hasUnsentClaims = false;
         List<OutgoingFrame> frames = [];
         foreach (var peer in _peers.Values.Where(peer => peer.Claim is not null && !ReferenceEquals(peer.Sent, Claim)))
             frames.Add(new OutgoingFrame(peer.Bond, IsForAll: false, (peer.Sent = Claim).ToFrame(), FrameKind.Message));
@@ -194,7 +194,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
 
             // A member with committed entries needs proof that they belong to that history, which is a common voter.
             _history ??= Claim.IsEstablished ? null : leader;
-            _hasWrites = _hasWrites || _writes.FindsWrite(core.Committed.Index, isInformed: leader is not null);
+            _hasWrites = _hasWrites || _writes.FindsWrite(core.Committed.Index, leaderReportsWrites: leader is not null);
         }
 
         var isBootstrapping = _history is null && core.Voters.Count == 0;
@@ -206,7 +206,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             && (candidate, _hasWrites, hasQuorum, log.Last.Term) == (Claim.Candidate, Claim.HasWrites, Claim.HasQuorum, Claim.LastTerm))
             return false;
         Claim = new HistoryClaim(_history, candidate, _hasWrites, hasQuorum, log.Last.Term, core.Voters) { ServingSince = _servingSince };
-        return _hasNews = true;
+        return _hasUnsentClaims = true;
     }
 
     // Every leader that commits the same bootstrap entry derives the same id, and the incarnations in the entry make that id random.
@@ -214,13 +214,13 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
 
     private static bool IsConnectable(HistoryRelation relation) => relation is HistoryRelation.Compatible or HistoryRelation.Same;
 
-    private void Review(TimeSpan now, RaftEffects effects)
+    private void Reevaluate(TimeSpan now, RaftEffects effects)
     {
         TryUpdateClaim();
         do
         {
             foreach (var peer in _peers.Values)
-                Learn(peer);
+                ApplyClaim(peer);
         }
         while (TryUpdateClaim());
 
@@ -237,7 +237,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             : null;
     }
 
-    private void Learn(Peer peer)
+    private void ApplyClaim(Peer peer)
     {
         if (peer.Claim is not { } claim)
             return;
@@ -254,9 +254,9 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     // A learner cannot keep a history alive. Its claim therefore stops no voter, and it follows the voters that remain.
     private bool MustYieldTo(Peer peer) => peer.Relation == HistoryRelation.Superseded
         || (peer.IsVoter && peer.Relation == HistoryRelation.Unused)
-        || (peer.IsVoter && !core.IsVoter && IsOrphanedBeside(peer));
+        || (peer.IsVoter && !core.IsVoter && IsOrphanedLearner(peer));
 
-    private bool IsOrphanedBeside(Peer voter) => !IsConnectable(voter.Relation) && voter.Claim is { History.FencedBy: null } claim
+    private bool IsOrphanedLearner(Peer voter) => !IsConnectable(voter.Relation) && voter.Claim is { History.FencedBy: null } claim
         && HistoryRule.Compare(claim, voter.Member, Claim, self) != HistoryRelation.Superseded
         && !_peers.Values.Any(static peer => peer is { IsVoter: true, Relation: HistoryRelation.Same });
 

@@ -43,6 +43,6 @@ internal sealed record LayoutClaim(Layout Data, LocalProgress Progress, int Memb
     /// Whether this member must suspend the group because of an incompatible member. The member with less progress yields. Without a
     /// quorum, both may have bootstrapped, and the smaller side yields. With a quorum, that side has no leader anyway.
     /// </summary>
-    public bool YieldsTo(LayoutClaim other, bool countsVoters) =>
-        Progress < other.Progress || (Progress == other.Progress && !countsVoters && Members < other.Members);
+    public bool YieldsTo(LayoutClaim other, bool requiresQuorum) =>
+        Progress < other.Progress || (Progress == other.Progress && !requiresQuorum && Members < other.Members);
 }

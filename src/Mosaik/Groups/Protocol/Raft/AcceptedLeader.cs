@@ -36,26 +36,26 @@ internal sealed class AcceptedLeader(GroupMember member, Term term)
     public TimeSpan? CoveredUntil { get; set; }
 
     /// <summary>The response to send at the end of the step.</summary>
-    public Answer? Pending { get; private set; }
+    public Response? Pending { get; private set; }
 
     /// <summary>The index of the latest response. While the log is verified, this is the match index.</summary>
-    public ulong Told { get; private set; }
+    public ulong ReportedIndex { get; private set; }
 
     /// <summary>A response that was sent with a lower index, because the remaining entries were not durable yet.</summary>
-    public Answer? DeferredResponse { get; set; }
+    public Response? DeferredResponse { get; set; }
 
     /// <summary>Queues <see cref="DeferredResponse"/> again after more entries have become durable.</summary>
     public void SendDeferredResponse() => Pending ??= DeferredResponse;
 
     /// <summary>Queues a response. Responses are cumulative, so only the last one of a step is sent.</summary>
-    public void Tell(BondView bond, ulong index, Vote vote) => Pending = new Answer(bond, Told = index, vote);
+    public void QueueResponse(BondView bond, ulong index, Vote vote) => Pending = new Response(bond, ReportedIndex = index, vote);
 
     /// <summary>Clears the queued response once it has been sent.</summary>
-    public void OnTold() => Pending = null;
+    public void OnResponseSent() => Pending = null;
 
     /// <summary>Stops following the leader. Drops the catch-up, so that keeping this object costs little memory.</summary>
     public void End() => (CatchUp, IsVerified) = (null, false);
 
     [StructLayout(LayoutKind.Auto)]
-    internal readonly record struct Answer(BondView To, ulong Index, Vote Vote);
+    internal readonly record struct Response(BondView To, ulong Index, Vote Vote);
 }

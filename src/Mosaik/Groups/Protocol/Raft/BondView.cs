@@ -70,7 +70,7 @@ internal sealed class BondView(long number, GroupMember member, bool isExtended,
     public bool IsStayingVoter => IsVoter && Departure == DeparturePhase.None;
 
     /// <summary>On a leader, the index that the peer has reported since quiescence last ended; null if it has not, or has denied.</summary>
-    public ulong? Follows { get; set; }
+    public ulong? ReportedIndex { get; set; }
 
     /// <summary>On a leader, when the peer was last known to hear the leader.</summary>
     public TimeSpan AnsweredAt { get; set; }
@@ -85,7 +85,7 @@ internal sealed class BondView(long number, GroupMember member, bool isExtended,
     public bool SharesBootstrap { get; set; }
 
     /// <summary>When the bond was established.</summary>
-    public TimeSpan MadeAt { get; init; }
+    public TimeSpan EstablishedAt { get; init; }
 
     /// <summary>Whether the bond closed with a leave notification.</summary>
     public bool HasDeparted { get; set; }
@@ -94,7 +94,7 @@ internal sealed class BondView(long number, GroupMember member, bool isExtended,
     public TimeSpan? LastHeardAt { get; set; }
 
     /// <summary>The peer's side of a partition, as described in its last heartbeat.</summary>
-    public PartitionSide? Part { get; set; }
+    public PartitionSide? Side { get; set; }
 }
 
 /// <summary>The optional capabilities and facts that a peer announces in its handshake.</summary>

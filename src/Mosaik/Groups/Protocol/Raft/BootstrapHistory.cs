@@ -7,8 +7,8 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// identify the same entry (docs/protocol/groups.md#terms-and-lineage).
 /// </summary>
 /// <param name="bonds">The open bonds.</param>
-/// <param name="isOnly">True in Majority, where a group has one bootstrap and log matching always holds.</param>
-internal sealed class BootstrapHistory(BondTable bonds, bool isOnly)
+/// <param name="hasSingleBootstrap">True in Majority, where a group has one bootstrap and log matching always holds.</param>
+internal sealed class BootstrapHistory(BondTable bonds, bool hasSingleBootstrap)
 {
     /// <summary>The id of the bootstrap; null if the log has no entries of term 1, or the id is unknown.</summary>
     public UniqueId? Lineage { get; private set; }
@@ -20,7 +20,7 @@ internal sealed class BootstrapHistory(BondTable bonds, bool isOnly)
     /// Whether an index and this term identify the same entry on all members. Legacy peers increment terms by one, so two of them may lead the same
     /// term, and they keep conflicting entries before those that match.
     /// </summary>
-    public bool IsUnique(Term term) => isOnly || (term != Term.One && !IsMixed);
+    public bool IsUnique(Term term) => hasSingleBootstrap || (term != Term.One && !IsMixed);
 
     /// <summary>Whether the local entries of term 1 are known to equal the sender's.</summary>
     public bool AgreesWith(BondView sender, UniqueId? lineage) =>
@@ -30,18 +30,18 @@ internal sealed class BootstrapHistory(BondTable bonds, bool isOnly)
 
     /// <summary>Whether a lineage is known to belong to a different bootstrap.</summary>
     public bool IsOther(UniqueId? lineage) =>
-        !isOnly && !IsMixed && lineage is not null && Lineage is not null && lineage != Lineage;
+        !hasSingleBootstrap && !IsMixed && lineage is not null && Lineage is not null && lineage != Lineage;
 
     /// <summary>Restores the values from the hard state after a restart.</summary>
     public void Restore(UniqueId? lineage, bool isMixed) => (Lineage, IsMixed) = (lineage, isMixed);
 
     /// <summary>Starts a new lineage, because this node leads term 1.</summary>
-    public void Begin(GroupMember self) => Lineage = isOnly ? null : Raft.Lineage.Of(self);
+    public void Begin(GroupMember self) => Lineage = hasSingleBootstrap ? null : Raft.Lineage.Of(self);
 
     /// <summary>Records that the local entries of term 1 are now the leader's.</summary>
     public void Adopt(BondView leader, UniqueId? lineage, Term term)
     {
-        if (isOnly)
+        if (hasSingleBootstrap)
             return;
         leader.SharesBootstrap = true;
         if (leader.IsExtended)
@@ -53,18 +53,18 @@ internal sealed class BootstrapHistory(BondTable bonds, bool isOnly)
     /// <summary>Records that the log now starts at a snapshot of the leader's history.</summary>
     public void Install(BondView leader, UniqueId? lineage)
     {
-        if (isOnly)
+        if (hasSingleBootstrap)
             return;
-        ForgetComparisons();
+        InvalidateComparisons();
         leader.SharesBootstrap = true;
         Lineage = lineage;
     }
 
     /// <summary>Clears the lineage, because the log no longer has entries of term 1.</summary>
-    public void Forget() => Lineage = null;
+    public void ClearLineage() => Lineage = null;
 
     /// <summary>Invalidates earlier log comparisons, because the term has changed or entries were removed.</summary>
-    public void ForgetComparisons()
+    public void InvalidateComparisons()
     {
         foreach (var bond in bonds)
             bond.SharesBootstrap = false;
@@ -74,7 +74,7 @@ internal sealed class BootstrapHistory(BondTable bonds, bool isOnly)
     /// <param name="verified">The leader whose log is known to match the local one, or null.</param>
     public void BecomeMixed(BondView? verified)
     {
-        if (isOnly)
+        if (hasSingleBootstrap)
             return;
         if (!IsMixed && verified is not null)
             verified.SharesBootstrap = true;

@@ -90,8 +90,8 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
 
     public ReadOnlyMemory<byte> Encode()
     {
-        var room = new byte[LevelPrefixBytes + 3 + GroupMember.Length + 10 + (VoterSet.Count * GroupMember.Length)];
-        var writer = new PostcardWriter(room);
+        var buffer = new byte[LevelPrefixBytes + 3 + GroupMember.Length + 10 + (VoterSet.Count * GroupMember.Length)];
+        var writer = new PostcardWriter(buffer);
         if (Level > 1)
             writer.WriteRaw([(byte)EntryKind.ConfigChange, LevelOperation, (byte)Level]);
         if (VoterSet.TargetSize is { } size)
@@ -119,7 +119,7 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
         writer.WriteCount(VoterSet.Count);
         foreach (var member in VoterSet.Members)
             member.Write(ref writer);
-        return room.AsMemory(0, writer.Position);
+        return buffer.AsMemory(0, writer.Position);
     }
 
     /// <summary>Decodes a configuration entry of a group of n voters.</summary>
@@ -147,11 +147,11 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
                 return false;
         }
 
-        var roster = new VoterSet(members, size);
+        var voterSet = new VoterSet(members, size);
         if (!reader.IsAtEnd || (change != ConfigChangeKind.Bootstrap
-            && roster.Contains(subject) != (change != ConfigChangeKind.Remove)))
+            && voterSet.Contains(subject) != (change != ConfigChangeKind.Remove)))
             return false;
-        value = new ConfigEntry(change, subject, roster) { Level = level };
+        value = new ConfigEntry(change, subject, voterSet) { Level = level };
         return true;
     }
 

@@ -4,7 +4,7 @@ namespace Mosaik.Groups.Protocol.Raft;
 internal sealed class DeadlineExtension
 {
     /// <summary>The longest extension. A lost request must time out even if other traffic keeps making progress.</summary>
-    public static readonly TimeSpan Longest = TimeSpan.FromMinutes(10);
+    public static readonly TimeSpan MaxExtension = TimeSpan.FromMinutes(10);
 
     private TimeSpan _until = TimeSpan.MinValue;
 
@@ -13,5 +13,5 @@ internal sealed class DeadlineExtension
 
     /// <summary>The effective deadline for an original deadline.</summary>
     public TimeSpan Of(TimeSpan deadline) =>
-        _until <= deadline ? deadline : _until - deadline < Longest ? _until : deadline + Longest;
+        _until <= deadline ? deadline : _until - deadline < MaxExtension ? _until : deadline + MaxExtension;
 }

@@ -51,7 +51,7 @@ internal readonly struct EntryBlock
         {
             if (!TryReadEntry(ref reader, termFirst, out var term, out _, out _))
                 return false;
-            if (term.IsZero || !RaftWire.IsSane(term))
+            if (term.IsZero || !RaftWire.IsInRange(term))
                 return reader.Fail(PostcardError.TooLarge);
             if (i == 0 || term < least)
                 least = term;

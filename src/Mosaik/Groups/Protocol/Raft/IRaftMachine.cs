@@ -7,7 +7,7 @@ internal interface IRaftMachine
     LeadershipPreference Preference { get; }
 
     /// <summary>Whether a <see cref="RaftDivergence"/> must list all rolled-back commands, however many there are.</summary>
-    bool NeedsAllLost => false;
+    bool NeedsAllLostCommands => false;
 
     /// <summary>
     /// Applies committed commands of one term, in order. Command k, counted from 0, has the index <c>context.Committed.Index + 1 + k</c>. An
@@ -20,7 +20,7 @@ internal interface IRaftMachine
     /// <summary>Passes the state machine's replies to a local call, immediately after the call's last command was applied.</summary>
     /// <param name="call">The token of the call.</param>
     /// <param name="assigned">The log indices of its commands.</param>
-    void Answer(object call, LogRange assigned)
+    void DeliverReplies(object call, LogRange assigned)
     {
         // Most state machines produce no replies.
     }

@@ -9,11 +9,11 @@ namespace Mosaik.Groups.Protocol.Raft;
 internal static class Lineage
 {
     /// <summary>The lineage of the bootstrap that a member led. A legacy peer has the default incarnation.</summary>
-    public static UniqueId Of(GroupMember founder)
+    public static UniqueId Of(GroupMember firstLeader)
     {
         Span<byte> hashed = stackalloc byte[GroupMember.Length];
-        founder.PeerId.CopyTo(hashed);
-        founder.Incarnation.CopyTo(hashed[PeerId.Length..]);
+        firstLeader.PeerId.CopyTo(hashed);
+        firstLeader.Incarnation.CopyTo(hashed[PeerId.Length..]);
         Span<byte> result = stackalloc byte[UniqueId.Length];
         Blake3Hasher.Hash("mosaik.net/groups/lineage/1"u8, hashed, result);
         return UniqueId.FromRaw(result);

@@ -55,16 +55,16 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     }
 
     /// <summary>The sequence number of a forwarded request in send order; null if no request with this id is pending.</summary>
-    public long? PlaceOf(ulong id) => _forwarded.TryGetValue(id, out var call) ? call.Place : null;
+    public long? SequenceOf(ulong id) => _forwarded.TryGetValue(id, out var call) ? call.Sequence : null;
 
     /// <summary>Extends the timeouts of forwarded commands after progress on their bond.</summary>
     /// <param name="bond">The bond that made progress.</param>
-    /// <param name="place">The sequence number of the answered request, or 0 for other progress. Only later commands are extended.</param>
+    /// <param name="sequence">The sequence number of the answered request, or 0 for other progress. Only later commands are extended.</param>
     /// <param name="until">The earliest time at which they may expire.</param>
-    public void ExtendCommandDeadlines(BondView bond, long place, TimeSpan until) => PutOff(_commandDeadlines, _commandGrace, bond, place, until);
+    public void ExtendCommandDeadlines(BondView bond, long sequence, TimeSpan until) => ExtendDeadlines(_commandDeadlines, _commandGrace, bond, sequence, until);
 
     /// <summary>Like <see cref="ExtendCommandDeadlines"/>, for queries.</summary>
-    public void ExtendQueryDeadlines(BondView bond, long place, TimeSpan until) => PutOff(_queryDeadlines, _queryGrace, bond, place, until);
+    public void ExtendQueryDeadlines(BondView bond, long sequence, TimeSpan until) => ExtendDeadlines(_queryDeadlines, _queryGrace, bond, sequence, until);
 
     /// <summary>Handles the leader's acknowledgement of a forwarded call. Returns false if the range does not match the call.</summary>
     public bool TryAcknowledge(ulong id, LogRange assigned, Term term, RaftEffects effects)
@@ -111,7 +111,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
                 break;
             _head++;
             if (term == call.Term)
-                machine.Answer(call.Token, call.Assigned);
+                machine.DeliverReplies(call.Token, call.Assigned);
 
             // A new leader may have kept the first commands of a batch, which must then not be retried.
             var isAbsent = term is not null && log.TermAt(call.Assigned.Start) is { } first && first != call.Term;
@@ -120,7 +120,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
             effects.Commands.Add(new CommandCompletion(call.Token, failure, call.Assigned));
         }
 
-        DropDone();
+        TrimCompleted();
     }
 
     /// <summary>
@@ -141,16 +141,16 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     }
 
     /// <summary>Fails the executes up to an installed snapshot, which may or may not contain them. Later entries arrive again.</summary>
-    public void Install(LogIndex anchor, RaftEffects effects)
+    public void Install(LogIndex snapshotIndex, RaftEffects effects)
     {
-        for (; _head < _executes.Count && _executes[_head].Assigned.End <= anchor; _head++)
+        for (; _head < _executes.Count && _executes[_head].Assigned.End <= snapshotIndex; _head++)
         {
             var call = _executes[_head];
             effects.Commands.Add(new CommandCompletion(
                 call.Token, new(OfflineOutcome.Unknown, OfflineReason.Overwritten), call.Assigned));
         }
 
-        DropDone();
+        TrimCompleted();
     }
 
     /// <summary>Fails the forwarded calls and queries that have timed out.</summary>
@@ -223,22 +223,22 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
         queue.TryPeek(out var oldest) ? oldest.Deadline : TimeSpan.MaxValue;
 
     // If the oldest request was overtaken or sent on another bond, it is lost rather than delayed, and gets no extension.
-    private void PutOff(Queue<(ulong Id, TimeSpan Deadline)> waiting, DeadlineExtension grace, BondView bond, long place, TimeSpan until)
+    private void ExtendDeadlines(Queue<(ulong Id, TimeSpan Deadline)> waiting, DeadlineExtension grace, BondView bond, long sequence, TimeSpan until)
     {
         for (; waiting.TryPeek(out var next); waiting.Dequeue())
         {
             if (!_forwarded.TryGetValue(next.Id, out var call))
                 continue;
-            if (call.Bond == bond.Number && call.Place > place)
+            if (call.Bond == bond.Number && call.Sequence > sequence)
                 grace.Extend(until);
             return;
         }
     }
 
-    private void DropDone()
+    private void TrimCompleted()
     {
-        const int Few = 1024;
-        if (_head != _executes.Count && (_head < Few || _head < _executes.Count / 2))
+        const int MinTrimCount = 1024;
+        if (_head != _executes.Count && (_head < MinTrimCount || _head < _executes.Count / 2))
             return;
         _executes.RemoveRange(0, _head);
         _head = 0;
@@ -257,7 +257,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     private readonly record struct Execute(object Token, LogRange Assigned, Term Term);
 
     [StructLayout(LayoutKind.Auto)]
-    private readonly record struct Forwarded(object Token, int Count, SubmitMode Mode, bool IsQuery, long Bond, long Place);
+    private readonly record struct Forwarded(object Token, int Count, SubmitMode Mode, bool IsQuery, long Bond, long Sequence);
 }
 
 /// <summary>What the caller of a command waits for.</summary>

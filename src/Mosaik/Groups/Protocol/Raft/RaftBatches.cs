@@ -9,14 +9,14 @@ internal sealed class RaftBatches
     private readonly Stack<RaftEffects> _free = new();
 
     /// <summary>The batch that collects the effects of the current step.</summary>
-    public RaftEffects Filling { get; private set; } = new();
+    public RaftEffects Current { get; private set; } = new();
 
     /// <summary>Ends a step, and returns its effects together with the status at its end.</summary>
-    public RaftEffects HandOver(in RaftStatus status)
+    public RaftEffects Complete(in RaftStatus status)
     {
-        var batch = Filling;
+        var batch = Current;
         batch.Status = status;
-        Filling = _free.TryPop(out var next) ? next : new RaftEffects();
+        Current = _free.TryPop(out var next) ? next : new RaftEffects();
         return batch;
     }
 

@@ -20,7 +20,7 @@ internal sealed partial class RaftCore
             return Committed.Term > term ? new EntrySearch(_log.Store, Committed.Index, hasKinds: true) : null;
         if (!Online || _term <= term)
             return null;
-        return new EntrySearch(_log.Store, _following is { } leader ? new LogIndex(leader.Told) : _log.Last.Index, hasKinds: false);
+        return new EntrySearch(_log.Store, _following is { } leader ? new LogIndex(leader.ReportedIndex) : _log.Last.Index, hasKinds: false);
     }
 
     /// <summary>Resumes waiting for uncommitted commands that an earlier leader appended.</summary>
@@ -32,7 +32,7 @@ internal sealed partial class RaftCore
     /// <summary>
     /// Proposes commands that stay together and in order. The call produces exactly one <see cref="CommandCompletion"/>, now or later.
     /// </summary>
-    /// <param name="token">Identifies the call in its completion and in <see cref="IRaftMachine.Answer"/>.</param>
+    /// <param name="token">Identifies the call in its completion and in <see cref="IRaftMachine.DeliverReplies"/>.</param>
     /// <param name="commands">At least one encoded command, without kind bytes. The log may keep their buffers, which must never change.</param>
     /// <param name="mode">What the call waits for.</param>
     /// <param name="now">The current time.</param>
@@ -55,7 +55,7 @@ internal sealed partial class RaftCore
         else if (IsMinority || !_provider.TryPrepare(commands[0]))
             _step.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.NoLeader);
         else if (_leading is { } leading)
-            leading.Take(token, null, null, commands, mode);
+            leading.Submit(token, null, null, commands, mode);
         else if (State != RaftState.Running)
             _step.Fail(token, OfflineOutcome.NotSubmitted, State == RaftState.Diverged ? OfflineReason.Diverged : OfflineReason.NoLeader);
         else if (_following is not { } leader || _bonds.Find(leader.Member) is not { } bond)
@@ -87,7 +87,7 @@ internal sealed partial class RaftCore
         else if (IsMinority)
             effects.Queries.Add(new QueryCompletion(token, QueryOutcome.Offline, default, default, null));
         else if (_leading is { } leading)
-            leading.Take(new Read(token, null, 0, query, deadline));
+            leading.Submit(new Read(token, null, 0, query, deadline));
         else if (_following is { } leader && _bonds.Find(leader.Member) is { } bond && State == RaftState.Running)
             _step.Send(bond, RaftFrames.ForwardQuery(query.Span, _pending.AddQuery(token, bond, deadline)));
         else
@@ -125,26 +125,26 @@ internal sealed partial class RaftCore
     private bool OnForward(BondView bond, ForwardMessage message)
     {
         if (message is ForwardMessage.CommandAck && _carried.TermOfAnswersOn(bond) is { } earlier)
-            return OnAnswered(bond, message, earlier);
+            return OnForwardResponse(bond, message, earlier);
         if (_leading is { } leading)
             return OnForwarded(leading, bond, message);
 
         // A follower accepts responses only from its current leader.
-        return _following?.Member != bond.Member || OnAnswered(bond, message, _term);
+        return _following?.Member != bond.Member || OnForwardResponse(bond, message, _term);
     }
 
     private bool OnForwarded(Leadership leading, BondView bond, ForwardMessage message)
     {
         if (message is ForwardMessage.Query query)
-            leading.Take(new Read(null, bond, query.RequestId, query.Bytes, _step.Now + _settings.QueryTimeout));
+            leading.Submit(new Read(null, bond, query.RequestId, query.Bytes, _step.Now + _settings.QueryTimeout));
         if (message is not ForwardMessage.Command call)
             return true;
 
         // The call is for another term. Its sender may have seen that term end without the call, and resent it.
-        if (call.Term is { } meant && meant != _term)
+        if (call.Term is { } intendedTerm && intendedTerm != _term)
             return true;
         if (call.Term is not null)
-            leading.ProgressTracker.OnSignOfLife(bond); // the member's responses are queued after its calls
+            leading.ProgressTracker.OnActivity(bond); // the member's responses are queued after its calls
         foreach (var command in call.Commands)
         {
             if (!_log.IsCommand(command.Span))
@@ -154,13 +154,13 @@ internal sealed partial class RaftCore
         // A new leader may not know yet that its last configuration entry is committed, but the commands follow that entry either way.
         if (!_log.FitsLevel(CollectionsMarshal.AsSpan(call.Commands), _log.Configs.Level))
             return false;
-        leading.Take(null, bond, call.RequestId, CollectionsMarshal.AsSpan(call.Commands), SubmitMode.Feed);
+        leading.Submit(null, bond, call.RequestId, CollectionsMarshal.AsSpan(call.Commands), SubmitMode.Feed);
         return true;
     }
 
-    private bool OnAnswered(BondView bond, ForwardMessage message, Term term)
+    private bool OnForwardResponse(BondView bond, ForwardMessage message, Term term)
     {
-        if (message is ForwardMessage.QueryResponse response && _pending.PlaceOf(response.RequestId) is { } asked)
+        if (message is ForwardMessage.QueryResponse response && _pending.SequenceOf(response.RequestId) is { } asked)
         {
             _pending.Answer(response.RequestId, response.Result, response.Position, _step.Effects);
             ExtendDeadlines(bond, asked);
@@ -168,11 +168,11 @@ internal sealed partial class RaftCore
 
         if (message is not ForwardMessage.CommandAck ack)
             return true;
-        var sent = _pending.PlaceOf(ack.RequestId);
+        var sent = _pending.SequenceOf(ack.RequestId);
         if (!_pending.TryAcknowledge(ack.RequestId, ack.Assigned, term, _step.Effects))
             return false;
-        if (sent is { } place)
-            ExtendDeadlines(bond, place);
+        if (sent is { } sequence)
+            ExtendDeadlines(bond, sequence);
         _pending.Commit(_log.Store, Committed.Index, _step.Effects);
         return true;
     }

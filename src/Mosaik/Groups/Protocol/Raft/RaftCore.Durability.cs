@@ -17,9 +17,9 @@ internal sealed partial class RaftCore
     {
         get
         {
-            if (_log.Configs.Committed is not { } roster)
+            if (_log.Configs.Committed is not { } voterSet)
                 return false;
-            foreach (var member in roster.Members)
+            foreach (var member in voterSet.Members)
             {
                 if (!_rollbackDetector.HasDisk(member))
                     return false;
@@ -31,10 +31,10 @@ internal sealed partial class RaftCore
 
     /// <summary>Starts a member that has a disk, and applies the committed entries. From now on, each <see cref="Flush"/> issues a write request.</summary>
     /// <param name="state">The hard state from the disk. The log store and the state machine have been restored already.</param>
-    /// <param name="roster">In Majority, the configuration entry of the restored snapshot, and its index.</param>
+    /// <param name="voterSet">In Majority, the configuration entry of the restored snapshot, and its index.</param>
     /// <param name="now">The time.</param>
     /// <param name="effects">Receives the effects.</param>
-    public void Start(in HardState state, (LogIndex Index, ConfigEntry Entry)? roster, TimeSpan now, RaftEffects effects)
+    public void Start(in HardState state, (LogIndex Index, ConfigEntry Entry)? voterSet, TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
 
@@ -44,12 +44,12 @@ internal sealed partial class RaftCore
         _history.Restore(lineage, isMixed);
         _rollbackDetector.Restore(watermarks);
         _restartBarrier.Restore(knownPeers);
-        _log.Restore(committed, roster);
-        _timer.Start(knowsRoster: _log.Configs.Current is not null);
+        _log.Restore(committed, voterSet);
+        _timer.Start(knowsVoterSet: _log.Configs.Current is not null);
         if (!_term.IsZero)
-            _earlyElection.NoteHistory();
+            _earlyElection.OnHistoryRestored();
         if (!_term.IsZero && (_settings.IsMajority || isMixed || knownPeers.Count > 0))
-            _earlyElection.End();   // other members may have state
+            _earlyElection.Disable();   // other members may have state
         Leave();
     }
 
@@ -71,10 +71,10 @@ internal sealed partial class RaftCore
     }
 
     /// <summary>Limits a granted response to the durable index, because the leader counts it toward the quorum.</summary>
-    private LogIndex LimitToDurable(AcceptedLeader leader, AcceptedLeader.Answer answer)
+    private LogIndex LimitToDurable(AcceptedLeader leader, AcceptedLeader.Response response)
     {
-        var isEarly = answer.Vote == Vote.Granted && answer.Index > _log.Stored.Value;
-        leader.DeferredResponse = isEarly ? answer : null;
-        return isEarly ? _log.Stored : new LogIndex(answer.Index);
+        var isEarly = response.Vote == Vote.Granted && response.Index > _log.Stored.Value;
+        leader.DeferredResponse = isEarly ? response : null;
+        return isEarly ? _log.Stored : new LogIndex(response.Index);
     }
 }

@@ -20,16 +20,16 @@ internal sealed partial class RaftCore
 
     private bool MayLead => State == RaftState.Running && _authorized && _quorum.IsVoter && !_isFenced;
 
-    private bool MayCampaign => MayLead && _quorum.IsCandidate && !_isShutOut;
+    private bool MayCampaign => MayLead && _quorum.IsCandidate && !_isExcluded;
 
     private bool HearsLeader => _following is { } leader && _bonds.Contains(leader.Member.PeerId)
         && _step.Now < leader.HeardAt + _settings.ElectionTimeout;
 
     /// <summary>Reports whether every member that the driver knows of is bonded. Call it again after the bonds have changed.</summary>
-    public void SetExpectsNobody(bool expectsNobody, TimeSpan now, RaftEffects effects)
+    public void SetAllMembersBonded(bool areAllBonded, TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
-        _earlyElection.Plan(expectsNobody);
+        _earlyElection.Plan(areAllBonded);
         Leave();
     }
 
@@ -78,9 +78,9 @@ internal sealed partial class RaftCore
     private void OnElectionTimeout()
     {
         _quorum.ReportMissingQuorum();
-        if (!_timer.IsOpen)
+        if (!_timer.AllowsCandidacy)
         {
-            _timer.WaitUntilOpen();
+            _timer.WaitUntilAllowed();
             return;
         }
 
@@ -103,7 +103,7 @@ internal sealed partial class RaftCore
     /// <summary>Campaigns at once, or as soon as the first candidacy is allowed.</summary>
     private void CampaignNow()
     {
-        if (MayCampaign && _timer.IsOpen && _quorum.MayRequestVotes(_log.Last))
+        if (MayCampaign && _timer.AllowsCandidacy && _quorum.MayRequestVotes(_log.Last))
         {
             BecomeCandidate();
             return;
@@ -111,7 +111,7 @@ internal sealed partial class RaftCore
 
         if (Role != RaftRole.Follower)
             BecomeFollower(_term);
-        _timer.FireWhenOpen();
+        _timer.FireWhenAllowed();
     }
 
     // Leadership transfer: the named successor campaigns without waiting for its election timer.
@@ -124,7 +124,7 @@ internal sealed partial class RaftCore
     private void BecomeCandidate(bool isSuccessor = false)
     {
         var next = _quorum.NextTerm(_term);
-        if (!RaftWire.IsSane(next))
+        if (!RaftWire.IsInRange(next))
         {
             _timer.Restart();
             return;
@@ -166,7 +166,7 @@ internal sealed partial class RaftCore
     }
 
     /// <summary>Steps down because this leader is not in the voter set, so that a voter can be elected.</summary>
-    private void LeaveLeadToMembers()
+    private void StepDownAsNonVoter()
     {
         _timer.OnOutsiderStepDown();
         BecomeFollower(_term);
@@ -175,20 +175,20 @@ internal sealed partial class RaftCore
     private void BeginTerm(Term term, GroupMember? vote)
     {
         (_term, _vote) = (term, vote);
-        _history.ForgetComparisons();
-        _earlyElection.End();
+        _history.InvalidateComparisons();
+        _earlyElection.Disable();
     }
 
     // Discards the state that is valid only under the current leader or candidacy.
     private void LeaveTerm()
     {
         EndQuiescence();
-        FlushAnswer();
+        FlushResponse();
         if (Leader is { } lost)
             _step.Raise(new RaftEvent.LeaderLost(lost, _term));
         _leading?.End();
         if (_log.Last.Index.IsZero)
-            _history.Forget();     // a leader that wrote no entry has not bootstrapped the group
+            _history.ClearLineage();     // a leader that wrote no entry has not bootstrapped the group
         _following?.End();
         (_leading, _election, _following) = (null, null, null);
         _preVote = null;
@@ -201,7 +201,7 @@ internal sealed partial class RaftCore
         if (request.Candidate != bond.Peer)
             return false;
         bond.HasLog |= !request.Last.Index.IsZero;
-        if (IsDisturbance(bond, request))
+        if (IsDisruptive(bond, request))
             return true;
         if (request.IsSuccessor && _term < request.Term)
             _carried.Announce(_term, LeaderBond, null);
@@ -213,11 +213,11 @@ internal sealed partial class RaftCore
     }
 
     // Ignores disruptive candidates: a non-member with an outdated log cannot win, and a live leader is not deposed (leader stickiness).
-    private bool IsDisturbance(BondView bond, in RequestVote request)
+    private bool IsDisruptive(BondView bond, in RequestVote request)
     {
         if (_quorum.IsOutsider(bond.Member) && request.Last < _log.Last)
         {
-            Outrun(request.Term);
+            Preempt(request.Term);
             return true;
         }
 
@@ -230,43 +230,43 @@ internal sealed partial class RaftCore
     /// Without a leader, a candidate outside the voter set that cannot win still collects the votes of outdated members in every term in which it
     /// asks first. This node therefore campaigns soon, in a higher term. Otherwise the faster candidate could block it forever.
     /// </summary>
-    private void Outrun(Term asked)
+    private void Preempt(Term requestedTerm)
     {
-        var isBefore = Role == RaftRole.Follower ? asked >= _term : asked > _term;
+        var isBefore = Role == RaftRole.Follower ? requestedTerm >= _term : requestedTerm > _term;
         if (!isBefore || Role == RaftRole.Leader || HearsLeader || !MayCampaign)
             return;
-        _quorum.Outrun(asked);
-        _timer.Hurry();
+        _quorum.Preempt(requestedTerm);
+        _timer.Shorten();
     }
 
     private Vote Decide(GroupMember candidate, in RequestVote request)
     {
-        var (last, part) = (request.Last, _tieBreak.Compare(request.Part, request.Lineage));
+        var (last, side) = (request.Last, _tieBreak.Compare(request.Side, request.Lineage));
         if (!_quorum.IsVoter)
             return Vote.Abstained;
         if (_vote is { } vote && vote != candidate)
             return Vote.Denied;
-        if (State == RaftState.Diverged || part == PartitionSideOrder.Larger)
+        if (State == RaftState.Diverged || side == PartitionSideOrder.Larger)
             return Record(candidate, Vote.Abstained);
-        if (last < _log.Last || part == PartitionSideOrder.Smaller)
+        if (last < _log.Last || side == PartitionSideOrder.Smaller)
         {
-            NoteShorterLog();
+            OnShorterLog();
             if (Role == RaftRole.Follower && MayCampaign)
-                _timer.Hurry();
+                _timer.Shorten();
 
             // A node that never leads must not block elections. It abstains once no eligible candidate with a longer log has appeared.
-            return _quorum.LeavesItToOthers ? Record(candidate, Vote.Abstained) : Vote.Denied;
+            return _quorum.AbstainsForShorterLogs ? Record(candidate, Vote.Abstained) : Vote.Denied;
         }
 
-        if (_quorum.HoldsBack(last))
+        if (_quorum.WithholdsVote(last))
             return Vote.Denied;
-        return Record(candidate, _quorum.Judge(isEqual: _log.Last == last, _timer.IsRecentlyJoined));
+        return Record(candidate, _quorum.DecideVote(isEqual: _log.Last == last, _timer.IsRecentlyJoined));
     }
 
-    private void NoteShorterLog()
+    private void OnShorterLog()
     {
         if (Leader is null)
-            _quorum.NoteShorterLog();
+            _quorum.OnShorterLog();
     }
 
     private Vote Record(GroupMember candidate, Vote vote)
@@ -290,7 +290,7 @@ internal sealed partial class RaftCore
             return true;
         if (_election is { } election)
         {
-            election.Answer(bond.Member, response.Vote);
+            election.RecordVote(bond.Member, response.Vote);
             CountVotes(election);
         }
         else

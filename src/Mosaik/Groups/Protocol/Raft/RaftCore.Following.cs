@@ -9,11 +9,11 @@ internal sealed partial class RaftCore
 {
     private bool OnAppendEntries(BondView bond, in AppendEntries message)
     {
-        if (message.Leader != bond.Peer || !RaftWire.IsSane(message.EndIndex) || !_log.IsWellFormed(message.Entries))
+        if (message.Leader != bond.Peer || !RaftWire.IsInRange(message.EndIndex) || !_log.IsWellFormed(message.Entries))
             return false;
         bond.HasLog |= !message.EndIndex.IsZero;
         if (message.Entries.Count == 0)
-            bond.Part = message.Tail.Part;
+            bond.Side = message.Tail.Side;
         if (message.Tail.Successor is not null)
             _carried.OnLateHeartbeat(message.Term, bond, message.EndIndex);
         if (message.Term < _term)
@@ -50,7 +50,7 @@ internal sealed partial class RaftCore
         {
             _step.Raise(new RaftEvent.RefusedLeader(bond.Peer, message.Term, EndOf(message), _log.Committed));
             BecomeFollower(message.Term);
-            NoteShorterLog();
+            OnShorterLog();
             CampaignNow();
             return null;
         }
@@ -67,7 +67,7 @@ internal sealed partial class RaftCore
             }
 
             _step.Raise(new RaftEvent.RivalLeader(bond.Peer, message.Term));
-            if (_leading is not null || (MayCampaign && _timer.IsOpen))
+            if (_leading is not null || (MayCampaign && _timer.AllowsCandidacy))
                 CampaignNow();
 
             // A node that cannot resolve the conflict by campaigning keeps its current leader.
@@ -78,8 +78,8 @@ internal sealed partial class RaftCore
             BecomeFollower(_term);
         if (_log.Configs.Current?.Contains(bond.Member) == true)
             _timer.OnMemberLeads();
-        _quorum.NoteLeader();
-        _earlyElection.End();
+        _quorum.OnLeaderAccepted();
+        _earlyElection.Disable();
         _step.Raise(new RaftEvent.LeaderElected(bond.Peer, _term));
 
         // A follower may time out and then accept the same leader again in the same term.
@@ -92,8 +92,8 @@ internal sealed partial class RaftCore
     // Following would roll back committed entries if the leader lacks them and is not ahead, or is on the smaller side of a partition.
     private bool Refuses(BondView bond, in AppendEntries message)
     {
-        if (_tieBreak.Compare(bond.Part, message.Tail.Lineage) is var part and not PartitionSideOrder.None)
-            return part == PartitionSideOrder.Smaller && MayLead && !_quorum.NeverLeads;
+        if (_tieBreak.Compare(bond.Side, message.Tail.Lineage) is var side and not PartitionSideOrder.None)
+            return side == PartitionSideOrder.Smaller && MayLead && !_quorum.NeverLeads;
         if (_settings.IsMajority || !MayLead || message.EndIndex >= _log.Committed.Index)
             return false;
         return !_quorum.NeverLeads && EndOf(message) < _log.Last;
@@ -117,12 +117,12 @@ internal sealed partial class RaftCore
 
         leader.IsVerified = false;
         if (_settings.IsMajority)
-            leader.Tell(bond, _log.Committed.Index.Value, Vote.Denied);
+            leader.QueueResponse(bond, _log.Committed.Index.Value, Vote.Denied);
         if (leader.CatchUp is { } running)
         {
             // The leader retains entries for this member as long as it receives progress reports.
             if (!_settings.IsMajority && bond.IsExtended && message.Entries.Count > 0 && running.SnapshotBytes > 0)
-                leader.Tell(bond, _log.Committed.Index.Value, Vote.Abstained);
+                leader.QueueResponse(bond, _log.Committed.Index.Value, Vote.Abstained);
             running.Buffer(message);
             return true;
         }
@@ -135,7 +135,7 @@ internal sealed partial class RaftCore
         // Two separately bootstrapped logs can end at the same position. This member has then granted its vote, and counts as having entries that
         // it lacks. It abstains so that its snapshot request can be committed without it.
         if (!_settings.IsMajority && !_sync.KeepsHistory)
-            leader.Tell(bond, _log.Committed.Index.Value, Vote.Abstained);
+            leader.QueueResponse(bond, _log.Committed.Index.Value, Vote.Abstained);
         leader.CatchUp = _sync.CreateCatchUp(this, bond, message);
         leader.CatchUp.Advance(_step.Now);
         return true;
@@ -151,8 +151,8 @@ internal sealed partial class RaftCore
         // A message may predate the installed snapshot that covers its previous entry. It still matches, because a Majority leader has all
         // committed entries, and a verified leader's log was found equal in this term.
         var previous = message.Previous.Index.Value;
-        var isBeforeState = (_settings.IsMajority || leader.IsVerified) && previous < _log.Store.Available.Start.Value;
-        return previous == 0 || isBeforeState || _log.IsSame(message.Previous, bond, message.Tail.Lineage);
+        var isBeforeSnapshot = (_settings.IsMajority || leader.IsVerified) && previous < _log.Store.Available.Start.Value;
+        return previous == 0 || isBeforeSnapshot || _log.IsSame(message.Previous, bond, message.Tail.Lineage);
     }
 
     /// <summary>Appends the entries of a consistent message, replacing conflicting ones. Returns false on a protocol violation.</summary>
@@ -160,7 +160,7 @@ internal sealed partial class RaftCore
     {
         var previous = message.Previous.Index.Value;
         var wasEmpty = _log.Last.Index.IsZero;
-        var settlesFounding = !_settings.IsMajority && previous == 0 && message.Entries.Count > 0;
+        var determinesLineage = !_settings.IsMajority && previous == 0 && message.Entries.Count > 0;
         var index = previous;
         foreach (var entry in message.Entries)
         {
@@ -177,7 +177,7 @@ internal sealed partial class RaftCore
                 return false;
         }
 
-        if (settlesFounding && !TryAdoptLineage(bond, message.Tail.Lineage, message.Term, index, wasEmpty))
+        if (determinesLineage && !TryAdoptLineage(bond, message.Tail.Lineage, message.Term, index, wasEmpty))
         {
             leader.IsVerified = false;
             return true;
@@ -212,10 +212,10 @@ internal sealed partial class RaftCore
 
         leader.IsVerified = true;
         _timer.OnCaughtUp();
-        _timer.OnFound();
-        _legacyBatchLimit.Completed();
+        _timer.SkipBootstrapDelay();
+        _legacyBatchLimit.OnCatchUpCompleted();
         _restartBarrier.OnVerified();
-        leader.Tell(bond, index, _quorum.IsCounted ? Vote.Granted : Vote.Abstained);
+        leader.QueueResponse(bond, index, _quorum.IsCounted ? Vote.Granted : Vote.Abstained);
         _log.CommitUpTo(Math.Min(leaderCommit.Value, index));
     }
 
@@ -243,16 +243,16 @@ internal sealed partial class RaftCore
     }
 
     // Sends the queued AppendEntries response, at the end of the step or before this node stops following the leader.
-    private void FlushAnswer()
+    private void FlushResponse()
     {
-        if (_following is not { Pending: { } answer } leader)
+        if (_following is not { Pending: { } response } leader)
             return;
-        leader.OnTold();
+        leader.OnResponseSent();
         var tail = new MessageTail(null, _settings.IsMajority ? leader.HighestRound : null)
         {
-            SnapshotBytes = answer.To.IsExtended ? leader.CatchUp?.SnapshotBytes : null,
+            SnapshotBytes = response.To.IsExtended ? leader.CatchUp?.SnapshotBytes : null,
         };
-        _step.Send(answer.To, RaftFrames.AppendEntriesResponse(_term, LimitToDurable(leader, answer), answer.Vote, tail));
+        _step.Send(response.To, RaftFrames.AppendEntriesResponse(_term, LimitToDurable(leader, response), response.Vote, tail));
     }
 
     /// <summary>Handles the loss of the leader's bond. This node keeps the leader until the election timeout, in case it reconnects.</summary>
@@ -272,7 +272,7 @@ internal sealed partial class RaftCore
 
     // A leader that has silently stepped down still serves catch-ups and pings, so traffic restarts the timer only for a limited time. A real
     // leader sends heartbeats between its responses, so they are delayed by at most the fetch timeout.
-    private void NoteSignOfLife(PeerId peer)
+    private void OnCatchUpActivity(PeerId peer)
     {
         if (_following is { CatchUp: not null } leader && leader.Member.PeerId == peer
             && _step.Now < leader.HeardAt + _settings.ReplayFetchTimeout)

@@ -30,7 +30,7 @@ internal sealed partial class RaftCore
 
     /// <summary>
     /// Announces that this node is leaving. The driver waits, for a limited time, until <see cref="Departure"/> is final, and then calls
-    /// <see cref="FinishLeaving"/> and <see cref="HandOver"/>.
+    /// <see cref="FinishLeaving"/> and <see cref="TransferLeadership"/>.
     /// </summary>
     public void BeginLeaving(TimeSpan now, RaftEffects effects)
     {
@@ -41,11 +41,11 @@ internal sealed partial class RaftCore
         Leave();
     }
 
-    /// <inheritdoc cref="Leaving.Departure.Urge"/>
-    public void UrgeLeaving(TimeSpan now, RaftEffects effects)
+    /// <inheritdoc cref="Leaving.Departure.MarkUrgent"/>
+    public void MarkLeavingUrgent(TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
-        _departure.Urge();
+        _departure.MarkUrgent();
         Leave();
     }
 
@@ -62,30 +62,30 @@ internal sealed partial class RaftCore
     /// for this node to step down.
     /// </summary>
     /// <returns>Whether this node leads and has a possible successor.</returns>
-    public bool HandOver(TimeSpan now, RaftEffects effects)
+    public bool TransferLeadership(TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
         _leading?.Quiescence.End();
-        var isAnybodyThere = _leading?.HandOver() ?? false;
-        if (isAnybodyThere)
+        var hasSuccessor = _leading?.BeginTransfer() ?? false;
+        if (hasSuccessor)
             _carried.Announce(_term, null, null);
         Leave();
-        return isAnybodyThere;
+        return hasSuccessor;
     }
 
-    /// <summary>Cancels a <see cref="HandOver"/> that found no successor, on a node that is not leaving.</summary>
-    public void KeepLead() => _leading?.KeepLead();
+    /// <summary>Cancels a <see cref="TransferLeadership"/> that found no successor, on a node that is not leaving.</summary>
+    public void CancelTransfer() => _leading?.CancelTransfer();
 
     private void FlushHandovers()
     {
-        NoteCarriedRemains();
-        _carried.Settle();
-        _departure.Review(_leading is not null ? _settings.Member : LeaderBond?.Member, AwaitsSuccessor);
+        RecordCarriedSurvivors();
+        _carried.EndStep();
+        _departure.Evaluate(_leading is not null ? _settings.Member : LeaderBond?.Member, AwaitsSuccessor);
     }
 
-    private void NoteCarriedRemains()
+    private void RecordCarriedSurvivors()
     {
         if (_carried.Term is { } term)
-            _carried.NoteRemains(SurvivorsOf(term));
+            _carried.RecordSurvivors(SurvivorsOf(term));
     }
 }

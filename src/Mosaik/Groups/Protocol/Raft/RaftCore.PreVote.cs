@@ -88,7 +88,7 @@ internal sealed partial class RaftCore
         var hasAskedForVote = _election is not null && _preVote is null && request.Term < _term;
         if (_leading is not null || hasAskedForVote || !_quorum.IsVoter)
             return;
-        if (request.Last < _log.Last && _following is not null && _preVote is null && NeedsPreVote && MayCampaign && _timer.IsOpen)
+        if (request.Last < _log.Last && _following is not null && _preVote is null && NeedsPreVote && MayCampaign && _timer.AllowsCandidacy)
             StartPreVote();
         if (_leading is null)
             CampaignOrGrant(bond, request);
@@ -114,7 +114,7 @@ internal sealed partial class RaftCore
     {
         if (_preVote?.Tally is not { } tally)
             return;
-        tally.Answer(member, Vote.Granted);
+        tally.RecordVote(member, Vote.Granted);
         if (!_quorum.IsElected(tally) || !MayCampaign || !_quorum.MayRequestVotes(_log.Last))
             return;
         LeaderBond?.IsFailedLeader = !tally.IsGranted(LeaderBond.Member);

@@ -8,7 +8,7 @@ namespace Mosaik.Groups.Protocol.Raft;
 internal sealed partial class RaftCore
 {
     /// <summary>Whether coalesced heartbeats (pulses) replace Raft heartbeats. The driver calls <see cref="OnPulse"/> first in each step.</summary>
-    public bool IsQuiescent => _leading?.Quiescence.IsOn ?? _following is { QuiescentAsVoter: not null };
+    public bool IsQuiescent => _leading?.Quiescence.IsActive ?? _following is { QuiescentAsVoter: not null };
 
     /// <summary>When <see cref="Advance"/> ends quiescence unless pulses arrive. <see cref="NextDeadline"/> does not include it.</summary>
     public TimeSpan QuiescenceDeadline => !IsQuiescent ? TimeSpan.MaxValue : _leading?.Quiescence.Deadline ?? LeaderHeardAt + _settings.ElectionTimeout;
@@ -63,9 +63,9 @@ internal sealed partial class RaftCore
     {
         var leader = message.Term == _term && _following?.Member == bond.Member ? _following : null;
         var isOffered = message.Tail.BeginsQuiescence && bond.IsPulsed;
-        var rests = isOffered && leader is { IsVerified: true } && _pending.Count == 0 && State == RaftState.Running;
-        leader?.QuiescentAsVoter = rests ? _quorum.IsCounted : null;
-        if (isOffered && !rests)
+        var quiesces = isOffered && leader is { IsVerified: true } && _pending.Count == 0 && State == RaftState.Running;
+        leader?.QuiescentAsVoter = quiesces ? _quorum.IsCounted : null;
+        if (isOffered && !quiesces)
             _step.Send(bond, RaftFrames.Wake());
     }
 }

@@ -5,30 +5,30 @@ namespace Mosaik.Groups.Protocol.Raft;
 // Transport signals other than messages (docs/protocol/groups.md#slow-links, #connection-limit).
 internal sealed partial class RaftCore
 {
-    private bool _isShutOut;
+    private bool _isExcluded;
 
     /// <summary>Reports that a large message is making progress on a bond, in either direction, and delays heartbeats and responses.</summary>
-    public void Moving(PeerId peer, TimeSpan now, RaftEffects effects)
+    public void OnTransferProgress(PeerId peer, TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
         if (State != RaftState.Terminated && _bonds.Find(peer) is { } bond)
-            OnMoving(bond);
+            ExtendTimeouts(bond);
         Leave();
     }
 
     /// <summary>Reports whether this node is isolated only because its peers are at their connection limit. It must not lead then.</summary>
-    public void SetShutOut(bool isShutOut, TimeSpan now, RaftEffects effects)
+    public void SetExcluded(bool isExcluded, TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
-        _isShutOut = isShutOut;
-        if (isShutOut && Role != RaftRole.Follower)
+        _isExcluded = isExcluded;
+        if (isExcluded && Role != RaftRole.Follower)
             BecomeFollower(_term);
         Leave();
     }
 
-    private void OnMoving(BondView bond)
+    private void ExtendTimeouts(BondView bond)
     {
-        _leading?.OnMoving(bond, _step.Now + _settings.QueryTimeout);
+        _leading?.OnTransferProgress(bond, _step.Now + _settings.QueryTimeout);
         if (_following is not { } leader || leader.Member != bond.Member)
             return;
         _preVote = null;
@@ -37,9 +37,9 @@ internal sealed partial class RaftCore
         ExtendDeadlines(bond, 0);
     }
 
-    private void ExtendDeadlines(BondView bond, long place)
+    private void ExtendDeadlines(BondView bond, long sequence)
     {
-        _pending.ExtendCommandDeadlines(bond, place, _step.Now + _settings.ForwardTimeout);
-        _pending.ExtendQueryDeadlines(bond, place, _step.Now + _settings.QueryTimeout);
+        _pending.ExtendCommandDeadlines(bond, sequence, _step.Now + _settings.ForwardTimeout);
+        _pending.ExtendQueryDeadlines(bond, sequence, _step.Now + _settings.QueryTimeout);
     }
 }

@@ -37,7 +37,7 @@ internal sealed partial class RaftCore : ICatchUpHost
 
     bool ISyncHost.AgreesOnBootstrap(BondView sender, UniqueId? lineage) => _history.AgreesWith(sender, lineage);
 
-    LogIndex ISyncHost.AcknowledgedBy(BondView bond) => new(_leading?.ProgressTracker.AcknowledgedBy(bond) ?? 0);
+    LogIndex ISyncHost.MatchIndexOf(BondView bond) => new(_leading?.ProgressTracker.MatchIndexOf(bond) ?? 0);
 
     bool ICatchUpHost.IsWellFormed(EntryBlock entries) => _log.IsWellFormed(entries);
 
@@ -49,27 +49,27 @@ internal sealed partial class RaftCore : ICatchUpHost
 
     bool ISyncHost.TryFeed(ReadOnlyMemory<byte> command)
     {
-        _leading?.Take(null, null, null, [command], SubmitMode.Feed);
+        _leading?.Submit(null, null, null, [command], SubmitMode.Feed);
         return _leading is not null;
     }
 
-    void ISyncHost.Precede(ReadOnlySpan<ReadOnlyMemory<byte>> commands)
+    void ISyncHost.ProposeBefore(ReadOnlySpan<ReadOnlyMemory<byte>> commands)
     {
         if (_leading is { } leading)
-            leading.Take(null, null, null, commands, SubmitMode.Feed);
+            leading.Submit(null, null, null, commands, SubmitMode.Feed);
         else if (_following is { } leader && _bonds.Find(leader.Member) is { } bond && RaftFrames.SizeOf(commands) <= _settings.MaxForwardBytes)
             _step.Send(bond, RaftFrames.ForwardCommand(commands, null, bond.IsExtended ? _term : null));
     }
 
-    void ISyncHost.Repeat(BondView to, LogCursor cursor) => _leading?.Repeat(to, cursor);
+    void ISyncHost.Resend(BondView to, LogCursor cursor) => _leading?.Resend(to, cursor);
 
-    LogCursor? ISyncHost.KeptBefore(LogCursor anchor, UniqueId? lineage, LogCursor? shared) => _log.KeptBefore(anchor, lineage, shared);
+    LogCursor? ISyncHost.LastSurvivingEntry(LogCursor snapshotCursor, UniqueId? lineage, LogCursor? shared) => _log.LastSurvivingEntry(snapshotCursor, lineage, shared);
 
     void ICatchUpHost.Install(
-        BondView leader, LogCursor anchor, UniqueId? lineage, (LogIndex Index, ConfigEntry Entry)? voters, LogCursor? shared)
+        BondView leader, LogCursor snapshotCursor, UniqueId? lineage, (LogIndex Index, ConfigEntry Entry)? voters, LogCursor? shared)
     {
-        _log.Install(leader.Peer, anchor, lineage, voters, shared);
-        _provider.Committed(anchor);
+        _log.Install(leader.Peer, snapshotCursor, lineage, voters, shared);
+        _provider.Committed(snapshotCursor);
         _history.Install(leader, lineage);
     }
 
@@ -99,20 +99,20 @@ internal sealed partial class RaftCore : ICatchUpHost
     }
 
     /// <summary>Handles a response of the current term, which also shows which entries the leader must retain for its sender.</summary>
-    private void OnAnswer(BondView bond, in AppendEntriesResponse response)
+    private void OnCurrentTermResponse(BondView bond, in AppendEntriesResponse response)
     {
         if (_leading is not { } leading)
             return;
-        leading.OnAnswer(bond, response);
-        if (_provider.Tail?.OnAnswer(bond.Peer, response.LastIndex, response.Tail.SnapshotBytes) == true)
+        leading.OnResponse(bond, response);
+        if (_provider.Tail?.OnResponse(bond.Peer, response.LastIndex, response.Tail.SnapshotBytes) == true)
             OnCommitted();
     }
 
     private bool OnStateSync(BondView bond, ReadOnlyMemory<byte> message)
     {
-        NoteSignOfLife(bond.Peer);
+        OnCatchUpActivity(bond.Peer);
         var reception = _provider.Receive(bond, message);
-        if (reception == SyncReception.NotMine && CatchUp is { } catchUp)
+        if (reception == SyncReception.ForCatchUp && CatchUp is { } catchUp)
             reception = catchUp.Receive(bond, message) ? SyncReception.Handled : SyncReception.Malformed;
 
         // A response to a finished catch-up is late, not a protocol violation.

@@ -85,9 +85,9 @@ internal sealed partial class RaftCore
         _random = random;
         _sync = sync ?? LogReplayScheme.Instance;
         _step = new StepContext(_bonds);
-        _history = new BootstrapHistory(_bonds, isOnly: settings.IsMajority);
+        _history = new BootstrapHistory(_bonds, hasSingleBootstrap: settings.IsMajority);
         _pending = new PendingCalls(random, machine, settings.IsMajority);
-        _legacyBatchLimit = new LegacyBatchLimit(settings.ReplayAnswerBytes);
+        _legacyBatchLimit = new LegacyBatchLimit(settings.ReplayResponseBytes);
         _log = new RaftLog(settings, log, machine, _pending, _history, _step, _sync.KeepsHistory, OnCommitted);
         _rollbackDetector = new RollbackDetector(settings, _step, _bonds, _log);
         _restartBarrier = new RestartBarrier(settings, _step, _bonds);
@@ -185,7 +185,7 @@ internal sealed partial class RaftCore
     public IReadOnlyList<GroupMember> Voters => _log.Configs.Committed?.List ?? [];
 
     /// <summary>Majority: the current voter set, committed or not; empty before the bootstrap entry.</summary>
-    public IReadOnlyList<GroupMember> VotersInForce => _log.Configs.Current?.List ?? [];
+    public IReadOnlyList<GroupMember> CurrentVoters => _log.Configs.Current?.List ?? [];
 
     /// <summary>Whether this node is in the last committed voter set; always true in Available.</summary>
     public bool IsEffectiveVoter => _quorum.IsEffective;
@@ -249,7 +249,7 @@ internal sealed partial class RaftCore
     {
         Enter(now, effects);
         if (State != RaftState.Terminated && member.PeerId != _settings.Self)
-            AddBond(new BondView(number, member, isExtended, isVoter, traits) { MadeAt = now, Profile = profile });
+            AddBond(new BondView(number, member, isExtended, isVoter, traits) { EstablishedAt = now, Profile = profile });
         Leave();
     }
 
@@ -269,15 +269,15 @@ internal sealed partial class RaftCore
     }
 
     /// <summary>Reports that part of a message has arrived on a bond. A large response in transit shows that the peer is alive.</summary>
-    public void Heard(PeerId peer, TimeSpan now, RaftEffects effects)
+    public void OnBytesReceived(PeerId peer, TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
-        NoteSignOfLife(peer);
+        OnCatchUpActivity(peer);
         Leave();
     }
 
     /// <summary>
-    /// Handles a Raft message, given without the bond's tag. If <see cref="RaftWire.IsKept"/> is true, the core keeps slices of
+    /// Handles a Raft message, given without the bond's tag. If <see cref="RaftWire.IsRetained"/> is true, the core keeps slices of
     /// <paramref name="message"/>, and the caller must not reuse its buffer.
     /// </summary>
     public void Receive(PeerId peer, ReadOnlyMemory<byte> message, TimeSpan now, RaftEffects effects)
@@ -293,7 +293,7 @@ internal sealed partial class RaftCore
     {
         Enter(now, effects);
         if (State != RaftState.Terminated)
-            DoWhatIsDue();
+            RunTimers();
         Leave();
     }
 
@@ -309,8 +309,8 @@ internal sealed partial class RaftCore
         if (State != RaftState.Terminated)
         {
             if (_leading is { } leading && !leading.TryFlush(moreFollows))
-                LeaveLeadToMembers();
-            FlushAnswer();
+                StepDownAsNonVoter();
+            FlushResponse();
             FlushHandovers();
         }
 
@@ -319,7 +319,7 @@ internal sealed partial class RaftCore
         Leave();
     }
 
-    private void DoWhatIsDue()
+    private void RunTimers()
     {
         EndQuiescenceIfDue();
         if (_leading is { } leading)
@@ -332,7 +332,7 @@ internal sealed partial class RaftCore
             OnElectionTimeout();
         }
 
-        if (_earlyElection.TryTake())
+        if (_earlyElection.TryFire())
             StartEarly();
         _pending.Expire(_step.Now, _step.Effects);
         _rollbackDetector.Advance(_term);
@@ -385,7 +385,7 @@ internal sealed partial class RaftCore
         if (response.Term > _term)
             BecomeFollower(response.Term);
         else if (response.Term == _term)
-            OnAnswer(bond, response);
+            OnCurrentTermResponse(bond, response);
         return true;
     }
 
@@ -397,7 +397,7 @@ internal sealed partial class RaftCore
         if (!bond.IsExtended)
             _history.BecomeMixed(_following is { IsVerified: true } leader ? _bonds.Find(leader.Member.PeerId) : null);
         _rollbackDetector.OnBondUp(bond, _term);
-        _departure.Tell(bond);
+        _departure.SendPhase(bond);
         _earlyElection.OnBondsChanged();
         _restartBarrier.OnBondsChanged();
         _known.OnBondUp(bond);
@@ -419,7 +419,7 @@ internal sealed partial class RaftCore
         _leading?.Quiescence.End();
         _provider.BondDown(bond); // while the leader still has the peer's match index
         _leading?.OnBondDown(bond);
-        _legacyBatchLimit.Gone(peer);
+        _legacyBatchLimit.OnBondDown(peer);
         if (_following is { } leader && leader.Member.PeerId == peer)
             LoseLeader(leader, bond);
         CatchUp?.BondDown(bond);
@@ -429,7 +429,7 @@ internal sealed partial class RaftCore
     private void OnCommitted()
     {
         _restartBarrier.OnCommitted();
-        NoteCarriedRemains();
+        RecordCarriedSurvivors();
         _provider.Committed(_log.Committed);
         _log.Prune(_provider.SafeToPrune);
     }

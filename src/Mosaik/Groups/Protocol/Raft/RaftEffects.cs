@@ -38,7 +38,7 @@ internal sealed class RaftEffects
     /// <summary>Majority: a leader whose term or log proves that it belongs to another history.</summary>
     public PeerId? OtherHistoryOf { get; set; }
 
-    /// <summary>The status of the core at the end of the step. <see cref="RaftBatches.HandOver"/> sets it.</summary>
+    /// <summary>The status of the core at the end of the step. <see cref="RaftBatches.Complete"/> sets it.</summary>
     public RaftStatus Status { get; set; }
 
     /// <summary>Empties the batch, and releases the frames that the driver did not take.</summary>

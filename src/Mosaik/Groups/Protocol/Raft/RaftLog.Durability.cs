@@ -15,13 +15,13 @@ internal sealed partial class RaftLog
 
     /// <summary>Starts from the entries in the store, and replays those that are known to be committed.</summary>
     /// <param name="committed">The persisted commit index.</param>
-    /// <param name="roster">In Majority, the configuration entry of the restored snapshot, and its index.</param>
-    public void Restore(LogIndex committed, (LogIndex Index, ConfigEntry Entry)? roster)
+    /// <param name="voterSet">In Majority, the configuration entry of the restored snapshot, and its index.</param>
+    public void Restore(LogIndex committed, (LogIndex Index, ConfigEntry Entry)? voterSet)
     {
         Writes = new WriteRequest();
         var begin = _store.Available.Start;
         (Committed, _stored) = (new LogCursor(TermOf(begin.Value), begin), Last.Index);
-        Configs.Reset(roster?.Index.Value ?? 0, roster?.Entry);
+        Configs.Reset(voterSet?.Index.Value ?? 0, voterSet?.Entry);
         for (var index = begin.Value + 1; _settings.IsMajority && index <= Last.Index.Value; index++)
         {
             if (!TryTrackConfig(index, BytesOf(index).Span))
@@ -54,9 +54,9 @@ internal sealed partial class RaftLog
         _step.Effects.IsStaleRestore = true;
     }
 
-    private void LowerStored(LogIndex most)
+    private void LowerStored(LogIndex limit)
     {
-        if (_stored > most)
-            _stored = most;
+        if (_stored > limit)
+            _stored = limit;
     }
 }

@@ -54,7 +54,7 @@ internal sealed partial class RaftLog
     /// <summary>The lineage to send with entries of this log; null while the log is empty.</summary>
     public UniqueId? LineageToSend => Last.Index.IsZero ? null : _history.Lineage;
 
-    private int MaxLostEntries => _machine.NeedsAllLost ? int.MaxValue : 10_000;
+    private int MaxLostEntries => _machine.NeedsAllLostCommands ? int.MaxValue : 10_000;
 
     /// <summary>Empties the store, because old entries are unsafe without their term and vote.</summary>
     public void Start() => _store.ResetTo(LogCursor.Zero);
@@ -125,7 +125,7 @@ internal sealed partial class RaftLog
         }
 
         if (_store.TermAt(new LogIndex(index)) == Term.One)
-            _history.ForgetComparisons();
+            _history.InvalidateComparisons();
         _pending.Truncate(index, _store, _step.Effects);
         var oldLast = Last.Index;
         _store.Truncate(new LogIndex(index));
@@ -133,28 +133,28 @@ internal sealed partial class RaftLog
         LowerStored(Last.Index);
         Configs.Truncate(index);
         if (index == 1)
-            _history.Forget();
+            _history.ClearLineage();
         return true;
     }
 
     /// <summary>Compacts the log up to an index, but always keeps the last committed entry. Index 0 keeps all entries.</summary>
     public void Prune(LogIndex upTo)
     {
-        var most = Committed.Index.Previous;
+        var limit = Committed.Index.Previous;
         if (!upTo.IsZero)
-            _store.PrunePrefix(upTo < most ? upTo : most);
+            _store.PrunePrefix(upTo < limit ? upTo : limit);
     }
 
     /// <summary>Restarts the log after a snapshot that the state machine has loaded. See <see cref="ICatchUpHost.Install"/>.</summary>
     public void Install(
-        PeerId leader, LogCursor anchor, UniqueId? lineage, (LogIndex Index, ConfigEntry Entry)? roster, LogCursor? shared)
+        PeerId leader, LogCursor snapshotCursor, UniqueId? lineage, (LogIndex Index, ConfigEntry Entry)? voterSet, LogCursor? shared)
     {
-        if (roster?.Entry.Level > _settings.MaxLevel)
-            throw new InvalidDataException($"The snapshot from {leader:N} has feature level {roster.Value.Entry.Level}, which this release does not support.");
+        if (voterSet?.Entry.Level > _settings.MaxLevel)
+            throw new InvalidDataException($"The snapshot from {leader:N} has feature level {voterSet.Value.Entry.Level}, which this release does not support.");
 
         // Within one history, a voter set from before the commit index is the one that this node has committed last.
-        var isForeign = roster is var (index, entry) && index <= Committed.Index && Configs.Committed?.IsSameAs(entry.VoterSet) == false;
-        if ((isForeign ? LogCursor.Zero : KeptBefore(anchor, lineage, shared)) is { } kept)
+        var isForeign = voterSet is var (index, entry) && index <= Committed.Index && Configs.Committed?.IsSameAs(entry.VoterSet) == false;
+        if ((isForeign ? LogCursor.Zero : LastSurvivingEntry(snapshotCursor, lineage, shared)) is { } kept)
         {
             // The state machine has loaded the snapshot already, but the journal still has the committed entries.
             if (_settings is { IsMajority: true, IsVoter: true })
@@ -164,30 +164,30 @@ internal sealed partial class RaftLog
             _step.Effects.Divergences.Add(new RaftDivergence(from, kept, leader, [.. lost.TakeLast(MaxLostEntries)], IsRebuilt: true, _history.Lineage));
         }
 
-        _pending.Install(anchor.Index, _step.Effects);
+        _pending.Install(snapshotCursor.Index, _step.Effects);
         var before = Committed.Index;
-        Committed = anchor;
-        if (_settings.IsMajority && _store.TermAt(anchor.Index) == anchor.Term)
+        Committed = snapshotCursor;
+        if (_settings.IsMajority && _store.TermAt(snapshotCursor.Index) == snapshotCursor.Term)
         {
             // Keep the entries after the snapshot: this member may have acknowledged them, and the leader relies on that.
-            _store.PrunePrefix(anchor.Index);
+            _store.PrunePrefix(snapshotCursor.Index);
         }
         else
         {
             LowerStored(before);
-            _store.ResetTo(anchor);
+            _store.ResetTo(snapshotCursor);
             Writes?.Replace();
-            Configs.Reset(roster?.Index.Value ?? 0, roster?.Entry);
+            Configs.Reset(voterSet?.Index.Value ?? 0, voterSet?.Entry);
         }
 
-        Configs.Commit(anchor.Index.Value);
+        Configs.Commit(snapshotCursor.Index.Value);
     }
 
     private bool TryTrackConfig(ulong index, ReadOnlySpan<byte> entry) => !ConfigEntry.IsConfigEntry(entry)
-        || (ConfigEntry.TryRead(entry, _settings.Voters, out var roster) && roster?.Level <= _settings.MaxLevel && Configs.TryAppend(index, roster));
+        || (ConfigEntry.TryRead(entry, _settings.Voters, out var voterSet) && voterSet?.Level <= _settings.MaxLevel && Configs.TryAppend(index, voterSet));
 
     /// <summary>The last committed entry that survives the installation of a snapshot; null if no entry is known to be lost.</summary>
-    public LogCursor? KeptBefore(LogCursor anchor, UniqueId? lineage, LogCursor? shared)
+    public LogCursor? LastSurvivingEntry(LogCursor snapshotCursor, UniqueId? lineage, LogCursor? shared)
     {
         var from = Committed;
 
@@ -204,7 +204,7 @@ internal sealed partial class RaftLog
                 return last;
         }
 
-        return anchor.Index < from.Index || (anchor.Index == from.Index && anchor.Term != from.Term) ? anchor : null;
+        return snapshotCursor.Index < from.Index || (snapshotCursor.Index == from.Index && snapshotCursor.Term != from.Term) ? snapshotCursor : null;
     }
 
     private bool TryRewind(ulong index, PeerId leader)

@@ -38,10 +38,10 @@ internal sealed record RaftSettings
     public bool IsDurable { get; init; }
 
     /// <summary>Whether this node may take part in bootstrapping an empty group.</summary>
-    public bool MayFound { get; set; } = true;
+    public bool AllowBootstrap { get; set; } = true;
 
     /// <summary>Available: how long a member that restarts from its disk waits for its last known peers. It may be infinite.</summary>
-    public TimeSpan ReunionTimeout { get; init; } = TimeSpan.FromSeconds(30);
+    public TimeSpan RejoinTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>Majority: whether this node has the role Voter rather than Learner. Available ignores it.</summary>
     public bool IsVoter { get; init; } = true;
@@ -104,7 +104,7 @@ internal sealed record RaftSettings
     public int ReplayBatchSize { get; init; } = 2000;
 
     /// <summary>Log replay: the maximum size of the entries in one response, in bytes. At least one entry is always served.</summary>
-    public long ReplayAnswerBytes { get; init; } = 4 * 1024 * 1024;
+    public long ReplayResponseBytes { get; init; } = 4 * 1024 * 1024;
 
     /// <summary>Log replay: how long a request waits for its answer.</summary>
     public TimeSpan ReplayFetchTimeout { get; init; } = TimeSpan.FromSeconds(25);
@@ -116,5 +116,5 @@ internal sealed record RaftSettings
     public GroupMember Member => new(Self, Incarnation);
 
     /// <summary>Majority: the voter count that the leader maintains for a voter set.</summary>
-    public int TargetSizeOf(VoterSet? roster) => roster?.TargetSize ?? Voters;
+    public int TargetSizeOf(VoterSet? voterSet) => voterSet?.TargetSize ?? Voters;
 }

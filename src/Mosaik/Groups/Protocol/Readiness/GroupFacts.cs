@@ -9,7 +9,7 @@ namespace Mosaik.Groups.Protocol.Readiness;
 internal sealed record GroupFacts(RaftStatus Core, TimeSpan Age)
 {
     /// <summary>Whether the group needs a quorum, as opposed to <see cref="Safety.Available"/>.</summary>
-    public bool CountsVoters { get; init; }
+    public bool RequiresQuorum { get; init; }
 
     /// <summary>Whether no known member has entries of the group, and the settings allow this node to bootstrap it.</summary>
     public bool IsNew { get; init; }

@@ -16,16 +16,16 @@ internal static class ReadinessRule
     private const string Consequence = "Calls to it fail until enough replicas run a release that opens it";
 
     /// <summary>How long running members need to connect and to elect a leader.</summary>
-    private static readonly TimeSpan Grace = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan GracePeriod = TimeSpan.FromSeconds(5);
 
     /// <summary>How long it takes until a member that does not connect, or an election that does not finish, counts as failed.</summary>
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(30);
 
     private static readonly PartVerdict Closed = new(PartState.AwaitingReplicas, $"is closed on its other voters. {Consequence}");
     private static readonly PartVerdict Reopening = new(PartState.Bootstrapping, "is electing a leader");
     private static readonly PartVerdict Bootstrapping = new(PartState.Bootstrapping, "is electing its first leader");
 
-    public static PartVerdict Judge(GroupFacts group, Surroundings node)
+    public static PartVerdict Evaluate(GroupFacts group, Surroundings node)
     {
         var core = group.Core;
         if (core.State == RaftState.Terminated)
@@ -45,7 +45,7 @@ internal static class ReadinessRule
 
         if (!group.HasSettled)
             return PartVerdict.NotReady($"has not yet made this node a voter in place of one that is gone{VoterRecord.DescribeMissing(core.VoterRecords)}");
-        return group.CountsVoters || group.WasReady ? PartVerdict.Ready : node.JudgeJoining(group.Age, group.HasUnreachedMembers);
+        return group.RequiresQuorum || group.WasReady ? PartVerdict.Ready : node.JudgeJoining(group.Age, group.HasUnreachedMembers);
     }
 
     /// <summary>The verdict for an offline group that waits for a roll-out; null if it may be offline for another reason.</summary>
@@ -64,17 +64,17 @@ internal static class ReadinessRule
 
         // A killed member stays in the catalog for minutes. Only a node that is connected to a quorum stops waiting for it.
         var waited = node.TimeToJoin(group.Age);
-        var hasHeardMembers = wasAwaiting || (group.HasUnreachedMembers ? node.HasQuorum && waited >= Patience : waited >= Grace);
+        var hasHeardMembers = wasAwaiting || (group.HasUnreachedMembers ? node.HasQuorum && waited >= StallTimeout : waited >= GracePeriod);
 
         // This handles a downgrade to a release that opens a group which the current release has dropped. The rollout restarts the voters,
         // so they may be absent at times. The voter set on this node's disk may also be outdated, and then cannot elect a leader.
         var isClosed = group.IsClosedOnPeer || (group.AbsentVotersAreRunning && node.HasQuorum) || (wasClosed && lacksVoters);
-        if (isClosed && hasHeardMembers && (lacksVoters || group.LeaderlessFor >= Grace))
+        if (isClosed && hasHeardMembers && (lacksVoters || group.LeaderlessFor >= GracePeriod))
             return Closed;
 
         // Replicas that were ready without the group stay ready during the election. Otherwise all would be unready at once.
         if (!lacksVoters)
-            return !wasAwaiting || group.BootstrappingFor >= Patience ? null : wasClosed ? Reopening : Bootstrapping;
+            return !wasAwaiting || group.BootstrappingFor >= StallTimeout ? null : wasClosed ? Reopening : Bootstrapping;
         return group.IsNew && hasHeardMembers && (wasAwaiting || node.HasFoundAll(group.Age))
             ? new(PartState.AwaitingReplicas, $"has not been bootstrapped: {voters.Present} of the {voters.Needed} replicas that it needs have opened it. {Consequence}")
             : null;

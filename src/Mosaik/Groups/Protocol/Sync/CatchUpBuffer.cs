@@ -31,7 +31,7 @@ internal sealed class CatchUpBuffer(long maxBytes)
             Target = message.Previous;
             if (message.Entries.Size > maxBytes)
             {
-                SkipAlong(message);
+                SkipPast(message);
                 return;
             }
         }
@@ -44,7 +44,7 @@ internal sealed class CatchUpBuffer(long maxBytes)
     }
 
     // A message that exceeds the whole buffer is fetched like the entries before it.
-    private void SkipAlong(in AppendEntries message)
+    private void SkipPast(in AppendEntries message)
     {
         var last = message.Previous.Term;
         foreach (var entry in message.Entries)

@@ -35,7 +35,7 @@ internal interface ICatchUpHost : ISyncHost
     /// <paramref name="shared"/> is the last entry that both histories can have, or null if the leader has reported no divergence.
     /// </remarks>
     void Install(
-        BondView leader, LogCursor anchor, UniqueId? lineage, (LogIndex Index, ConfigEntry Entry)? voters,
+        BondView leader, LogCursor snapshotCursor, UniqueId? lineage, (LogIndex Index, ConfigEntry Entry)? voters,
         LogCursor? shared = null);
 
     /// <summary>

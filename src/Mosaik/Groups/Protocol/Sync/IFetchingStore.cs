@@ -16,7 +16,7 @@ internal interface IFetchingStore : IStateStore
 internal interface IStateFetch
 {
     /// <summary>Polls the transfer. When it is done, the pieces are the argument of <see cref="IStateStore.Load"/>.</summary>
-    FetchProgress Look(out IReadOnlyList<ReadOnlyMemory<byte>> pieces);
+    FetchProgress Poll(out IReadOnlyList<ReadOnlyMemory<byte>> pieces);
 }
 
 /// <summary>The status of an <see cref="IStateFetch"/>.</summary>

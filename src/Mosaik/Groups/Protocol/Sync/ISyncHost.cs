@@ -50,7 +50,7 @@ internal interface ISyncHost
     bool AgreesOnBootstrap(BondView sender, UniqueId? lineage);
 
     /// <summary>The match index of a member, or zero if this node is not the leader.</summary>
-    LogIndex AcknowledgedBy(BondView bond);
+    LogIndex MatchIndexOf(BondView bond);
 
     /// <summary>Proposes an internal command without waiting for it. Returns false if this node is not the leader.</summary>
     bool TryFeed(ReadOnlyMemory<byte> command);
@@ -58,11 +58,11 @@ internal interface ISyncHost
     /// <summary>
     /// Proposes commands ahead of the call that is being submitted. They are dropped if that call is lost, or if they are too large.
     /// </summary>
-    void Precede(ReadOnlySpan<ReadOnlyMemory<byte>> commands);
+    void ProposeBefore(ReadOnlySpan<ReadOnlyMemory<byte>> commands);
 
     /// <summary>On the leader, resends the entries after a cursor to one member. A long suffix is sent one page per request.</summary>
-    void Repeat(BondView to, LogCursor cursor);
+    void Resend(BondView to, LogCursor cursor);
 
     /// <summary>The last committed entry that installing a snapshot would keep, or null if no entry is known to be rolled back.</summary>
-    LogCursor? KeptBefore(LogCursor anchor, UniqueId? lineage, LogCursor? shared);
+    LogCursor? LastSurvivingEntry(LogCursor snapshotCursor, UniqueId? lineage, LogCursor? shared);
 }

@@ -27,7 +27,7 @@ internal enum SyncReception
     Handled,
 
     /// <summary>The message is a response, which belongs to the <see cref="CatchUp"/>.</summary>
-    NotMine,
+    ForCatchUp,
 
     /// <summary>The message is a protocol violation, which closes the bond.</summary>
     Malformed,

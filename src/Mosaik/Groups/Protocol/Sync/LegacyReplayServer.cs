@@ -12,8 +12,8 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// </remarks>
 internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> served)
 {
-    private const int PerEntry = 20;
-    private const long MostBytes = RaftWire.MaxPayload - RaftWire.Overhead;
+    private const int EntryOverhead = 20;
+    private const long MaxBytes = RaftWire.MaxPayload - RaftWire.Overhead;
     private static readonly TimeSpan OfferTimeout = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan Retry = TimeSpan.FromMilliseconds(100);
@@ -41,18 +41,18 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> served)
     {
         if (!_readers.TryGetValue(member.Peer, out var reader))
             _readers.Add(member.Peer, reader = new Reader());
-        reader.Asked = null;
-        reader.EndsAt = host.Now + host.Settings.ReplayFetchTimeout;
-        Offer(member.Peer, reader, EndOfAnswer(reader.Next));
+        reader.Requested = null;
+        reader.ExpiresAt = host.Now + host.Settings.ReplayFetchTimeout;
+        Offer(member.Peer, reader, EndOfResponse(reader.Next));
     }
 
-    public void Fetch(BondView member, LogRange asked)
+    public void Fetch(BondView member, LogRange requested)
     {
         if (!_readers.TryGetValue(member.Peer, out var reader))
             _readers.Add(member.Peer, reader = new Reader());
-        var most = asked.Start.Value + (ulong)host.Settings.ReplayBatchSize - 1;
-        reader.Asked = LogRange.Of(asked.Start.Value, Math.Min(asked.End.Value, most));
-        reader.EndsAt = host.Now + host.Settings.ReplayFetchTimeout;
+        var maxEnd = requested.Start.Value + (ulong)host.Settings.ReplayBatchSize - 1;
+        reader.Requested = LogRange.Of(requested.Start.Value, Math.Min(requested.End.Value, maxEnd));
+        reader.ExpiresAt = host.Now + host.Settings.ReplayFetchTimeout;
         reader.WakeAt = host.Now + Retry;
         TryServe(member.Peer, reader);
     }
@@ -66,7 +66,7 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> served)
             return;
         foreach ((var member, var reader) in _readers.ToArray())
         {
-            if (now >= reader.EndsAt)
+            if (now >= reader.ExpiresAt)
             {
                 // The peer's request has timed out by now. It asks again if it still lags.
                 _readers.Remove(member);
@@ -76,7 +76,7 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> served)
             if (now < reader.WakeAt)
                 continue;
             reader.WakeAt = now + Retry;
-            if (reader.Asked is not null)
+            if (reader.Requested is not null)
                 TryServe(member, reader);
             else if (LastOffered > reader.Offered)
                 Offer(member, reader, LastOffered);
@@ -87,44 +87,44 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> served)
 
     private void TryServe(PeerId member, Reader reader)
     {
-        var has = served();
-        if (reader.Asked is not { } asked || asked.Start <= has.Start || asked.End > has.End)
+        var available = served();
+        if (reader.Requested is not { } requested || requested.Start <= available.Start || requested.End > available.End)
             return;
         var entries = new List<LogEntry>();
         long bytes = 0;
-        for (var index = asked.Start.Value; index <= asked.End.Value && host.Log.TryGet(new LogIndex(index), out var entry); index++)
+        for (var index = requested.Start.Value; index <= requested.End.Value && host.Log.TryGet(new LogIndex(index), out var entry); index++)
         {
             // The frame size is a hard limit.
-            bytes += entry.Bytes.Length + PerEntry;
-            if (entries.Count > 0 && bytes > MostBytes)
+            bytes += entry.Bytes.Length + EntryOverhead;
+            if (entries.Count > 0 && bytes > MaxBytes)
                 break;
             entries.Add(entry);
         }
 
-        reader.Asked = null;
-        reader.HasAsked = true;
-        reader.Next = asked.Start.Value + (ulong)entries.Count;
-        host.Send(member, ReplayMessage.FetchResponseFrame(LogRange.Of(asked.Start.Value, reader.Next - 1), entries, host.LineageToSend));
+        reader.Requested = null;
+        reader.HasRequested = true;
+        reader.Next = requested.Start.Value + (ulong)entries.Count;
+        host.Send(member, ReplayMessage.FetchResponseFrame(LogRange.Of(requested.Start.Value, reader.Next - 1), entries, host.LineageToSend));
         if (LastOffered >= reader.Next)
-            Offer(member, reader, EndOfAnswer(reader.Next));
+            Offer(member, reader, EndOfResponse(reader.Next));
     }
 
     private void Offer(PeerId member, Reader reader, ulong end)
     {
         reader.Offered = end;
-        reader.WakeAt = host.Now + (reader.HasAsked ? ResponseTimeout : OfferTimeout);
+        reader.WakeAt = host.Now + (reader.HasRequested ? ResponseTimeout : OfferTimeout);
         host.Send(member, ReplayMessage.AvailabilityResponseFrame(LogRange.Of(served().Start.Value, end), host.LineageToSend));
     }
 
     // The last entry that fits into a response that starts at the given index.
-    private ulong EndOfAnswer(ulong first)
+    private ulong EndOfResponse(ulong first)
     {
         var last = LastOffered;
         long bytes = 0;
         for (var index = first; index <= last && host.Log.TryGet(new LogIndex(index), out var entry); index++)
         {
-            bytes += entry.Bytes.Length + PerEntry;
-            if (index > first && bytes > host.Settings.ReplayAnswerBytes)
+            bytes += entry.Bytes.Length + EntryOverhead;
+            if (index > first && bytes > host.Settings.ReplayResponseBytes)
                 return index - 1;
         }
 
@@ -140,15 +140,15 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> served)
         public ulong Offered { get; set; }
 
         /// <summary>The request that is held.</summary>
-        public LogRange? Asked { get; set; }
+        public LogRange? Requested { get; set; }
 
         /// <summary>Whether the peer has ever requested entries.</summary>
-        public bool HasAsked { get; set; }
+        public bool HasRequested { get; set; }
 
         /// <summary>When the next attempt is due.</summary>
         public TimeSpan WakeAt { get; set; }
 
         /// <summary>When this record expires.</summary>
-        public TimeSpan EndsAt { get; set; }
+        public TimeSpan ExpiresAt { get; set; }
     }
 }

@@ -12,18 +12,18 @@ internal sealed partial class LogReplayCatchUp
         if (_probe > 0)
         {
             if (_ranges.Count == 0 && MayAskLeader)
-                Ask(Leader.Peer, _probe, _probe + 1);
+                SendRequest(Leader.Peer, _probe, _probe + 1);
             return;
         }
 
         while (_ranges.Count < MaxRanges && _ranges.TryFindGap(out var start, out var end))
         {
-            end = Math.Min(end, start + (ulong)Host.Settings.ReplayBatchSize - (start - FirstAsked(start)));
+            end = Math.Min(end, start + (ulong)Host.Settings.ReplayBatchSize - (start - FirstRequested(start)));
             if (ChooseSource(start, ref end) is not { } source)
                 return;
             if (IsLegacy(source))
                 end = Math.Min(end, start + (ulong)Host.LegacyBatchLimit.Count);
-            Ask(source, start, end);
+            SendRequest(source, start, end);
         }
     }
 
@@ -31,7 +31,7 @@ internal sealed partial class LogReplayCatchUp
     /// The first index to request. It overlaps the previous entry, unless that entry does not exist, was already compared, or does not fit
     /// into the batch.
     /// </summary>
-    private ulong FirstAsked(ulong start) =>
+    private ulong FirstRequested(ulong start) =>
         _probe == 0 && start > 1 && start != _comparedAt && Host.Settings.ReplayBatchSize > 1 ? start - 1 : start;
 
     private bool MayAskLeader => Host.Now >= _leaderBackoffUntil && _ranges.OpenOf(Leader.Peer) < LeaderRequests;
@@ -43,7 +43,7 @@ internal sealed partial class LogReplayCatchUp
     private PeerId? ChooseSource(ulong start, ref ulong end)
     {
         var isAnyBusy = false;
-        if (!_leaderOnly && start > _compareEnd && FirstAsked(start) < start)
+        if (!_leaderOnly && start > _compareEnd && FirstRequested(start) < start)
         {
             foreach (var (peer, offer) in _offers)
             {
@@ -66,12 +66,12 @@ internal sealed partial class LogReplayCatchUp
 
     private bool IsLegacy(PeerId peer) => Host.Bonds.Find(peer) is { IsExtended: false };
 
-    private void Ask(PeerId source, ulong start, ulong end)
+    private void SendRequest(PeerId source, ulong start, ulong end)
     {
-        _ranges.Ask(source, start, end, Host.Now);
-        var asked = LogRange.Of(FirstAsked(start), end - 1);
+        _ranges.AddRequest(source, start, end, Host.Now);
+        var asked = LogRange.Of(FirstRequested(start), end - 1);
         if (IsLegacy(source))
-            Host.LegacyBatchLimit.Asked(source, asked.Count);
+            Host.LegacyBatchLimit.OnRequest(source, asked.Count);
         Host.Send(source, ReplayMessage.FetchRequestFrame(asked));
     }
 

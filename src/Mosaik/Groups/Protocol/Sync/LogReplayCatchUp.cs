@@ -62,7 +62,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
 
     public override void BondDown(BondView bond)
     {
-        _ranges.Forget(bond.Peer);
+        _ranges.RemoveSource(bond.Peer);
         _offers.Remove(bond.Peer);
         _distrusted.Remove(bond.Peer);
         Request();
@@ -107,7 +107,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
     private void Restart()
     {
         var last = Host.Log.Last.Index;
-        _byBytes = IsInDoubt;
+        _byBytes = NeedsByteComparison;
         _compareEnd = last.Value;
         var lowest = Math.Min(Math.Min(Host.Committed.Index.Value, Target), last.Value);
         _comparedAt = 0;
@@ -116,7 +116,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
     }
 
     // Log matching does not hold in term 1, which every bootstrap uses, or in a group with legacy peers.
-    private bool IsInDoubt => !Host.Settings.IsMajority && !Host.Log.Last.Index.IsZero
+    private bool NeedsByteComparison => !Host.Settings.IsMajority && !Host.Log.Last.Index.IsZero
         && (Host.IsMixed || Host.Log.TermAt(LogIndex.One) == Term.One) && !Host.AgreesOnBootstrap(Leader, LeaderLineage);
 
     private bool MatchesLocal(ulong index, LogEntry entry)
@@ -132,7 +132,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
     {
         while (!IsDone && _ranges.TryTake(out var range))
         {
-            if (!Take(range, out var isValid))
+            if (!ApplyRange(range, out var isValid))
                 return isValid;
         }
 
@@ -140,7 +140,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
     }
 
     /// <summary>Compares or appends the entries of one range. Returns false if processing must stop.</summary>
-    private bool Take(RequestedRange<EntryBlock> range, out bool isValid)
+    private bool ApplyRange(RequestedRange<EntryBlock> range, out bool isValid)
     {
         isValid = true;
         var index = range.End - (ulong)range.Content.Count;
@@ -228,7 +228,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
         var common = _byBytes ? LastOfLeader() : 0;
         if (_byBytes && Host.Log.Last.Index.Value > common && !TruncateFrom(common + 1))
             return true;
-        if (IsInDoubt)
+        if (NeedsByteComparison)
             Host.AdoptBootstrap(Leader, LeaderLineage);
         return TryComplete(Buffered.Target.Index, Buffered.Messages);
     }

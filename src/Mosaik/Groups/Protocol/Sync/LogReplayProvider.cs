@@ -53,7 +53,7 @@ internal sealed class LogReplayProvider : SyncProvider
                 Serve(sender, request.Range);
                 return SyncReception.Handled;
             default:
-                return SyncReception.NotMine;
+                return SyncReception.ForCatchUp;
         }
     }
 
@@ -71,7 +71,7 @@ internal sealed class LogReplayProvider : SyncProvider
         long bytes = 0;
         while (index <= end && entries.Count < _host.Settings.ReplayBatchSize
             && _host.Log.TryGet(new LogIndex(index), out var entry)
-            && (entries.Count == 0 || bytes + entry.Bytes.Length <= _host.Settings.ReplayAnswerBytes))
+            && (entries.Count == 0 || bytes + entry.Bytes.Length <= _host.Settings.ReplayResponseBytes))
         {
             entries.Add(entry);
             bytes += entry.Bytes.Length;

@@ -103,7 +103,7 @@ internal abstract record ReplayMessage
 
     private static bool TryReadRange(scoped ref PostcardReader reader, out LogRange range) =>
         LogRange.TryRead(ref reader, out range)
-        && ((RaftWire.IsSane(range.Start) && RaftWire.IsSane(range.End)) || reader.Fail(PostcardError.TooLarge));
+        && ((RaftWire.IsInRange(range.Start) && RaftWire.IsInRange(range.End)) || reader.Fail(PostcardError.TooLarge));
 
     /// <summary>Asks which entries a member can serve.</summary>
     internal sealed record AvailabilityRequest : ReplayMessage;

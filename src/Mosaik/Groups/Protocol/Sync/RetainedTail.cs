@@ -64,7 +64,7 @@ internal sealed class RetainedTail(ISyncHost host, int maxEntries, long maxBytes
     /// <param name="member">The member.</param>
     /// <param name="last">The last entry that it has.</param>
     /// <param name="snapshotBytes">The bytes of a snapshot that it has received; null if it is not catching up.</param>
-    public bool OnAnswer(PeerId member, LogIndex last, ulong? snapshotBytes)
+    public bool OnResponse(PeerId member, LogIndex last, ulong? snapshotBytes)
     {
         if (!_holds.TryGetValue(member, out var hold))
         {

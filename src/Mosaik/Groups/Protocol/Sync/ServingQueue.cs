@@ -10,16 +10,16 @@ internal sealed class ServingQueue<T>(ISyncHost host)
     private const int MaxQueued = 64;
 
     private readonly List<(BondView Requester, T Request)> _waiting = [];
-    private bool _isTurnTaken;
+    private bool _hasServedInStep;
 
     public TimeSpan NextDeadline => _waiting.Count > 0 ? host.Now : TimeSpan.MaxValue;
 
     /// <summary>Returns true if a request can be served immediately, and queues it otherwise.</summary>
     public bool TryBegin(BondView requester, T request)
     {
-        if (!_isTurnTaken)
+        if (!_hasServedInStep)
         {
-            _isTurnTaken = true;
+            _hasServedInStep = true;
             return true;
         }
 
@@ -31,11 +31,11 @@ internal sealed class ServingQueue<T>(ISyncHost host)
     /// <summary>Starts a step, and returns the request to serve in it.</summary>
     public bool TryNext([MaybeNullWhen(false)] out BondView requester, [MaybeNullWhen(false)] out T request)
     {
-        _isTurnTaken = _waiting.Count > 0;
-        (requester, request) = _isTurnTaken ? _waiting[0] : default;
-        if (_isTurnTaken)
+        _hasServedInStep = _waiting.Count > 0;
+        (requester, request) = _hasServedInStep ? _waiting[0] : default;
+        if (_hasServedInStep)
             _waiting.RemoveAt(0);
-        return _isTurnTaken;
+        return _hasServedInStep;
     }
 
     public void Forget(BondView requester) => _waiting.RemoveAll(w => w.Requester == requester);

@@ -80,7 +80,7 @@ internal sealed class StateCatchUp : CatchUp
 
     public override bool Receive(BondView sender, ReadOnlyMemory<byte> message)
     {
-        if (!StateMessage.IsOne(message.Span))
+        if (!StateMessage.IsSnapshotMessage(message.Span))
             return ReplayMessage.Read(message, sender.IsExtended) is ReplayMessage.FetchResponse fetched && OnFetched(sender, fetched) && !_isMalformed;
         switch (StateMessage.Read(message, Host.Settings.Voters))
         {
@@ -89,7 +89,7 @@ internal sealed class StateCatchUp : CatchUp
                 break;
             case StateMessage.Offer offer when IsOfTransfer(sender, offer.Id) && _phase == Phase.Asking:
                 // With Safety.Majority, the commit index must never decrease.
-                if (Host.Settings.IsMajority && offer.Anchor.Index < Host.Committed.Index)
+                if (Host.Settings.IsMajority && offer.Cursor.Index < Host.Committed.Index)
                 {
                     _refused.Add(_source);
                     Compare();
@@ -97,7 +97,7 @@ internal sealed class StateCatchUp : CatchUp
                 }
 
                 _offer = offer;
-                Ask(Phase.Confirming, Leader.Peer, new StateMessage.Compare(offer.Anchor, offer.Lineage));
+                SendRequest(Phase.Confirming, Leader.Peer, new StateMessage.Compare(offer.Cursor, offer.Lineage));
                 break;
             case StateMessage.Piece piece when IsOfTransfer(sender, piece.Id) && _phase == Phase.Receiving:
                 OnPiece(piece);
@@ -119,25 +119,25 @@ internal sealed class StateCatchUp : CatchUp
     private void Compare()
     {
         _pieces.Clear();
-        Ask(Phase.Comparing, Leader.Peer, new StateMessage.Compare(Host.Committed, Host.LineageToSend));
+        SendRequest(Phase.Comparing, Leader.Peer, new StateMessage.Compare(Host.Committed, Host.LineageToSend));
     }
 
-    private void OnCompared(StateMessage.Compared answer)
+    private void OnCompared(StateMessage.Compared response)
     {
-        if (_phase == Phase.Comparing && answer.Cursor == Host.Committed)
+        if (_phase == Phase.Comparing && response.Cursor == Host.Committed)
         {
-            if (answer.IsSame)
+            if (response.IsSame)
                 Fetch(Host.Committed.Index.Value + 1);
             else
                 RequestSnapshot();
         }
-        else if (_phase == Phase.Comparing && answer.IsSame)
+        else if (_phase == Phase.Comparing && response.IsSame)
         {
-            _shared = answer.Cursor;
+            _shared = response.Cursor;
         }
-        else if (_phase == Phase.Confirming && answer.Cursor == _offer?.Anchor)
+        else if (_phase == Phase.Confirming && response.Cursor == _offer?.Cursor)
         {
-            if (!answer.IsSame)
+            if (!response.IsSame)
             {
                 _refused.Add(_source);
                 RequestSnapshot();
@@ -169,7 +169,7 @@ internal sealed class StateCatchUp : CatchUp
 
         _source = source ?? Leader.Peer;
         _transfer = Host.Random.NextUInt64();
-        Ask(Phase.Asking, _source, new StateMessage.Request(_transfer));
+        SendRequest(Phase.Asking, _source, new StateMessage.Request(_transfer));
     }
 
     private void OnPiece(StateMessage.Piece piece)
@@ -193,7 +193,7 @@ internal sealed class StateCatchUp : CatchUp
     /// <summary>Polls the state machine's own transfer. Returns false if it has failed.</summary>
     private bool TryAwait(TimeSpan now)
     {
-        var progress = _fetch!.Look(out var pieces); // the phase follows a fetch
+        var progress = _fetch!.Poll(out var pieces); // the phase follows a fetch
         if (progress == FetchProgress.Done)
             Load(new(pieces));
         else
@@ -211,18 +211,18 @@ internal sealed class StateCatchUp : CatchUp
 
         // The leader may have compacted the divergence point, and its response is only an upper bound. Term histories are exact.
         var shared = (_terms.Last == Host.Committed ? offer.Terms?.LastShared(_terms) : null) ?? offer.Terms?.LastUpTo(Host.Committed.Term) ?? _shared;
-        _terms.ResetTo(offer.Terms ?? TermHistory.Since(offer.Anchor));
-        Host.Install(Leader, offer.Anchor, offer.Lineage, offer.VoterSet, shared);
+        _terms.ResetTo(offer.Terms ?? TermHistory.Since(offer.Cursor));
+        Host.Install(Leader, offer.Cursor, offer.Lineage, offer.VoterSet, shared);
         _shared = null;
-        Fetch(offer.Anchor.Index.Value + 1);
+        Fetch(offer.Cursor.Index.Value + 1);
     }
 
     /// <summary>Grows the window of requests, so that small pieces do not take one round trip each.</summary>
     private void AskForPieces()
     {
         (_phase, _deadline) = (Phase.Receiving, Host.Now + ResponseTimeout);
-        var most = Math.Clamp(MaxBytesInFlight / Math.Max(_largest, 1), MinInFlight, MaxInFlight);
-        for (var i = 0; i < MinInFlight && _inFlight < most; i++, _inFlight++)
+        var window = Math.Clamp(MaxBytesInFlight / Math.Max(_largest, 1), MinInFlight, MaxInFlight);
+        for (var i = 0; i < MinInFlight && _inFlight < window; i++, _inFlight++)
             Host.Send(_source, new StateMessage.Next(_transfer).ToFrame());
     }
 
@@ -242,13 +242,13 @@ internal sealed class StateCatchUp : CatchUp
     }
 
     /// <summary>Appends fetched entries. Returns false if one of them is invalid.</summary>
-    private bool OnFetched(BondView sender, ReplayMessage.FetchResponse answer)
+    private bool OnFetched(BondView sender, ReplayMessage.FetchResponse response)
     {
-        if (!Host.IsWellFormed(answer.Entries))
+        if (!Host.IsWellFormed(response.Entries))
             return false;
         if (IsDone || _phase != Phase.Fetching || sender.Peer != Leader.Peer)
             return true;
-        if (answer.Entries.Count == 0 || answer.Range.Start.Value != _next || answer.Range.Count != (ulong)answer.Entries.Count)
+        if (response.Entries.Count == 0 || response.Range.Start.Value != _next || response.Range.Count != (ulong)response.Entries.Count)
         {
             // The entries were compacted in the meantime, or the leader has stepped down.
             (_phase, _deadline) = (Phase.BackingOff, Host.Now + Backoff);
@@ -256,16 +256,16 @@ internal sealed class StateCatchUp : CatchUp
         }
 
         var index = _next;
-        foreach (var entry in answer.Entries)
+        foreach (var entry in response.Entries)
         {
-            if (!Host.IsSameEntry(new LogCursor(entry.Term, new LogIndex(index)), Leader, answer.Lineage))
+            if (!Host.IsSameEntry(new LogCursor(entry.Term, new LogIndex(index)), Leader, response.Lineage))
             {
                 if (index <= Host.Log.Last.Index.Value && !TryTruncate(index))
                     return true;
                 if (!Host.TryAppend(entry))
                     return false;
                 if (index == 1 && entry.Term == Term.One && !Host.Settings.IsMajority)
-                    Host.AdoptBootstrap(Leader, answer.Lineage);
+                    Host.AdoptBootstrap(Leader, response.Lineage);
             }
 
             index++;
@@ -289,9 +289,9 @@ internal sealed class StateCatchUp : CatchUp
         _isMalformed = !TryComplete(verified, Buffered.Messages);
     }
 
-    private void Ask(Phase phase, PeerId peer, StateMessage question)
+    private void SendRequest(Phase phase, PeerId peer, StateMessage request)
     {
         (_phase, _deadline) = (phase, Host.Now + ResponseTimeout);
-        Host.Send(peer, question.ToFrame());
+        Host.Send(peer, request.ToFrame());
     }
 }

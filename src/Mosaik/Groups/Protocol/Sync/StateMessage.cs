@@ -27,7 +27,7 @@ internal abstract record StateMessage
     }
 
     /// <summary>Whether a StateSync message, without the bond tag, belongs to snapshot transfer instead of log replay.</summary>
-    public static bool IsOne(ReadOnlySpan<byte> message) =>
+    public static bool IsSnapshotMessage(ReadOnlySpan<byte> message) =>
         message.Length > 1 && message[1] is >= (byte)Kind.Compare and <= (byte)Kind.Unavailable;
 
     /// <summary>Returns null for a malformed message. A piece is a slice of the message.</summary>
@@ -50,7 +50,7 @@ internal abstract record StateMessage
         if (value is Offer plain && TermHistory.FindIn(reader) is { IsEmpty: false } found)
         {
             var field = new PostcardReader(found);
-            value = TermHistory.Read(ref field) is { } terms && terms.Last == plain.Anchor ? plain with { Terms = terms } : null;
+            value = TermHistory.Read(ref field) is { } terms && terms.Last == plain.Cursor ? plain with { Terms = terms } : null;
         }
 
         if (value is null || !reader.IsValid() || !MessageTail.TryRead(ref reader, isExtended: true, out var tail))
@@ -86,7 +86,7 @@ internal abstract record StateMessage
                 break;
             case Offer offer:
                 WriteId(ref writer, Kind.Offer, offer.Id);
-                offer.Anchor.Write(ref writer);
+                offer.Cursor.Write(ref writer);
                 writer.WriteOption(config is not null);
                 if (offer.VoterSet is { } last)
                 {
@@ -131,12 +131,12 @@ internal abstract record StateMessage
     private static Offer? ReadOffer(scoped ref PostcardReader reader, int voters)
     {
         var offer = new Offer(reader.ReadUInt64(), reader.ReadCursor(), null, null);
-        if (offer.Anchor.Index.IsZero || reader.ReadBool() != (voters > 0))
+        if (offer.Cursor.Index.IsZero || reader.ReadBool() != (voters > 0))
             return null;
         if (voters == 0)
             return offer;
         var index = reader.ReadIndex();
-        return index <= offer.Anchor.Index && ConfigEntry.TryRead(reader.ReadBytes(), voters, out var entry) && entry is not null
+        return index <= offer.Cursor.Index && ConfigEntry.TryRead(reader.ReadBytes(), voters, out var entry) && entry is not null
             ? offer with { VoterSet = (index, entry) }
             : null;
     }
@@ -152,7 +152,7 @@ internal abstract record StateMessage
 
     /// <summary>Offers a snapshot that ends at a log position, with its voter configuration if the group has one.</summary>
     internal sealed record Offer(
-        ulong Id, LogCursor Anchor, (LogIndex Index, ConfigEntry Entry)? VoterSet, UniqueId? Lineage) : StateMessage
+        ulong Id, LogCursor Cursor, (LogIndex Index, ConfigEntry Entry)? VoterSet, UniqueId? Lineage) : StateMessage
     {
         /// <summary>With Safety.Available, the terms of the snapshot's history.</summary>
         public TermHistory? Terms { get; init; }

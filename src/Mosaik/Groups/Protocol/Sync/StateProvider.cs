@@ -11,7 +11,7 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
 
     private readonly LogReplayProvider _entries = new(host);
     private readonly SortedDictionary<PeerId, Transfer> _transfers = [];
-    private readonly ServingQueue<ulong> _asked = new(host);
+    private readonly ServingQueue<ulong> _requests = new(host);
 
     public override TermHistory? Terms => terms;
 
@@ -21,7 +21,7 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
     {
         get
         {
-            var next = _asked.NextDeadline;
+            var next = _requests.NextDeadline;
             foreach (var transfer in _transfers.Values)
                 next = transfer.Until < next ? transfer.Until : next;
             return next;
@@ -30,7 +30,7 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
 
     public override SyncReception Receive(BondView sender, ReadOnlyMemory<byte> message)
     {
-        if (!StateMessage.IsOne(message.Span))
+        if (!StateMessage.IsSnapshotMessage(message.Span))
             return _entries.Receive(sender, message);
         switch (StateMessage.Read(message, host.Settings.Voters))
         {
@@ -44,11 +44,11 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
                 Begin(sender, request.Id);
                 return SyncReception.Handled;
             case StateMessage.Next next:
-                if (_asked.TryBegin(sender, next.Id))
+                if (_requests.TryBegin(sender, next.Id))
                     Continue(sender, next.Id);
                 return SyncReception.Handled;
             default:
-                return SyncReception.NotMine;
+                return SyncReception.ForCatchUp;
         }
     }
 
@@ -62,12 +62,12 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
     public override void BondDown(BondView bond)
     {
         End(bond.Peer);
-        _asked.Forget(bond);
+        _requests.Forget(bond);
     }
 
     public override void Advance(TimeSpan now)
     {
-        if (_asked.TryNext(out var requester, out var id))
+        if (_requests.TryNext(out var requester, out var id))
             Continue(requester, id);
         foreach (var peer in _transfers.Where(t => t.Value.Until <= now).Select(static t => t.Key).ToArray())
             End(peer);

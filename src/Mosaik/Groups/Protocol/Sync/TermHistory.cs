@@ -35,7 +35,7 @@ internal sealed class TermHistory
         var ends = new List<LogCursor>(count);
         for (; count > 0; count--)
         {
-            if (!LogCursor.TryRead(ref reader, out var end) || !RaftWire.IsSane(end)
+            if (!LogCursor.TryRead(ref reader, out var end) || !RaftWire.IsInRange(end)
                 || (ends.Count > 0 && (end.Term <= ends[^1].Term || end.Index <= ends[^1].Index)))
                 return null;
             ends.Add(end);

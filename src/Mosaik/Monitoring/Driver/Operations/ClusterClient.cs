@@ -22,7 +22,7 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
     public async Task<List<MemberReport>> SurveyAsync(EndpointAddress peer, CancellationToken cancellationToken)
     {
         List<MemberReport> reports = [];
-        await AskAsync(peer, ClusterOperation.Survey, null, [], Accept, cancellationToken).ConfigureAwait(false);
+        await SendAsync(peer, ClusterOperation.Survey, null, [], Accept, cancellationToken).ConfigureAwait(false);
         return reports;
 
         bool Accept(ClusterReply reply)
@@ -36,7 +36,7 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
 
     /// <summary>Makes a survivor the only voter.</summary>
     public Task<string?> RecoverAsync(MemberReport survivor, CancellationToken cancellationToken) =>
-        AskAsync(survivor.Node, ClusterOperation.Recover, survivor, [], static _ => false, cancellationToken);
+        SendAsync(survivor.Node, ClusterOperation.Recover, survivor, [], static _ => false, cancellationToken);
 
     /// <summary>Discards all other sides of a conflict. One member that accepts is enough, because members pass the decision on.</summary>
     public async Task<string?> KeepAsync(ConflictPlan conflict, ConflictSide kept, CancellationToken cancellationToken)
@@ -44,7 +44,7 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
         var refusal = "no member of that history is running";
         foreach (var member in kept.Members)
         {
-            var answer = await AskAsync(member.Node, ClusterOperation.Keep, member, conflict.RivalsOf(kept), static _ => false, cancellationToken).ConfigureAwait(false);
+            var answer = await SendAsync(member.Node, ClusterOperation.Keep, member, conflict.RivalsOf(kept), static _ => false, cancellationToken).ConfigureAwait(false);
             refusal = refusal is null ? null : answer;
         }
 
@@ -55,7 +55,7 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
     public async Task<(ClusterReply.Content? Content, List<ExportedItem> Items, string? Refusal)> ExportAsync(MemberReport member, CancellationToken cancellationToken)
     {
         var (content, items) = (default(ClusterReply.Content), new List<ExportedItem>());
-        var refusal = await AskAsync(member.Node, ClusterOperation.Export, member, [], Accept, cancellationToken).ConfigureAwait(false);
+        var refusal = await SendAsync(member.Node, ClusterOperation.Export, member, [], Accept, cancellationToken).ConfigureAwait(false);
         return (refusal is null ? content : null, items, refusal);
 
         bool Accept(ClusterReply reply)
@@ -69,7 +69,7 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
         }
     }
 
-    private async Task<string?> AskAsync(
+    private async Task<string?> SendAsync(
         EndpointAddress peer, ClusterOperation operation, MemberReport? member, UniqueId[] rivals, Func<ClusterReply, bool> accept, CancellationToken cancellationToken)
     {
         var link = await Deadline.RunAsync(
@@ -81,7 +81,7 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
         await link.SendRawAsync(request.Encode(), cancellationToken).ConfigureAwait(false);
         while (true)
         {
-            using var deadline = new Deadline(node.Links.TimeProvider, ClusterHandler.Patience, "The request", peer.Id, null, cancellationToken);
+            using var deadline = new Deadline(node.Links.TimeProvider, ClusterHandler.ReplyTimeout, "The request", peer.Id, null, cancellationToken);
             var reply = ClusterReply.Decode((await link.ReceiveAsync(deadline).ConfigureAwait(false)).Span);
             if (reply is ClusterReply.End end)
             {

@@ -20,7 +20,7 @@ namespace Mosaik.Monitoring.Driver.Operations;
 internal sealed partial class ClusterHandler(NetworkGroups groups, NetworkCollections collections) : IProtocolHandler
 {
     /// <summary>The timeout for each message of a response.</summary>
-    public static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
+    public static readonly TimeSpan ReplyTimeout = TimeSpan.FromMinutes(1);
 
     private const int BatchBytes = 256 * 1024;
 
@@ -39,15 +39,15 @@ internal sealed partial class ClusterHandler(NetworkGroups groups, NetworkCollec
             return;
         }
 
-        var (replies, refusal) = await AnswerAsync(link, request).ConfigureAwait(false);
+        var (replies, refusal) = await HandleAsync(link, request).ConfigureAwait(false);
         foreach (var reply in replies.Append(new ClusterReply.End(refusal)))
         {
-            using var deadline = new Deadline(groups.Context.TimeProvider, Patience, "Answering an operator", link.RemoteId, null, termination);
+            using var deadline = new Deadline(groups.Context.TimeProvider, ReplyTimeout, "Answering an operator", link.RemoteId, null, termination);
             await link.SendRawAsync(reply.Encode(), deadline).ConfigureAwait(false);
         }
 
         // The client closes the link, because closing it here could discard replies that the client has not read yet.
-        await Deadline.RunAsync(groups.Context.TimeProvider, Patience, "Answering an operator", link.RemoteId, WaitAsync, termination).ConfigureAwait(false);
+        await Deadline.RunAsync(groups.Context.TimeProvider, ReplyTimeout, "Answering an operator", link.RemoteId, WaitAsync, termination).ConfigureAwait(false);
 
         async ValueTask<bool> WaitAsync(CancellationToken token)
         {
@@ -56,7 +56,7 @@ internal sealed partial class ClusterHandler(NetworkGroups groups, NetworkCollec
         }
     }
 
-    private static string? WhyNot(Link link, ClusterRequest request, GroupDriver group)
+    private static string? RejectionOf(Link link, ClusterRequest request, GroupDriver group)
     {
         if (group.Options.Tickets.Count > 0)
             return "the group admits only nodes with a ticket";
@@ -91,17 +91,17 @@ internal sealed partial class ClusterHandler(NetworkGroups groups, NetworkCollec
     [LoggerMessage(4370, LogLevel.Information, "Group {Group:N}: {Peer:N} has requested the operation {Operation}.")]
     private static partial void Requested(ILogger logger, GroupId group, PeerId peer, ClusterOperation operation);
 
-    private async Task<(IEnumerable<ClusterReply> Replies, string? Refusal)> AnswerAsync(Link link, ClusterRequest request)
+    private async Task<(IEnumerable<ClusterReply> Replies, string? Refusal)> HandleAsync(Link link, ClusterRequest request)
     {
         if (request.Operation == ClusterOperation.Survey)
         {
-            return (groups.Drivers.Where(static one => one.Context.CountsVoters).OrderBy(static one => one.GroupId)
+            return (groups.Drivers.Where(static one => one.Context.RequiresQuorum).OrderBy(static one => one.GroupId)
                 .Select(one => new ClusterReply.Member(MemberReports.Of(one, collections))), null);
         }
 
-        if (groups.Find(request.Group) is not { Context.CountsVoters: true } group)
+        if (groups.Find(request.Group) is not { Context.RequiresQuorum: true } group)
             return ([], "the group is not open on this node");
-        if (WhyNot(link, request, group) is { } refusal)
+        if (RejectionOf(link, request, group) is { } refusal)
             return ([], refusal);
         Requested(groups.Context.Logger, group.GroupId, link.RemoteId, request.Operation);
         return request.Operation switch

@@ -13,16 +13,16 @@ internal static class MemberReports
     public static MemberReport Of(GroupDriver group, NetworkCollections collections)
     {
         var (context, status) = (group.Context, group.Status.Current.Core);
-        var facts = If(status.Voters.Count > 0, MemberFacts.HasData)
-            | If(status.Leader is not null, MemberFacts.HasLeader)
-            | If(status.CanVote, MemberFacts.CanVote)
-            | If(group.Disk is not null, MemberFacts.IsStored)
-            | If(status.Conflict is { IsFenced: true }, MemberFacts.IsFenced)
-            | If(status.Suspension is not null || status.State != RaftState.Running, MemberFacts.IsSuspended)
-            | If(group.Options.Tickets.Count > 0, MemberFacts.NeedsTicket);
-        return new MemberReport(context.LocalId, group.GroupId, facts)
+        var flags = If(status.Voters.Count > 0, MemberReportFlags.HasData)
+            | If(status.Leader is not null, MemberReportFlags.HasLeader)
+            | If(status.CanVote, MemberReportFlags.CanVote)
+            | If(group.Disk is not null, MemberReportFlags.IsStored)
+            | If(status.Conflict is { IsFenced: true }, MemberReportFlags.IsFenced)
+            | If(status.Suspension is not null || status.State != RaftState.Running, MemberReportFlags.IsSuspended)
+            | If(group.Options.Tickets.Count > 0, MemberReportFlags.NeedsTicket);
+        return new MemberReport(context.LocalId, group.GroupId, flags)
         {
-            Name = group.Account.Name ?? "",
+            Name = group.Statistics.Name ?? "",
             Store = collections.Describe(group.GroupId)?.Store ?? (group.Options.Collection?.Name is { } name ? StoreId.From(name) : default),
             KeyCheck = context.Key.IsSecret ? MemberReport.CheckOf(context.Key) : default(UniqueId?),
             History = status.History,
@@ -37,5 +37,5 @@ internal static class MemberReports
         bool IsUnreached(GroupMember voter) => voter.PeerId != context.LocalId && !group.Bonds.Contains(voter.PeerId);
     }
 
-    private static MemberFacts If(bool condition, MemberFacts fact) => condition ? fact : MemberFacts.None;
+    private static MemberReportFlags If(bool condition, MemberReportFlags flag) => condition ? flag : MemberReportFlags.None;
 }

@@ -16,7 +16,7 @@ internal static class AbsentVotersCodec
         if (voters.Count == 0)
             return;
         writer.WriteByte(Mark);
-        foreach (var (group, voter) in Counted(ref writer, voters, DetailsCodec.MaxListed))
+        foreach (var (group, voter) in BeginList(ref writer, voters, DetailsCodec.MaxListed))
         {
             writer.WriteRaw(group.AsSpan());
             writer.WriteRaw(voter.Member.PeerId.AsSpan());

@@ -17,7 +17,7 @@ internal static class ConfigurationCodec
     {
         WriteText(ref writer, configuration.Zone);
         writer.WriteUInt32((uint)configuration.Seeds);
-        foreach (var fault in Counted(ref writer, configuration.Faults, MaxListed))
+        foreach (var fault in BeginList(ref writer, configuration.Faults, MaxListed))
         {
             writer.WriteUInt32((uint)fault.Kind);
             WriteText(ref writer, fault.Target, MaxTarget);
@@ -27,14 +27,14 @@ internal static class ConfigurationCodec
             WriteTime(ref writer, fault.LastAt);
         }
 
-        foreach (var group in Counted(ref writer, configuration.Groups, FiguresCodec.MaxListed))
+        foreach (var group in BeginList(ref writer, configuration.Groups, StatusCodec.MaxListed))
         {
             writer.WriteUInt32((uint)group.ConfiguredVoters);
             writer.WriteUInt32((uint)group.TargetVoters);
             writer.WriteUInt32(group.MayBootstrap ? 1u : 0);
         }
 
-        foreach (var group in Counted(ref writer, configuration.Suspended, MaxListed))
+        foreach (var group in BeginList(ref writer, configuration.Suspended, MaxListed))
         {
             writer.WriteRaw(group.Id.AsSpan());
             writer.WriteUInt32((uint)group.Cause);
@@ -58,7 +58,7 @@ internal static class ConfigurationCodec
             LastAt = r.ReadTime(),
         }),
         Groups = reader.ReadList(
-            FiguresCodec.MaxListed, static (ref r) => new GroupConfiguration(r.ReadSmallNumber(), r.ReadSmallNumber(), r.ReadNumber() % 2 == 1)),
+            StatusCodec.MaxListed, static (ref r) => new GroupConfiguration(r.ReadSmallNumber(), r.ReadSmallNumber(), r.ReadNumber() % 2 == 1)),
         Suspended = reader.ReadList(MaxListed, ReadSuspended),
     };
 

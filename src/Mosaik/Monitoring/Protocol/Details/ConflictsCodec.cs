@@ -14,7 +14,7 @@ internal static class ConflictsCodec
         if (conflicts.Count == 0)
             return;
         writer.WriteByte(Mark);
-        foreach (var report in DetailFields.Counted(ref writer, conflicts, DetailsCodec.MaxListed))
+        foreach (var report in DetailFields.BeginList(ref writer, conflicts, DetailsCodec.MaxListed))
             writer.WriteBytes(new ClusterReply.Member(report).Encode());
     }
 

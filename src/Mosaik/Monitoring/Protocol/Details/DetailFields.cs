@@ -6,18 +6,18 @@ namespace Mosaik.Monitoring.Protocol.Details;
 /// <summary>The field encodings of a status report. Reads follow the rules of <see cref="PostcardFields"/>.</summary>
 internal static class DetailFields
 {
-    private const long LongestMicroseconds = 100L * 365 * 24 * 3600 * 1_000_000;
+    private const long MaxMicroseconds = 100L * 365 * 24 * 3600 * 1_000_000;
 
     public static void WriteTime(ref PostcardWriter writer, TimeSpan time) => writer.WriteUInt64((ulong)Math.Max(0, time.TotalMicroseconds));
 
-    public static void WriteText(ref PostcardWriter writer, string text, int longest = FiguresCodec.MaxName) =>
-        writer.WriteString(FiguresCodec.Shorten(text, longest));
+    public static void WriteText(ref PostcardWriter writer, string text, int maxLength = StatusCodec.MaxNameLength) =>
+        writer.WriteString(StatusCodec.Shorten(text, maxLength));
 
     /// <summary>Writes the length of a list, and returns the items that the caller must write next.</summary>
-    public static IEnumerable<T> Counted<T>(ref PostcardWriter writer, IReadOnlyList<T> items, int most)
+    public static IEnumerable<T> BeginList<T>(ref PostcardWriter writer, IReadOnlyList<T> items, int maxCount)
     {
-        writer.WriteCount(Math.Min(items.Count, most));
-        return items.Take(most);
+        writer.WriteCount(Math.Min(items.Count, maxCount));
+        return items.Take(maxCount);
     }
 
     /// <summary>Reads the mark of an optional section, if that section starts here.</summary>
@@ -28,8 +28,8 @@ internal static class DetailFields
 
     public static int ReadSmallNumber(this ref PostcardReader reader) => (int)reader.ReadNumber(ushort.MaxValue);
 
-    public static TimeSpan ReadTime(this ref PostcardReader reader) => TimeSpan.FromMicroseconds(reader.ReadNumber(LongestMicroseconds));
+    public static TimeSpan ReadTime(this ref PostcardReader reader) => TimeSpan.FromMicroseconds(reader.ReadNumber(MaxMicroseconds));
 
     /// <summary>Reads a string, and escapes the characters that a terminal would interpret.</summary>
-    public static string ReadText(this ref PostcardReader reader, int maxLength = FiguresCodec.MaxName) => SettingText.Visible(reader.ReadString(maxLength));
+    public static string ReadText(this ref PostcardReader reader, int maxLength = StatusCodec.MaxNameLength) => SettingText.Visible(reader.ReadString(maxLength));
 }

@@ -15,30 +15,30 @@ internal static class DetailsCodec
     private const int MaxText = 120;
     private const int HasPeer = 1, HasOther = 2, HasSubject = 4;
 
-    public static void Write(ref PostcardWriter writer, NodeFigures figures)
+    public static void Write(ref PostcardWriter writer, NodeFigures report)
     {
-        if (figures.Name.Length == 0)
+        if (report.Name.Length == 0)
             return;
         writer.WriteByte(NameMark);
-        WriteText(ref writer, figures.Name);
-        if (figures.Details is not { } details)
+        WriteText(ref writer, report.Name);
+        if (report.Details is not { } details)
             return;
         writer.WriteByte(DetailsMark);
-        WriteTime(ref writer, details.ProcessorTime);
+        WriteTime(ref writer, details.CpuTime);
         writer.WriteUInt64((ulong)details.Memory);
-        foreach (var (id, name) in Counted(ref writer, details.Tags, MaxListed))
+        foreach (var (id, name) in BeginList(ref writer, details.Tags, MaxListed))
         {
             writer.WriteRaw(id.AsSpan());
             WriteText(ref writer, name);
         }
 
-        foreach (var stream in Counted(ref writer, details.Streams, FiguresCodec.MaxListed))
+        foreach (var stream in BeginList(ref writer, details.Streams, StatusCodec.MaxListed))
             Write(ref writer, stream);
-        foreach (var group in Counted(ref writer, details.Groups, FiguresCodec.MaxListed))
+        foreach (var group in BeginList(ref writer, details.Groups, StatusCodec.MaxListed))
             Write(ref writer, group);
-        foreach (var contact in Counted(ref writer, details.Contacts, MaxListed))
-            Write(ref writer, contact);
-        foreach (var item in Counted(ref writer, details.Events, Chronicle.Capacity))
+        foreach (var probe in BeginList(ref writer, details.Probes, MaxListed))
+            Write(ref writer, probe);
+        foreach (var item in BeginList(ref writer, details.Events, NodeEventLog.Capacity))
             Write(ref writer, item);
         if (details.Configuration is not { } configuration)
             return;
@@ -49,7 +49,7 @@ internal static class DetailsCodec
         ConflictsCodec.Write(ref writer, details.Conflicts);
     }
 
-    public static NodeFigures Read(ref PostcardReader reader, NodeFigures figures) => figures with
+    public static NodeFigures Read(ref PostcardReader reader, NodeFigures report) => report with
     {
         Name = reader.TryReadMark(NameMark) ? reader.ReadText() : "",
         Details = reader.TryReadMark(DetailsMark) ? ReadDetails(ref reader) : null,
@@ -57,13 +57,13 @@ internal static class DetailsCodec
 
     private static NodeDetails ReadDetails(ref PostcardReader reader) => new()
     {
-        ProcessorTime = reader.ReadTime(),
+        CpuTime = reader.ReadTime(),
         Memory = reader.ReadNumber(),
         Tags = reader.ReadList(MaxListed, static (ref r) => ((Tag)r.ReadId(), r.ReadText())),
-        Streams = reader.ReadList(FiguresCodec.MaxListed, static (ref r) => new StreamDetails(r.ReadText(), r.ReadList(MaxListed, ReadConsumer))),
-        Groups = reader.ReadList(FiguresCodec.MaxListed, ReadGroup),
-        Contacts = reader.ReadList(MaxListed, ReadContact),
-        Events = reader.ReadList(Chronicle.Capacity, ReadEvent),
+        Streams = reader.ReadList(StatusCodec.MaxListed, static (ref r) => new StreamDetails(r.ReadText(), r.ReadList(MaxListed, ReadConsumer))),
+        Groups = reader.ReadList(StatusCodec.MaxListed, ReadGroup),
+        Probes = reader.ReadList(MaxListed, ReadProbe),
+        Events = reader.ReadList(NodeEventLog.Capacity, ReadEvent),
         Configuration = reader.TryReadMark(ConfigurationMark) ? ConfigurationCodec.Read(ref reader) : null,
         Queues = reader.TryReadMark(QueuesCodec.Mark) ? reader.ReadList(MaxListed, QueuesCodec.ReadQueue) : [],
         AbsentVoters = AbsentVotersCodec.Read(ref reader),
@@ -73,7 +73,7 @@ internal static class DetailsCodec
     private static void Write(ref PostcardWriter writer, StreamDetails stream)
     {
         WriteText(ref writer, stream.Name);
-        foreach (var consumer in Counted(ref writer, stream.Consumers, MaxListed))
+        foreach (var consumer in BeginList(ref writer, stream.Consumers, MaxListed))
         {
             writer.WriteRaw(consumer.Peer.AsSpan());
             writer.WriteUInt64((ulong)consumer.Behind);
@@ -89,9 +89,9 @@ internal static class DetailsCodec
     private static void Write(ref PostcardWriter writer, GroupDetails group)
     {
         WriteText(ref writer, group.Name);
-        writer.WriteUInt32((uint)group.Needed);
+        writer.WriteUInt32((uint)group.Quorum);
         writer.WriteUInt32((uint)group.Present);
-        writer.WriteUInt32((uint)group.Forgetful);
+        writer.WriteUInt32((uint)group.WithoutState);
         WriteTime(ref writer, group.LeaderAge);
         writer.WriteUInt64((ulong)group.TimedWrites);
         WriteTime(ref writer, group.WriteTime);
@@ -101,24 +101,24 @@ internal static class DetailsCodec
     private static GroupDetails ReadGroup(ref PostcardReader reader) => new(
         reader.ReadText(), reader.ReadSmallNumber(), reader.ReadSmallNumber(), reader.ReadSmallNumber(), reader.ReadTime(), reader.ReadNumber(), reader.ReadTime(), reader.ReadNumber());
 
-    private static void Write(ref PostcardWriter writer, Contact contact)
+    private static void Write(ref PostcardWriter writer, PeerProbeResult probe)
     {
-        writer.WriteRaw(contact.Peer.AsSpan());
-        writer.WriteUInt32((uint)contact.State);
-        WriteTime(ref writer, contact.Age);
-        WriteTime(ref writer, contact.Rtt);
-        writer.WriteUInt32((uint)contact.Why);
-        WriteText(ref writer, contact.Name);
+        writer.WriteRaw(probe.Peer.AsSpan());
+        writer.WriteUInt32((uint)probe.State);
+        WriteTime(ref writer, probe.Age);
+        WriteTime(ref writer, probe.Rtt);
+        writer.WriteUInt32((uint)probe.Reason);
+        WriteText(ref writer, probe.Name);
     }
 
-    private static Contact ReadContact(ref PostcardReader reader) => new(reader.ReadPeerUnchecked(), (ContactState)reader.ReadNumber((long)ContactState.Asked), reader.ReadTime())
+    private static PeerProbeResult ReadProbe(ref PostcardReader reader) => new(reader.ReadPeerUnchecked(), (PeerProbeState)reader.ReadNumber((long)PeerProbeState.Pending), reader.ReadTime())
     {
         Rtt = reader.ReadTime(),
-        Why = (Silence)reader.ReadNumber(byte.MaxValue),
+        Reason = (OutageReason)reader.ReadNumber(byte.MaxValue),
         Name = reader.ReadText(),
     };
 
-    private static void Write(ref PostcardWriter writer, Happening item)
+    private static void Write(ref PostcardWriter writer, NodeEvent item)
     {
         writer.WriteUInt32((uint)item.Kind);
         writer.WriteUInt64(item.Serial);
@@ -136,10 +136,10 @@ internal static class DetailsCodec
         WriteText(ref writer, item.Text, MaxText);
     }
 
-    private static Happening ReadEvent(ref PostcardReader reader)
+    private static NodeEvent ReadEvent(ref PostcardReader reader)
     {
         var (kind, serial, at, has) = (reader.ReadNumber(byte.MaxValue), reader.ReadNumber(), reader.ReadTime(), reader.ReadNumber());
-        return new Happening((HappeningKind)kind, (has & HasPeer) == 0 ? null : reader.ReadPeerUnchecked())
+        return new NodeEvent((NodeEventKind)kind, (has & HasPeer) == 0 ? null : reader.ReadPeerUnchecked())
         {
             Serial = (ulong)serial,
             At = at,

@@ -10,7 +10,7 @@ namespace Mosaik.Monitoring.Protocol.Details;
 internal sealed record NodeDetails
 {
     /// <summary>The process's total CPU time divided by its processor count, or zero if unknown.</summary>
-    public TimeSpan ProcessorTime { get; init; }
+    public TimeSpan CpuTime { get; init; }
 
     /// <summary>The process's working set in bytes, or 0 if unknown.</summary>
     public long Memory { get; init; }
@@ -28,10 +28,10 @@ internal sealed record NodeDetails
     public IReadOnlyList<MemberReport> Conflicts { get; init; } = [];
 
     /// <summary>The reachability of the peers that the node works with.</summary>
-    public IReadOnlyList<Contact> Contacts { get; init; } = [];
+    public IReadOnlyList<PeerProbeResult> Probes { get; init; } = [];
 
     /// <summary>The node's events after the requested sequence number, oldest first.</summary>
-    public IReadOnlyList<Happening> Events { get; init; } = [];
+    public IReadOnlyList<NodeEvent> Events { get; init; } = [];
 
     /// <summary>The voters that the node's groups are missing.</summary>
     public IReadOnlyList<(GroupId Group, VoterRecord Voter)> AbsentVoters { get; init; } = [];
@@ -58,49 +58,49 @@ internal sealed record ConsumerDetails(PeerId Peer, long Behind, long Missed, Ti
 
 /// <summary>The details of one member of a group.</summary>
 /// <param name="Name">The group's name, or empty if it is unknown or secret.</param>
-/// <param name="Needed">The quorum size, or 0 if the group needs no quorum.</param>
+/// <param name="Quorum">The quorum size, or 0 if the group needs no quorum.</param>
 /// <param name="Present">The number of voters that this member is connected to, including itself.</param>
-/// <param name="Forgetful">The number of voters that have restarted without their state.</param>
+/// <param name="WithoutState">The number of voters that have restarted without their state.</param>
 /// <param name="LeaderAge">The time since this member last saw the leader change or disappear.</param>
 /// <param name="TimedWrites">The number of this node's writes whose latency was measured.</param>
 /// <param name="WriteTime">The total latency of those writes.</param>
 /// <param name="LogBytes">The size of the log in memory.</param>
 internal sealed record GroupDetails(
-    string Name, int Needed, int Present, int Forgetful, TimeSpan LeaderAge, long TimedWrites, TimeSpan WriteTime, long LogBytes);
+    string Name, int Quorum, int Present, int WithoutState, TimeSpan LeaderAge, long TimedWrites, TimeSpan WriteTime, long LogBytes);
 
 /// <summary>The result of a node's attempts to reach a peer.</summary>
 /// <param name="Peer">The peer.</param>
 /// <param name="State">Whether and how the peer is reached.</param>
 /// <param name="Age">The time since the last response or, if the peer is not reached, since the first unanswered request.</param>
-internal sealed record Contact(PeerId Peer, ContactState State, TimeSpan Age)
+internal sealed record PeerProbeResult(PeerId Peer, PeerProbeState State, TimeSpan Age)
 {
     /// <summary>The round-trip time of a reachable peer, or zero if unknown.</summary>
     public TimeSpan Rtt { get; init; }
 
     /// <summary>Why the peer is unresponsive, if it is.</summary>
-    public Silence Why { get; init; }
+    public OutageReason Reason { get; init; }
 
     /// <summary>The name of a peer that is not reached and so cannot report it, or empty if unknown.</summary>
     public string Name { get; init; } = "";
 }
 
-internal enum ContactState : byte
+internal enum PeerProbeState : byte
 {
     Direct,
     Relayed,
-    Silent,
+    Unresponsive,
 
     /// <summary>The first request is still in flight.</summary>
-    Asked,
+    Pending,
 }
 
 /// <summary>Why a node does not respond. Higher values are more specific.</summary>
-internal enum Silence : byte
+internal enum OutageReason : byte
 {
     NoAnswer,
     NoAddress,
     Refused,
     OtherNetwork,
-    OtherKey,
+    OtherIdentity,
     PortClosed,
 }

@@ -17,12 +17,12 @@ internal static class QueuesCodec
         if (queues.Count == 0)
             return;
         writer.WriteByte(Mark);
-        foreach (var (id, queue) in Counted(ref writer, queues, DetailsCodec.MaxListed))
+        foreach (var (id, queue) in BeginList(ref writer, queues, DetailsCodec.MaxListed))
         {
             writer.WriteRaw(id.AsSpan());
             writer.WriteUInt64((ulong)queue.Bytes);
             writer.WriteUInt64((ulong)queue.MaxBytes);
-            foreach (var group in Counted(ref writer, queue.ConsumerGroups, DetailsCodec.MaxListed))
+            foreach (var group in BeginList(ref writer, queue.ConsumerGroups, DetailsCodec.MaxListed))
             {
                 WriteText(ref writer, group.Name);
                 foreach (var count in (ReadOnlySpan<long>)[group.Workers, group.Waiting, group.Delayed, group.Running, group.DeadLetters, group.Completed])

@@ -42,7 +42,7 @@ internal abstract record ClusterReply
     protected abstract void Write(ref PostcardWriter writer);
 
     private static MemberReport ReadReport(ref PostcardReader reader) =>
-        new(reader.Require(GroupMember.TryRead(ref reader, out var self)) ? self.PeerId : default, (GroupId)reader.ReadId(), (MemberFacts)reader.ReadUInt32(int.MaxValue))
+        new(reader.Require(GroupMember.TryRead(ref reader, out var self)) ? self.PeerId : default, (GroupId)reader.ReadId(), (MemberReportFlags)reader.ReadUInt32(int.MaxValue))
         {
             Incarnation = self.Incarnation,
             Name = reader.ReadText(MaxName),
@@ -81,7 +81,7 @@ internal abstract record ClusterReply
             writer.WriteByte(1);
             new GroupMember(Report.Node, Report.Incarnation).Write(ref writer);
             writer.WriteRaw(Report.Group.ToByteArray());
-            writer.WriteUInt32((uint)Report.Facts);
+            writer.WriteUInt32((uint)Report.Flags);
             WriteText(ref writer, Report.Name, MaxName);
             writer.WriteRaw(Report.Store.ToByteArray());
             foreach (var id in (UniqueId?[])[Report.KeyCheck, Report.Rival])
@@ -93,7 +93,7 @@ internal abstract record ClusterReply
             writer.WriteBytes(Report.History?.Encode());
             foreach (var number in (ReadOnlySpan<ulong>)[Report.Log.Term.Value, Report.Log.Index.Value, Report.Committed.Value, (ulong)Report.Shortfall])
                 writer.WriteUInt64(number);
-            foreach (var voter in Counted(ref writer, Report.Unreached, MaxVoters))
+            foreach (var voter in BeginList(ref writer, Report.Unreached, MaxVoters))
                 voter.Write(ref writer);
         }
     }
@@ -119,9 +119,9 @@ internal abstract record ClusterReply
         protected override void Write(ref PostcardWriter writer)
         {
             writer.WriteByte(3);
-            foreach (var item in Counted(ref writer, Items, MaxItems))
+            foreach (var item in BeginList(ref writer, Items, MaxItems))
             {
-                foreach (var part in Counted(ref writer, item.Parts, MaxParts))
+                foreach (var part in BeginList(ref writer, item.Parts, MaxParts))
                     writer.WriteBytes(part);
                 writer.WriteUInt64((ulong)item.ExpiresAt);
             }

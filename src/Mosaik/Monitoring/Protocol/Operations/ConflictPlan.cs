@@ -10,19 +10,19 @@ internal sealed record ConflictPlan(IReadOnlyList<ConflictSide> Sides)
     /// <summary>Returns null unless a member reports a conflict that has not been decided.</summary>
     public static ConflictPlan? Of(IReadOnlyList<MemberReport> members)
     {
-        var holders = MemberReport.Holders(members);
+        var holders = MemberReport.WithData(members);
         if (!holders.Exists(static member => member.Rival is not null))
             return null;
 
         // Two histories of an earlier release have no ids, and only the fence tells them apart.
-        var sides = holders.GroupBy(static member => (member.HistoryId, IsFenced: member.History is null && member.Has(MemberFacts.IsFenced)))
+        var sides = holders.GroupBy(static member => (member.HistoryId, IsFenced: member.History is null && member.Has(MemberReportFlags.IsFenced)))
             .OrderBy(side => (side.Key.IsFenced, CountOlder(side.First().History), side.Key.HistoryId))
             .Select(static side => new ConflictSide(side.Key.HistoryId, [.. side])).ToList();
         foreach (var member in holders)
         {
             // A member stays fenced even after the members of the conflicting history have left.
             if (member.Rival is { } rival && !sides.Exists(side => side.Id == rival && !side.Members.Contains(member)) && !holders.Exists(other => other.Supersedes(rival)))
-                sides.Insert(member.Has(MemberFacts.IsFenced) ? 0 : sides.Count, new ConflictSide(rival, []));
+                sides.Insert(member.Has(MemberReportFlags.IsFenced) ? 0 : sides.Count, new ConflictSide(rival, []));
         }
 
         return sides.Count > 1 ? new ConflictPlan(sides) : null;

@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol.Operations;
 
 /// <summary>A running node's report on its copy of a quorum-based group (docs/protocol/cluster.md#reports).</summary>
-internal sealed record MemberReport(PeerId Node, GroupId Group, MemberFacts Facts)
+internal sealed record MemberReport(PeerId Node, GroupId Group, MemberReportFlags Flags)
 {
     /// <summary>The name of the group; empty if it is unknown or secret.</summary>
     public string Name { get; init; } = "";
@@ -40,15 +40,15 @@ internal sealed record MemberReport(PeerId Node, GroupId Group, MemberFacts Fact
     public static UniqueId CheckOf(GroupKey key) => key.Secret.Hashed().Derive("cluster");
 
     /// <summary>The members that have data, without those whose history another member has replaced. The most complete log is first.</summary>
-    public static List<MemberReport> Holders(IReadOnlyList<MemberReport> members) =>
+    public static List<MemberReport> WithData(IReadOnlyList<MemberReport> members) =>
     [
-        .. members.Where(member => member.Has(MemberFacts.HasData) && !members.Any(other => other.Replaces(member) && !member.Replaces(other)))
+        .. members.Where(member => member.Has(MemberReportFlags.HasData) && !members.Any(other => other.Replaces(member) && !member.Replaces(other)))
             .OrderByDescending(static member => member.Log)
-            .ThenByDescending(static member => member.Has(MemberFacts.IsStored))
+            .ThenByDescending(static member => member.Has(MemberReportFlags.IsStored))
             .ThenBy(static member => member.Node),
     ];
 
-    public bool Has(MemberFacts fact) => (Facts & fact) != MemberFacts.None;
+    public bool Has(MemberReportFlags flag) => (Flags & flag) != MemberReportFlags.None;
 
     public bool Supersedes(UniqueId history) => History?.Supersedes(history) == true;
 
@@ -56,7 +56,7 @@ internal sealed record MemberReport(PeerId Node, GroupId Group, MemberFacts Fact
 }
 
 [Flags]
-internal enum MemberFacts
+internal enum MemberReportFlags
 {
     None = 0,
 

@@ -13,14 +13,14 @@ internal sealed record RecoveryPlan(RecoveryVerdict Verdict, MemberReport? Survi
     /// <param name="running">The nodes that are known to run, whether or not they have opened the group.</param>
     public static RecoveryPlan Of(IReadOnlyList<MemberReport> members, params IReadOnlyCollection<PeerId> running)
     {
-        var holders = MemberReport.Holders(members);
-        var voters = holders.FindAll(static member => member.Has(MemberFacts.CanVote));
+        var holders = MemberReport.WithData(members);
+        var voters = holders.FindAll(static member => member.Has(MemberReportFlags.CanVote));
         var histories = voters.Where(static member => member.History is { IsAssigned: false }).DistinctBy(static member => member.HistoryId);
         if (voters.Exists(static member => member.Rival is not null) || histories.Skip(1).Any())
             return new(RecoveryVerdict.Conflict);
-        if (members.Any(member => member.Has(MemberFacts.HasLeader) && (holders.Contains(member) || !member.Has(MemberFacts.HasData))))
+        if (members.Any(member => member.Has(MemberReportFlags.HasLeader) && (holders.Contains(member) || !member.Has(MemberReportFlags.HasData))))
             return new(RecoveryVerdict.HasQuorum);
-        if (voters.Find(static member => !member.Has(MemberFacts.IsSuspended)) is not { } best)
+        if (voters.Find(static member => !member.Has(MemberReportFlags.IsSuspended)) is not { } best)
             return new(RecoveryVerdict.NoSurvivor);
 
         // Only the most complete log counts, because a shorter one may have an outdated voter set whose quorum elects nobody.
@@ -28,7 +28,7 @@ internal sealed record RecoveryPlan(RecoveryVerdict Verdict, MemberReport? Survi
             return new(RecoveryVerdict.HasQuorum);
         if (members.Count(member => best.Unreached.Contains(new GroupMember(member.Node, member.Incarnation))) >= best.Shortfall)
             return new(RecoveryVerdict.Disconnected);
-        if (best.Unreached.Any(voter => running.Contains(voter.PeerId) && !members.Any(member => member.Node == voter.PeerId && member.Has(MemberFacts.HasData))))
+        if (best.Unreached.Any(voter => running.Contains(voter.PeerId) && !members.Any(member => member.Node == voter.PeerId && member.Has(MemberReportFlags.HasData))))
             return new(RecoveryVerdict.VoterIsIdle);
         return new(RecoveryVerdict.Recover, best, best.Log.IsBehind(holders[0].Log) ? holders[0] : null);
     }

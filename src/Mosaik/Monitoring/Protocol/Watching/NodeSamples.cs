@@ -7,7 +7,7 @@ namespace Mosaik.Monitoring.Protocol.Watching;
 internal sealed class NodeSamples
 {
     /// <summary>The number of reports over which rates are computed.</summary>
-    private const int Kept = 5;
+    private const int MaxSamples = 5;
 
     private readonly List<Sample> _samples = [];
 
@@ -20,20 +20,20 @@ internal sealed class NodeSamples
     /// <summary>The sequence number of the last event that the node has reported.</summary>
     public ulong LastEvent { get; private set; }
 
-    public void Add(NodeFigures figures, TimeSpan at)
+    public void Add(NodeFigures report, TimeSpan at)
     {
-        if (figures.Uptime < Newest?.Figures.Uptime)
+        if (report.Uptime < Newest?.Status.Uptime)
         {
             Clear(); // the node restarted, so the events were requested from the wrong sequence number
         }
-        else if (figures.Details?.Events is [.., var last])
+        else if (report.Details?.Events is [.., var last])
         {
             LastEvent = last.Serial;
         }
 
-        if (_samples.Count == Kept)
+        if (_samples.Count == MaxSamples)
             _samples.RemoveAt(0);
-        _samples.Add(new Sample(figures, at));
+        _samples.Add(new Sample(report, at));
     }
 
     /// <summary>Discards the samples after the node has restarted.</summary>
@@ -48,36 +48,36 @@ internal sealed class NodeSamples
     {
         if (_samples is not [var first, .., var last] || counter(first) is not { } before || counter(last) is not { } after)
             return null;
-        var seconds = (last.Figures.Uptime - first.Figures.Uptime).TotalSeconds;
+        var seconds = (last.Status.Uptime - first.Status.Uptime).TotalSeconds;
         return seconds > 0 && after >= before ? (after - before) / seconds : null;
     }
 }
 
 /// <summary>A status report and the time at which it was received.</summary>
-internal sealed class Sample(NodeFigures figures, TimeSpan at)
+internal sealed class Sample(NodeFigures report, TimeSpan at)
 {
     private Dictionary<GroupId, int>? _groups;
     private Dictionary<(StreamId, bool), int>? _streams;
 
-    public NodeFigures Figures => figures;
+    public NodeFigures Status => report;
 
     public TimeSpan At => at;
 
-    public GroupFigures? Group(GroupId id) => figures.Groups.ElementAtOrDefault(PlaceOf(id));
+    public GroupFigures? Group(GroupId id) => report.Groups.ElementAtOrDefault(IndexOf(id));
 
-    public GroupDetails? DetailsOf(GroupId id) => figures.Details?.Groups.ElementAtOrDefault(PlaceOf(id));
+    public GroupDetails? DetailsOf(GroupId id) => report.Details?.Groups.ElementAtOrDefault(IndexOf(id));
 
-    public GroupConfiguration? ConfigurationOf(GroupId id) => figures.Details?.Configuration?.Groups.ElementAtOrDefault(PlaceOf(id));
+    public GroupConfiguration? ConfigurationOf(GroupId id) => report.Details?.Configuration?.Groups.ElementAtOrDefault(IndexOf(id));
 
-    public StreamFigures? Stream(StreamId id, bool isProducer) => figures.Streams.ElementAtOrDefault(PlaceOf(id, isProducer));
+    public StreamFigures? Stream(StreamId id, bool isProducer) => report.Streams.ElementAtOrDefault(IndexOf(id, isProducer));
 
-    public StreamDetails? DetailsOf(StreamId id, bool isProducer) => figures.Details?.Streams.ElementAtOrDefault(PlaceOf(id, isProducer));
+    public StreamDetails? DetailsOf(StreamId id, bool isProducer) => report.Details?.Streams.ElementAtOrDefault(IndexOf(id, isProducer));
 
-    private static Dictionary<TKey, int> PlacesOf<TKey>(IEnumerable<TKey> keys)
+    private static Dictionary<TKey, int> BuildIndex<TKey>(IEnumerable<TKey> keys)
         where TKey : notnull => keys.Index().DistinctBy(static key => key.Item).ToDictionary(static key => key.Item, static key => key.Index);
 
-    private int PlaceOf(GroupId id) => (_groups ??= PlacesOf(figures.Groups.Select(static g => g.Id))).GetValueOrDefault(id, -1);
+    private int IndexOf(GroupId id) => (_groups ??= BuildIndex(report.Groups.Select(static g => g.Id))).GetValueOrDefault(id, -1);
 
-    private int PlaceOf(StreamId id, bool isProducer) =>
-        (_streams ??= PlacesOf(figures.Streams.Select(static s => (s.Id, s.IsProducer)))).GetValueOrDefault((id, isProducer), -1);
+    private int IndexOf(StreamId id, bool isProducer) =>
+        (_streams ??= BuildIndex(report.Streams.Select(static s => (s.Id, s.IsProducer)))).GetValueOrDefault((id, isProducer), -1);
 }

@@ -1,7 +1,7 @@
 using Mosaik.Diagnostics;
 using Mosaik.Discovery.Protocol.Catalog;
+using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Details;
-using Mosaik.Monitoring.Protocol.Judging;
 using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Watching;
@@ -13,122 +13,122 @@ namespace Mosaik.Monitoring.Protocol.Watching;
 /// <param name="network">The network.</param>
 /// <param name="self">The local node.</param>
 /// <param name="selfName">The local node's name.</param>
-/// <param name="texts">Names that the user has supplied, to label ids whose names no node reports.</param>
-internal sealed class WatchCore(NetworkId network, PeerId self, string selfName, IEnumerable<string> texts)
+/// <param name="givenNames">Names that the user has supplied, to label ids whose names no node reports.</param>
+internal sealed class WatchCore(NetworkId network, PeerId self, string selfName, IEnumerable<string> givenNames)
 {
     private const int MaxNames = 4096;
 
     /// <summary>Discovery is considered complete after this time without a new node.</summary>
-    private static readonly TimeSpan Quiet = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan SettleTime = TimeSpan.FromSeconds(1);
 
     /// <summary>A larger difference between the wall clock and the elapsed uptime means that the clock has jumped.</summary>
-    private static readonly TimeSpan Drift = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan MaxClockDrift = TimeSpan.FromSeconds(2);
 
-    private readonly Dictionary<UniqueId, string> _given = texts.DistinctBy(UniqueId.From).ToDictionary(UniqueId.From, SettingText.Visible);
-    private readonly Dictionary<PeerId, Seen> _listed = [];
+    private readonly Dictionary<UniqueId, string> _givenNames = givenNames.DistinctBy(UniqueId.From).ToDictionary(UniqueId.From, SettingText.Visible);
+    private readonly Dictionary<PeerId, ObservedNode> _listed = [];
     private readonly Dictionary<PeerId, NodeSamples> _samples = [];
     private readonly Dictionary<PeerId, string> _names = [];
-    private readonly EventBook _events = new(self);
-    private readonly GroupPainter _groups = new();
-    private Picture? _last;
+    private readonly EventAggregator _events = new(self);
+    private readonly GroupViewBuilder _groups = new();
+    private NetworkOverview? _last;
     private DateTimeOffset _epoch;
     private TimeSpan _lastAdded;
-    private int _numbers;
+    private int _lastNumber;
 
-    public History History { get; } = new();
+    public TimeSeriesHistory History { get; } = new();
 
     /// <summary>Returns the sequence number of the last event that a node has reported.</summary>
     public ulong LastEventOf(PeerId peer) => _samples.GetValueOrDefault(peer)?.LastEvent ?? 0;
 
     /// <summary>Records a status report of a peer or of the local node.</summary>
-    public void OnFigures(NodeFigures figures, TimeSpan now)
+    public void OnReport(NodeFigures report, TimeSpan now)
     {
-        SamplesOf(figures.Peer).Add(figures, now);
-        if (figures.Name.Length > 0)
-            _names[figures.Peer] = figures.Name;
-        foreach (var contact in figures.Details?.Contacts ?? [])
-            Hear(contact.Peer, contact.Name);
-        foreach (var item in figures.Details?.Events ?? [])
+        SamplesOf(report.Peer).Add(report, now);
+        if (report.Name.Length > 0)
+            _names[report.Peer] = report.Name;
+        foreach (var probe in report.Details?.Probes ?? [])
+            AddReportedName(probe.Peer, probe.Name);
+        foreach (var item in report.Details?.Events ?? [])
         {
             if (item.Peer is { } peer)
-                Hear(peer, item.PeerName);
-            _events.Add(figures.Peer, item, item.At < figures.Uptime ? now - (figures.Uptime - item.At) : now);
+                AddReportedName(peer, item.PeerName);
+            _events.Add(report.Peer, item, item.At < report.Uptime ? now - (report.Uptime - item.At) : now);
         }
     }
 
     /// <summary>Builds the current overview.</summary>
-    /// <param name="sightings">The nodes in the catalog, and the local node if it should be shown.</param>
+    /// <param name="observations">The nodes in the catalog, and the local node if it should be shown.</param>
     /// <param name="now">The local node's uptime.</param>
     /// <param name="clock">The wall-clock time.</param>
     /// <param name="catalogs">The catalogs of other nodes, if the watcher is an observer.</param>
-    public Picture Look(IReadOnlyList<Sighting> sightings, TimeSpan now, DateTimeOffset clock, IReadOnlyList<RemoteCatalog>? catalogs = null)
+    public NetworkOverview BuildOverview(IReadOnlyList<PeerObservation> observations, TimeSpan now, DateTimeOffset clock, IReadOnlyList<RemoteCatalog>? catalogs = null)
     {
-        if (_last is null || (clock - now - _epoch).Duration() > Drift)
+        if (_last is null || (clock - now - _epoch).Duration() > MaxClockDrift)
             _epoch = clock - now;
-        var painter = new Painter(_epoch, now, _given);
-        List(sightings, painter, now);
-        foreach (var (_, voter) in _listed.Values.OrderBy(static node => node.Id).SelectMany(static node => node.Current?.Figures.Details?.AbsentVoters ?? []))
-            Hear(voter.Member.PeerId, voter.Name ?? "");
-        var nodes = painter.Nodes([.. _listed.Values.OrderBy(static node => node.Id)], _names, _events);
+        var builder = new NodeViewBuilder(_epoch, now, _givenNames);
+        UpdateNodes(observations, builder, now);
+        foreach (var (_, voter) in _listed.Values.OrderBy(static node => node.Id).SelectMany(static node => node.Current?.Status.Details?.AbsentVoters ?? []))
+            AddReportedName(voter.Member.PeerId, voter.Name ?? "");
+        var nodes = builder.Nodes([.. _listed.Values.OrderBy(static node => node.Id)], _names, _events);
         var names = new Dictionary<PeerId, string>(_names);
         foreach (var node in nodes)
             names[node.Id] = node.View.Name;
-        var paths = painter.Paths(nodes);
+        var paths = builder.Paths(nodes);
         var reports = nodes.Where(node => node.Id != self).Select(static node => node.Current).Append(SamplesOf(self).Newest).OfType<Sample>();
-        var picture = new Picture(network, _epoch + now)
+        var overview = new NetworkOverview(network, _epoch + now)
         {
             SeenFrom = selfName,
             Nodes = [.. nodes.Select(static node => node.View)],
             Paths = paths,
-            Streams = StreamPainter.Paint(nodes, painter),
-            Groups = _groups.Paint(nodes, paths, painter),
-            Faults = ConfigurationPainter.Faults(reports, painter),
-            Conflicts = [.. nodes.SelectMany(static node => node.Current?.Figures.Details?.Conflicts.Where(report => report.Node == node.Id) ?? [])],
-            Suspensions = ConfigurationPainter.Suspensions(nodes, painter),
-            Clusters = ConfigurationPainter.Clusters(nodes, catalogs ?? [], now),
+            Streams = StreamViewBuilder.Build(nodes, builder),
+            Groups = _groups.Build(nodes, paths, builder),
+            Faults = ConfigurationViewBuilder.Faults(reports, builder),
+            Conflicts = [.. nodes.SelectMany(static node => node.Current?.Status.Details?.Conflicts.Where(report => report.Node == node.Id) ?? [])],
+            Suspensions = ConfigurationViewBuilder.Suspensions(nodes, builder),
+            Clusters = ConfigurationViewBuilder.Clusters(nodes, catalogs ?? [], now),
             NameOf = id => names.GetValueOrDefault(id) ?? id.ToString("S", null),
-            GivenNames = _given,
-            IsSettled = nodes.Count > 0 && now - _lastAdded >= Quiet && nodes.TrueForAll(IsSettled),
+            GivenNames = _givenNames,
+            IsSettled = nodes.Count > 0 && now - _lastAdded >= SettleTime && nodes.TrueForAll(IsSettled),
         };
-        var events = _events.Read(picture, _epoch);
-        picture = picture with { Events = events.FindAll(static item => !item.IsOfVisit), Visits = events.FindAll(static item => item.IsOfVisit) };
-        picture = picture with { Digest = _events.Merge(picture), Verdict = Judge.Of(picture).After(_last?.Verdict) };
-        var lastTrouble = picture.Events.FirstOrDefault(static item => item.Level > Level.Well)?.At;
-        var quietSince = picture.Verdict.Level > Level.Well ? picture.At : _last?.QuietSince;
-        _last = picture with { QuietSince = quietSince is null || lastTrouble > quietSince ? lastTrouble : quietSince };
+        var events = _events.Read(overview, _epoch);
+        overview = overview with { Events = events.FindAll(static item => !item.IsTransient), TransientEvents = events.FindAll(static item => item.IsTransient) };
+        overview = overview with { Digest = _events.Merge(overview), Health = HealthAnalyzer.Analyze(overview).WithStartTimesFrom(_last?.Health) };
+        var lastProblem = overview.Events.FirstOrDefault(static item => item.Level > Level.Healthy)?.At;
+        var healthySince = overview.Health.Level > Level.Healthy ? overview.At : _last?.HealthySince;
+        _last = overview with { HealthySince = healthySince is null || lastProblem > healthySince ? lastProblem : healthySince };
         History.Add(_last, now);
         return _last;
     }
 
-    private bool IsSettled(Seen node) => node.View.State switch
+    private bool IsSettled(ObservedNode node) => node.View.State switch
     {
-        NodeState.Unknown => node.Sighting.Reach is null,
+        NodeState.Unknown => node.PeerObservation.Reachability is null,
         NodeState.Up => node.Samples.All.Count > 1
-            && node.Current?.Figures.Details?.Contacts.Any(c => c.State == ContactState.Asked && _listed.ContainsKey(c.Peer)) != true,
+            && node.Current?.Status.Details?.Probes.Any(c => c.State == PeerProbeState.Pending && _listed.ContainsKey(c.Peer)) != true,
         _ => true,
     };
 
-    private void List(IReadOnlyList<Sighting> sightings, Painter painter, TimeSpan now)
+    private void UpdateNodes(IReadOnlyList<PeerObservation> observations, NodeViewBuilder builder, TimeSpan now)
     {
-        foreach (var sighting in sightings)
+        foreach (var observation in observations)
         {
-            var (id, samples) = (sighting.Entry.Id, SamplesOf(sighting.Entry.Id));
+            var (id, samples) = (observation.Entry.Id, SamplesOf(observation.Entry.Id));
             var isKnown = _listed.TryGetValue(id, out var before);
             if (!isKnown)
                 _lastAdded = now;
-            else if (before?.Entry.StartedAt != sighting.Entry.StartedAt)
+            else if (before?.Entry.StartedAt != observation.Entry.StartedAt)
                 samples.Clear();
-            _listed[id] = new Seen(sighting, samples, new NodeView(id, "", painter.StateOf(sighting, samples)) { Number = before?.View.Number ?? ++_numbers });
+            _listed[id] = new ObservedNode(observation, samples, new NodeView(id, "", builder.StateOf(observation, samples)) { Number = before?.View.Number ?? ++_lastNumber });
         }
 
         // An isolated watcher's catalog empties after a few minutes. Keep the last known nodes instead of showing an empty network.
-        var present = sightings.Select(static sighting => sighting.Entry.Id).ToHashSet();
-        var isCutOff = _listed.Values.All(static node => node.View.State == NodeState.Silent);
-        foreach (var gone in _listed.Values.Where(node => !isCutOff && !present.Contains(node.Id)).OrderBy(static node => node.Id).ToList())
+        var present = observations.Select(static observation => observation.Entry.Id).ToHashSet();
+        var isIsolated = _listed.Values.All(static node => node.View.State == NodeState.Unresponsive);
+        foreach (var gone in _listed.Values.Where(node => !isIsolated && !present.Contains(node.Id)).OrderBy(static node => node.Id).ToList())
         {
             _listed.Remove(gone.Id);
-            if (!painter.HasLeft(gone, _events))
-                _events.Add(self, new Happening(gone.View.State == NodeState.Silent ? HappeningKind.Forgotten : HappeningKind.Left, gone.Id), now);
+            if (!builder.HasLeft(gone, _events))
+                _events.Add(self, new NodeEvent(gone.View.State == NodeState.Unresponsive ? NodeEventKind.Forgotten : NodeEventKind.Left, gone.Id), now);
         }
 
         foreach (var id in _samples.Keys.Where(id => id != self && !_listed.ContainsKey(id)).ToList())
@@ -142,7 +142,7 @@ internal sealed class WatchCore(NetworkId network, PeerId self, string selfName,
     private NodeSamples SamplesOf(PeerId peer) => _samples.TryGetValue(peer, out var samples) ? samples : _samples[peer] = new NodeSamples();
 
     /// <summary>Stores a name that another node has reported, unless the name is already known.</summary>
-    private void Hear(PeerId peer, string name)
+    private void AddReportedName(PeerId peer, string name)
     {
         if (name.Length > 0)
             _names.TryAdd(peer, name);

@@ -27,7 +27,7 @@ internal sealed partial class AppleFiles : UnixFiles
 
     protected override int FlushContent(SafeFileHandle file) => FlushFully(file);
 
-    protected override int FlushFolder(SafeFileHandle folder) => FlushFully(folder);
+    protected override int SyncDirectory(SafeFileHandle folder) => FlushFully(folder);
 
     protected override int Lock(SafeFileHandle file, int operation) => LockFile(file, operation);
 

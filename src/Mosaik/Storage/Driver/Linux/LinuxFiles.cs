@@ -21,7 +21,7 @@ internal sealed partial class LinuxFiles : UnixFiles
 
     protected override int FlushContent(SafeFileHandle file) => SyncData(file);
 
-    protected override int FlushFolder(SafeFileHandle folder) => Sync(folder);
+    protected override int SyncDirectory(SafeFileHandle folder) => Sync(folder);
 
     protected override int Lock(SafeFileHandle file, int operation) => LockFile(file, operation);
 

@@ -23,14 +23,14 @@ internal sealed partial class WindowsFiles : FileCalls
 
     public override void Flush(SafeFileHandle file, string path) => RandomAccess.FlushToDisk(file);
 
-    public override void FlushNames(string folder)
+    public override void FlushDirectory(string folder)
     {
         // Directories cannot be flushed. Every file name that must be durable is set by a write-through rename instead.
     }
 
     public override void Rename(string from, string to)
     {
-        var (source, target) = (OfAnyLength(from), OfAnyLength(to));
+        var (source, target) = (ToExtendedPath(from), ToExtendedPath(to));
         var (error, result) = (0, 0);
         SpinWait.SpinUntil(IsSettled, SharingTimeout);
         if (error != 0)
@@ -78,7 +78,7 @@ internal sealed partial class WindowsFiles : FileCalls
     public override bool IsFull(IOException error) => error.HResult is DiskFull or HandleDiskFull;
 
     /// <summary>Adds the prefix that allows a full path to exceed 260 characters, as the base class library does for its own calls.</summary>
-    private static string OfAnyLength(string path) => path switch
+    private static string ToExtendedPath(string path) => path switch
     {
         ['\\', '\\', '?' or '.', '\\', ..] => path,
         ['\\', '\\', .. var share] => @"\\?\UNC\" + share,

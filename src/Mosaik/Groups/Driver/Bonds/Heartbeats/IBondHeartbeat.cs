@@ -6,7 +6,7 @@ internal interface IBondHeartbeat
     /// <summary>The shared heartbeat of the bond's connection, or null if the bond sends its own pings.</summary>
     Pulse? Pulse { get; }
 
-    bool HasMissedOne { get; }
+    bool HasMissedHeartbeat { get; }
 
     void Start();
 
@@ -16,5 +16,5 @@ internal interface IBondHeartbeat
     /// <summary>Called after each write to the bond.</summary>
     void OnWritten();
 
-    ValueTask EndAsync();
+    ValueTask StopAsync();
 }

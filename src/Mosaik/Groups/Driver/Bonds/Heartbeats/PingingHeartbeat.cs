@@ -19,7 +19,7 @@ internal sealed class PingingHeartbeat : IBondHeartbeat
     private readonly ITimer _timer;
     private readonly long _formedAt;
     private long _lastWriteAt;
-    private bool _hasEnded;
+    private bool _isStopped;
 
     public PingingHeartbeat(GroupContext context, BondConnection bond)
     {
@@ -34,7 +34,7 @@ internal sealed class PingingHeartbeat : IBondHeartbeat
     public Pulse? Pulse => null;
 
     /// <inheritdoc/>
-    public bool HasMissedOne
+    public bool HasMissedHeartbeat
     {
         get
         {
@@ -56,10 +56,10 @@ internal sealed class PingingHeartbeat : IBondHeartbeat
     public void OnWritten() => Volatile.Write(ref _lastWriteAt, _context.TimeProvider.GetTimestamp());
 
     /// <inheritdoc/>
-    public ValueTask EndAsync()
+    public ValueTask StopAsync()
     {
         lock (_lock)
-            _hasEnded = true;
+            _isStopped = true;
         return _timer.DisposeAsync();
     }
 
@@ -68,22 +68,22 @@ internal sealed class PingingHeartbeat : IBondHeartbeat
         var action = HeartbeatCore.Action.None;
         lock (_lock)
         {
-            if (_hasEnded)
+            if (_isStopped)
                 return;
             var now = _context.Now;
-            var lastReceipt = _context.Node.TimeOf(Math.Max(_bond.LastReadAt, _formedAt));
+            var lastReceived = _context.Node.TimeOf(Math.Max(_bond.LastReadAt, _formedAt));
             var lastSent = _context.Node.TimeOf(Volatile.Read(ref _lastWriteAt));
-            while (_core.NextTick <= now && action != HeartbeatCore.Action.GiveUp)
-                action = _core.Tick(now, lastReceipt, lastSent, _bond.IsIdle, _bond.IsLed);
+            while (_core.NextTick <= now && action != HeartbeatCore.Action.Disconnect)
+                action = _core.Tick(now, lastReceived, lastSent, _bond.IsIdle, _bond.HasRaftTraffic);
             var due = TimeSpan.FromMilliseconds(Math.Ceiling((_core.NextTick - now).TotalMilliseconds));
             _timer.Change(due, Timeout.InfiniteTimeSpan);
         }
 
         if (action == HeartbeatCore.Action.Ping)
             _bond.Send(BondMessage.PingFrame, FrameKind.Message);
-        if (action != HeartbeatCore.Action.GiveUp)
+        if (action != HeartbeatCore.Action.Disconnect)
             return;
-        _context.Node.Note(new Happening(HappeningKind.Silent, _bond.PeerId));
+        _context.Node.Note(new NodeEvent(NodeEventKind.Silent, _bond.PeerId));
         _bond.Close(CloseCode.Timeout);
     }
 }

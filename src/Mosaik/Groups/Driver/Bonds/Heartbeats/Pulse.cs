@@ -12,7 +12,7 @@ internal sealed class Pulse(GroupsContext node, SharedConnection connection, Con
     private readonly HashSet<PulsedHeartbeat> _bonds = [];
     private PulsedHeartbeat[]? _list;
     private long _heardAt = node.Now.Ticks;
-    private long _answeredAt = node.Now.Ticks;
+    private long _acknowledgedAt = node.Now.Ticks;
 
     public SharedConnection Connection => connection;
 
@@ -22,7 +22,7 @@ internal sealed class Pulse(GroupsContext node, SharedConnection connection, Con
     public TimeSpan HeardAt => new(Volatile.Read(ref _heardAt));
 
     /// <summary>When a pulse last confirmed that the peer receives this node's messages.</summary>
-    public TimeSpan AnsweredAt => new(Volatile.Read(ref _answeredAt));
+    public TimeSpan AcknowledgedAt => new(Volatile.Read(ref _acknowledgedAt));
 
     public void Add(PulsedHeartbeat bond)
     {
@@ -47,28 +47,28 @@ internal sealed class Pulse(GroupsContext node, SharedConnection connection, Con
     {
         var now = node.Now.Ticks;
         if (message.SequenceEqual(BondMessage.Pulse))
-            Volatile.Write(ref _answeredAt, now);
-        else if (!message.SequenceEqual(BondMessage.DeafPulse))
+            Volatile.Write(ref _acknowledgedAt, now);
+        else if (!message.SequenceEqual(BondMessage.PulseWithoutAck))
             return;
         Volatile.Write(ref _heardAt, now);
     }
 
     /// <summary>Checks each bond for a timeout and sends a pulse. It is called once per interval, never concurrently.</summary>
-    public void Beat(TimeSpan now)
+    public void Tick(TimeSpan now)
     {
         var heardAt = node.TimeOf(connection.HeardAt);
-        PulsedHeartbeat? quietest = null;
+        PulsedHeartbeat? longestIdle = null;
         foreach (var bond in ListBonds())
         {
-            bond.Beat(now, heardAt);
+            bond.Tick(now, heardAt);
 
             // Use the bond that has been idle the longest. On a slow link, a busy bond would delay the pulse behind unsent data.
-            if (!(bond.QuietBeats <= quietest?.QuietBeats) && bond.Bond.MayCarryPulse)
-                quietest = bond;
+            if (!(bond.IdleIntervals <= longestIdle?.IdleIntervals) && bond.Bond.CanSendPulse)
+                longestIdle = bond;
         }
 
-        var hears = now - heardAt <= timing.HeartbeatInterval + timing.HeartbeatJitter;
-        quietest?.Bond.SendPulse(hears ? BondMessage.PulseFrame : BondMessage.DeafPulseFrame);
+        var isReceiving = now - heardAt <= timing.HeartbeatInterval + timing.HeartbeatJitter;
+        longestIdle?.Bond.SendPulse(isReceiving ? BondMessage.PulseFrame : BondMessage.PulseWithoutAckFrame);
     }
 
     /// <summary>Wakes the groups of all bonds, so that those whose leader has crashed elect another.</summary>

@@ -13,7 +13,7 @@ internal sealed class PulsedHeartbeat : IBondHeartbeat
     private readonly GroupContext _context;
     private readonly HeartbeatCore _core;
     private readonly Pulse _pulse;
-    private bool _hasMissedOne;
+    private bool _hasMissedHeartbeat;
     private bool _wasUsed;
 
     public PulsedHeartbeat(GroupContext context, BondConnection bond, SharedConnection connection)
@@ -29,10 +29,10 @@ internal sealed class PulsedHeartbeat : IBondHeartbeat
     public Pulse? Pulse => _pulse;
 
     /// <inheritdoc/>
-    public bool HasMissedOne => Volatile.Read(ref _hasMissedOne);
+    public bool HasMissedHeartbeat => Volatile.Read(ref _hasMissedHeartbeat);
 
     /// <summary>The number of consecutive intervals in which the bond has queued no message.</summary>
-    public long QuietBeats { get; private set; }
+    public long IdleIntervals { get; private set; }
 
     /// <inheritdoc/>
     public void Start() => _pulse.Add(this);
@@ -49,25 +49,25 @@ internal sealed class PulsedHeartbeat : IBondHeartbeat
     /// <summary>Closes the bond if the peer has timed out. It is called once per interval, never concurrently.</summary>
     /// <param name="now">The current time.</param>
     /// <param name="heardAt">When the connection last received any data.</param>
-    public void Beat(TimeSpan now, TimeSpan heardAt)
+    public void Tick(TimeSpan now, TimeSpan heardAt)
     {
-        QuietBeats = Interlocked.Exchange(ref _wasUsed, false) ? 0 : QuietBeats + 1;
+        IdleIntervals = Interlocked.Exchange(ref _wasUsed, false) ? 0 : IdleIntervals + 1;
 
         // A bond that has paused reading occupies part of the connection's flow control window. It must time out before it stalls the other
         // bonds.
-        var isLost = _core.IsLostAtPulse(now, Bond.IsHeldUp ? _context.Node.TimeOf(Bond.LastReadAt) : heardAt);
-        Volatile.Write(ref _hasMissedOne, _core.Missed > 0);
+        var isLost = _core.CheckTimeout(now, Bond.IsReadPaused ? _context.Node.TimeOf(Bond.LastReadAt) : heardAt);
+        Volatile.Write(ref _hasMissedHeartbeat, _core.Missed > 0);
         var timing = _context.Options.Consensus;
         if (isLost)
             Bond.Close(CloseCode.Timeout);
-        else if (_pulse.AnsweredAt + timing.ElectionTimeout <= now)
+        else if (_pulse.AcknowledgedAt + timing.ElectionTimeout <= now)
             WakeGroup(); // quiescence may end before the next tick
     }
 
     public void WakeGroup() => _context.Loop.Wake();
 
     /// <inheritdoc/>
-    public ValueTask EndAsync()
+    public ValueTask StopAsync()
     {
         _pulse.Remove(this);
         _context.Node.Pulses.Release(_pulse);

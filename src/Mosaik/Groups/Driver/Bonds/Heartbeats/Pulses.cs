@@ -15,7 +15,7 @@ internal sealed class Pulses(GroupsContext node)
     private readonly Lock _lock = new();
     private readonly Dictionary<(SharedConnection, TimeSpan), Entry> _entries = [];
     private ITimer? _timer;
-    private bool _isBeating;
+    private bool _isTicking;
 
     /// <summary>Returns the reference-counted pulse of a connection. The caller must pass it to <see cref="Release"/>.</summary>
     public Pulse Acquire(SharedConnection connection, ConsensusOptions timing)
@@ -25,14 +25,14 @@ internal sealed class Pulses(GroupsContext node)
             var key = (connection, timing.HeartbeatInterval);
             if (!_entries.TryGetValue(key, out var entry))
             {
-                _entries[key] = entry = new Entry(new Pulse(node, connection, timing)) { DueAt = NextBeat(node.Now, timing.HeartbeatInterval) };
+                _entries[key] = entry = new Entry(new Pulse(node, connection, timing)) { DueAt = NextTick(node.Now, timing.HeartbeatInterval) };
                 connection.PortClosed += entry.Pulse.OnPortClosed;
                 _timer ??= node.TimeProvider.StartTimer(
-                    static self => ((Pulses)self!).Beat(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+                    static self => ((Pulses)self!).Tick(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
                 SetTimer();
             }
 
-            entry.Bonds++;
+            entry.BondCount++;
             return entry.Pulse;
         }
     }
@@ -42,7 +42,7 @@ internal sealed class Pulses(GroupsContext node)
         lock (_lock)
         {
             var key = (pulse.Connection, pulse.Interval);
-            if (--_entries[key].Bonds == 0)
+            if (--_entries[key].BondCount == 0)
             {
                 _entries.Remove(key);
                 pulse.Connection.PortClosed -= pulse.OnPortClosed;
@@ -55,20 +55,20 @@ internal sealed class Pulses(GroupsContext node)
         }
     }
 
-    private static TimeSpan NextBeat(TimeSpan after, TimeSpan interval) => new(((after.Ticks / interval.Ticks) + 1) * interval.Ticks);
+    private static TimeSpan NextTick(TimeSpan after, TimeSpan interval) => new(((after.Ticks / interval.Ticks) + 1) * interval.Ticks);
 
-    private void Beat()
+    private void Tick()
     {
         var now = node.Now;
         List<Pulse> due = [];
         lock (_lock)
         {
-            if (_isBeating)
+            if (_isTicking)
                 return;
-            _isBeating = true;
+            _isTicking = true;
             foreach (var entry in _entries.Values.Where(e => e.DueAt <= now + Tolerance))
             {
-                entry.DueAt = NextBeat(now > entry.DueAt ? now : entry.DueAt, entry.Pulse.Interval);
+                entry.DueAt = NextTick(now > entry.DueAt ? now : entry.DueAt, entry.Pulse.Interval);
                 due.Add(entry.Pulse);
             }
         }
@@ -76,13 +76,13 @@ internal sealed class Pulses(GroupsContext node)
         try
         {
             foreach (var pulse in due)
-                pulse.Beat(now);
+                pulse.Tick(now);
         }
         finally
         {
             lock (_lock)
             {
-                _isBeating = false;
+                _isTicking = false;
                 SetTimer();
             }
         }
@@ -92,15 +92,15 @@ internal sealed class Pulses(GroupsContext node)
     {
         if (_timer is null)
             return;
-        var left = _entries.Values.Min(static e => e.DueAt) - node.Now;
-        _timer.Change(TimeSpan.FromMilliseconds(Math.Max(0, Math.Ceiling(left.TotalMilliseconds))), Timeout.InfiniteTimeSpan);
+        var remaining = _entries.Values.Min(static e => e.DueAt) - node.Now;
+        _timer.Change(TimeSpan.FromMilliseconds(Math.Max(0, Math.Ceiling(remaining.TotalMilliseconds))), Timeout.InfiniteTimeSpan);
     }
 
     private sealed class Entry(Pulse pulse)
     {
         public Pulse Pulse => pulse;
 
-        public int Bonds { get; set; }
+        public int BondCount { get; set; }
 
         public TimeSpan DueAt { get; set; }
     }

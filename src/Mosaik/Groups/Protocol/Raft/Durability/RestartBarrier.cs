@@ -11,7 +11,7 @@ internal sealed class RestartBarrier(RaftSettings settings, StepContext step, Bo
     private TimeSpan _until;
     private bool _hasFollowed;
     private bool _isChanged;
-    private bool _hasSaidWhy;
+    private bool _hasRaisedEvent;
 
     /// <summary>The other members with a disk at the last commit, in ascending order. The list is replaced when it changes.</summary>
     public IReadOnlyList<PeerId> KnownPeers { get; private set; } = [];
@@ -23,18 +23,18 @@ internal sealed class RestartBarrier(RaftSettings settings, StepContext step, Bo
     public bool Allows(LogCursor last)
     {
         var isWaiting = IsWaiting;
-        if (!isWaiting && (settings.MayFound || _hasFollowed || !last.Index.IsZero))
+        if (!isWaiting && (settings.AllowBootstrap || _hasFollowed || !last.Index.IsZero))
             return true;
-        if (!_hasSaidWhy)
+        if (!_hasRaisedEvent)
             step.Raise(isWaiting ? new RaftEvent.WaitsForKnownPeers([.. KnownPeers.Where(peer => !bonds.Contains(peer))]) : new RaftEvent.WaitsForData());
-        _hasSaidWhy = true;
+        _hasRaisedEvent = true;
         return false;
     }
 
     public void Restore(IReadOnlyList<PeerId> knownPeers)
     {
         KnownPeers = knownPeers;
-        _until = settings.ReunionTimeout < TimeSpan.Zero ? TimeSpan.MaxValue : step.Now + settings.ReunionTimeout;
+        _until = settings.RejoinTimeout < TimeSpan.Zero ? TimeSpan.MaxValue : step.Now + settings.RejoinTimeout;
     }
 
     /// <summary>Lifts the barrier, because this node's log matches a leader's.</summary>

@@ -16,7 +16,7 @@ internal sealed class RollbackDetector(RaftSettings settings, StepContext step, 
 
     private readonly SortedDictionary<GroupMember, DurableWatermark> _marks = [];
     private IReadOnlyList<DurableWatermark>? _list;
-    private DurableWatermark _told;
+    private DurableWatermark _lastSent;
     private TimeSpan _nextAt;
 
     private enum Kind : byte
@@ -28,15 +28,15 @@ internal sealed class RollbackDetector(RaftSettings settings, StepContext step, 
     /// <summary>The highest watermarks of the other voters, ordered by member. The list is replaced when it changes.</summary>
     public IReadOnlyList<DurableWatermark> Watermarks => _list ??= [.. _marks.Values];
 
-    private bool IsOn => settings.IsDurable;
+    private bool IsEnabled => settings.IsDurable;
 
     /// <summary>Whether a member is known to have a disk.</summary>
     public bool HasDisk(GroupMember member) => member == settings.Member
-        ? IsOn
+        ? IsEnabled
         : bonds.Find(member) is { } bond ? bond.IsDurable : _marks.ContainsKey(member);
 
     /// <summary>When <see cref="Advance"/> must send a changed watermark.</summary>
-    public TimeSpan NextDeadline(Term term) => IsOn && Own(term) != _told ? _nextAt : TimeSpan.MaxValue;
+    public TimeSpan NextDeadline(Term term) => IsEnabled && Own(term) != _lastSent ? _nextAt : TimeSpan.MaxValue;
 
     public void Restore(IReadOnlyList<DurableWatermark> marks)
     {
@@ -48,7 +48,7 @@ internal sealed class RollbackDetector(RaftSettings settings, StepContext step, 
     /// <summary>Sends the watermarks first on a new bond, so that a stale member terminates before it responds to anything.</summary>
     public void OnBondUp(BondView bond, Term term)
     {
-        if (!IsOn || !bond.IsDurable)
+        if (!IsEnabled || !bond.IsDurable)
             return;
         if (bond.IsVoter && _marks.TryGetValue(bond.Member, out var mark))
             step.Send(bond, FrameOf(Kind.Reminder, mark));
@@ -59,11 +59,11 @@ internal sealed class RollbackDetector(RaftSettings settings, StepContext step, 
     {
         if (step.Now < NextDeadline(term))
             return;
-        (_told, _nextAt) = (Own(term), step.Now + settings.HeartbeatInterval);
+        (_lastSent, _nextAt) = (Own(term), step.Now + settings.HeartbeatInterval);
         foreach (var bond in bonds)
         {
             if (bond.IsDurable)
-                step.Send(bond, FrameOf(Kind.Own, _told));
+                step.Send(bond, FrameOf(Kind.Own, _lastSent));
         }
     }
 
@@ -71,18 +71,18 @@ internal sealed class RollbackDetector(RaftSettings settings, StepContext step, 
     public bool TryReceive(BondView bond, ReadOnlySpan<byte> message, Term term)
     {
         var reader = new PostcardReader(message[1..]);
-        if (!IsOn || !bond.IsDurable || !reader.TryReadByte(out var kind) || kind > (byte)Kind.Reminder
-            || !Term.TryRead(ref reader, out var was) || !LogIndex.TryRead(ref reader, out var index))
+        if (!IsEnabled || !bond.IsDurable || !reader.TryReadByte(out var kind) || kind > (byte)Kind.Reminder
+            || !Term.TryRead(ref reader, out var reportedTerm) || !LogIndex.TryRead(ref reader, out var index))
             return false;
         if ((Kind)kind == Kind.Own)
         {
             if (bond.IsVoter)
-                Note(new DurableWatermark(bond.Member, was, index));
+                Record(new DurableWatermark(bond.Member, reportedTerm, index));
         }
-        else if (term < was || log.Last.Index < index)
+        else if (term < reportedTerm || log.Last.Index < index)
         {
             log.StopAsStaleRestore(
-                $"{bond.Peer:S} has seen this member at term {was} and entry {index}, but its directory has term "
+                $"{bond.Peer:S} has seen this member at term {reportedTerm} and entry {index}, but its directory has term "
                     + $"{term} and entry {log.Last.Index}");
         }
 
@@ -102,7 +102,7 @@ internal sealed class RollbackDetector(RaftSettings settings, StepContext step, 
     // The term is durable before any frame is sent. Uncommitted entries are excluded, because they may still be replaced.
     private DurableWatermark Own(Term term) => new(settings.Member, term, log.Stored < log.Committed.Index ? log.Stored : log.Committed.Index);
 
-    private void Note(DurableWatermark mark)
+    private void Record(DurableWatermark mark)
     {
         if (_marks.TryGetValue(mark.Member, out var known))
         {

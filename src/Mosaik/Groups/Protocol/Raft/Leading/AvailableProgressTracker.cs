@@ -20,7 +20,7 @@ internal sealed class AvailableProgressTracker(PeerId self, LogCursor elected) :
     {
         get
         {
-            CountUp();
+            Recalculate();
             return _commonIndex;
         }
     }
@@ -28,13 +28,13 @@ internal sealed class AvailableProgressTracker(PeerId self, LogCursor elected) :
     public override ulong QuorumIndex(ulong own)
     {
         Acknowledge(self, own);
-        CountUp();
+        Recalculate();
         return _quorumIndex;
     }
 
-    public override ulong? AcknowledgedBy(BondView bond) => IndexOf(bond.Peer) is >= 0 and var at ? _members[at].Index : null;
+    public override ulong? MatchIndexOf(BondView bond) => IndexOf(bond.Peer) is >= 0 and var at ? _members[at].Index : null;
 
-    public override void OnAnswer(BondView bond, Vote vote, ulong index, ulong round)
+    public override void OnResponse(BondView bond, Vote vote, ulong index, ulong round)
     {
         if (vote == Vote.Granted)
             Acknowledge(bond.Peer, index);
@@ -42,7 +42,7 @@ internal sealed class AvailableProgressTracker(PeerId self, LogCursor elected) :
             Remove(bond.Peer);
     }
 
-    public override void OnLateVote(BondView bond, Vote vote) => OnAnswer(bond, vote, elected.Index.Value, 0);
+    public override void OnLateVote(BondView bond, Vote vote) => OnResponse(bond, vote, elected.Index.Value, 0);
 
     public override void OnBondDown(BondView bond) => Remove(bond.Peer);
 
@@ -69,7 +69,7 @@ internal sealed class AvailableProgressTracker(PeerId self, LogCursor elected) :
         _isStale = true;
     }
 
-    private void CountUp()
+    private void Recalculate()
     {
         if (!_isStale)
             return;

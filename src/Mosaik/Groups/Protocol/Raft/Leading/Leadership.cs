@@ -17,7 +17,7 @@ internal sealed class Leadership
     private readonly QueuedReads _reads;
     private readonly StepContext _step;
     private readonly Departure _departure;
-    private bool _isLeaving;
+    private bool _isTransferring;
     private GroupMember? _successor;
     private TimeSpan? _displacedAt;
 
@@ -27,16 +27,16 @@ internal sealed class Leadership
 
     /// <summary>Creates the state of a newly elected leader. <see cref="Begin"/> announces it to the other members.</summary>
     public Leadership(
-        RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, PendingCalls pending, ProgressTracker progress, PartitionTieBreak parts, Departure departure,
+        RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, PendingCalls pending, ProgressTracker progress, PartitionTieBreak tieBreak, Departure departure,
         Term term)
     {
         (_step, _bonds, _log, _term, _progress, _departure) = (step, bonds, log, term, progress, departure);
         _settings = settings;
-        _replicator = new Replicator(settings, step, bonds, log, parts, term);
+        _replicator = new Replicator(settings, step, bonds, log, tieBreak, term);
         _calls = new QueuedCalls(settings, step, pending);
         _reads = new QueuedReads(step, log);
         Quiescence = new Quiescence(settings, step, bonds, log, progress, _replicator);
-        Quiescence.ForgetAnswers();
+        Quiescence.ClearResponses();
     }
 
     /// <summary>Suspends heartbeats while the group is idle.</summary>
@@ -55,7 +55,7 @@ internal sealed class Leadership
     {
         get
         {
-            if (Quiescence.IsOn)
+            if (Quiescence.IsActive)
                 return TimeSpan.MaxValue;
             var next = _replicator.Deadline < _reads.Deadline ? _replicator.Deadline : _reads.Deadline;
             return next < _progress.Deadline ? next : _progress.Deadline;
@@ -68,23 +68,23 @@ internal sealed class Leadership
     /// <summary>Sends the first messages of the term.</summary>
     public void Begin()
     {
-        if (_progress.Opening is { } opening)
+        if (_progress.FirstEntry is { } opening)
         {
             AppendOwn(opening);
             return;
         }
 
-        _replicator.RepeatLastEntry();
+        _replicator.ResendLastEntry();
         _replicator.Heartbeat();
     }
 
     /// <summary>Queues a call, which is appended at the end of the step.</summary>
-    public void Take(
+    public void Submit(
         object? token, BondView? from, ulong? requestId, ReadOnlySpan<ReadOnlyMemory<byte>> commands, SubmitMode mode) =>
         _calls.Add(token, from, requestId, _log.Stamp(commands), mode);
 
     /// <summary>Answers a strong query immediately in Available, and after a ReadIndex round in Majority.</summary>
-    public void Take(Read read)
+    public void Submit(Read read)
     {
         if (_progress.ConfirmsReads)
             _reads.Add(read);
@@ -95,26 +95,26 @@ internal sealed class Leadership
     /// <summary>Appends the entry that activates a feature level, if that is possible now.</summary>
     public void Activate(int level, RaftSettings settings)
     {
-        if (level <= _log.Configs.Level || _log.Configs.Current is not { } roster || !IsConfigCommitted || _isLeaving
-            || !roster.Contains(settings.Member) || LevelObstacle.Find(level, settings, _bonds, _log.Configs) is not null)
+        if (level <= _log.Configs.Level || _log.Configs.Current is not { } voterSet || !IsConfigCommitted || _isTransferring
+            || !voterSet.Contains(settings.Member) || LevelObstacle.Find(level, settings, _bonds, _log.Configs) is not null)
             return;
         Quiescence.End();
-        var voters = new VoterSet(roster.Members, settings.TargetSizeOf(roster));
+        var voters = new VoterSet(voterSet.Members, settings.TargetSizeOf(voterSet));
         AppendOwn(new ConfigEntry(ConfigChangeKind.Activate, settings.Member, voters) { Level = level }.Encode());
     }
 
     /// <summary>Handles an AppendEntries response of this term.</summary>
-    public void OnAnswer(BondView bond, in AppendEntriesResponse answer)
+    public void OnResponse(BondView bond, in AppendEntriesResponse response)
     {
-        Quiescence.OnAnswer(bond, answer);
-        var index = Math.Min(answer.LastIndex.Value, _log.Last.Index.Value);
-        _progress.OnAnswer(bond, answer.Vote, index, Math.Min(answer.Tail.Round ?? 0, _replicator.Round));
+        Quiescence.OnResponse(bond, response);
+        var index = Math.Min(response.LastIndex.Value, _log.Last.Index.Value);
+        _progress.OnResponse(bond, response.Vote, index, Math.Min(response.Tail.Round ?? 0, _replicator.Round));
     }
 
     /// <summary>Extends the deadlines of reads, because their round is queued after a large message that is making progress.</summary>
-    public void OnMoving(BondView bond, TimeSpan until)
+    public void OnTransferProgress(BondView bond, TimeSpan until)
     {
-        _progress.OnSignOfLife(bond);
+        _progress.OnActivity(bond);
         _reads.DeadlineExtension.Extend(until);
     }
 
@@ -125,16 +125,16 @@ internal sealed class Leadership
     public void OnBondDown(BondView bond)
     {
         _progress.OnBondDown(bond);
-        _reads.DropThoseOf(bond);
+        _reads.DropForwardedBy(bond);
     }
 
     /// <summary>Resends the entries after a cursor to one member.</summary>
-    public void Repeat(BondView to, LogCursor cursor) => _replicator.Repeat(to, cursor);
+    public void Resend(BondView to, LogCursor cursor) => _replicator.Resend(to, cursor);
 
     /// <summary>Runs the timers that are due. Returns false if the leader must step down because no quorum responds.</summary>
     public bool TryAdvance()
     {
-        if (Quiescence.IsOn && _step.Now < Quiescence.Deadline)
+        if (Quiescence.IsActive && _step.Now < Quiescence.Deadline)
             return true;
         Quiescence.End();
         if (_step.Now >= _progress.Deadline)
@@ -142,7 +142,7 @@ internal sealed class Leadership
         _reads.Expire();
         if (_step.Now < _replicator.Deadline)
             return true;
-        if (Waiting > 0 || _isLeaving || _departure.IsAnyAnnounced || !Quiescence.TryBegin())
+        if (Waiting > 0 || _isTransferring || _departure.IsAnyAnnounced || !Quiescence.TryBegin())
             _replicator.Heartbeat();
         _progress.OnHeartbeat(_log.Committed.Index.Value);
         return true;
@@ -154,15 +154,15 @@ internal sealed class Leadership
         AdvanceCommit();
         if (!TryChangeConfig())
             return false;
-        if (_log.Committed.Term == _term && _reads.Begin(_replicator.Round + 1))
-            _replicator.Want();
+        if (_log.Committed.Term == _term && _reads.AssignRound(_replicator.Round + 1))
+            _replicator.RequestHeartbeat();
         if (_log.Configs.IsMinority)
             _calls.RejectWrites();
-        if (!_isLeaving && !_isDraining && _progress.TakesCommands)
+        if (!_isTransferring && !_isDraining && _progress.AcceptsCommands)
             _calls.Append(_log, _replicator, _term);
         AdvanceCommit();
         NameSuccessor();
-        if (_replicator.IsWanted || (!moreFollows && _replicator.HasUnannouncedCommit))
+        if (_replicator.IsHeartbeatRequested || (!moreFollows && _replicator.HasUnannouncedCommit))
             _replicator.Heartbeat();
         _reads.Answer(_progress);
         ReleaseLeavingMembers();
@@ -170,20 +170,20 @@ internal sealed class Leadership
     }
 
     /// <summary>Stops appending, and transfers leadership once a member has the whole log. Returns false if no member could take over.</summary>
-    public bool HandOver()
+    public bool BeginTransfer()
     {
         foreach (var bond in _bonds)
-            _isLeaving |= _progress.MaySucceed(bond);
-        return _isLeaving;
+            _isTransferring |= _progress.CanBeSuccessor(bond);
+        return _isTransferring;
     }
 
     /// <summary>Cancels the transfer and resumes appending. A successor that campaigns late is an ordinary candidate.</summary>
-    public void KeepLead() => (_isLeaving, _successor) = (false, null);
+    public void CancelTransfer() => (_isTransferring, _successor) = (false, null);
 
     /// <summary>Fails the queued calls and queries when leadership ends, or redirects them to the successor after a transfer.</summary>
     public void End()
     {
-        if (_isLeaving)
+        if (_isTransferring)
         {
             _calls.Redirect();
             _reads.Redirect();
@@ -211,20 +211,20 @@ internal sealed class Leadership
     {
         var committed = _log.Committed.Index.Value;
         _isDraining = false;
-        if (_progress.TryNoteLeavingVoters(committed))
-            _replicator.Want();
+        if (_progress.TryRecordLeavingVoters(committed))
+            _replicator.RequestHeartbeat();
         if (_log.Configs.Current is null || !IsConfigCommitted)
             return true;
         if (!_progress.HasLeader)
         {
             // A leaving leader names its successor first, so that the others need no election timeout.
-            if (_departure.Phase != DeparturePhase.None || TryYieldToDisks())
+            if (_departure.Phase != DeparturePhase.None || TryYieldToDurableVoter())
                 return true;
             _replicator.Heartbeat();
             return false;
         }
 
-        if (!_isLeaving && _progress.NextChange(committed) is { } change)
+        if (!_isTransferring && _progress.NextChange(committed) is { } change)
         {
             Quiescence.End();
             _isDraining = change.IsMinority() && _log.Committed != _log.Last;
@@ -236,8 +236,8 @@ internal sealed class Leadership
     }
 
     // A leader that has lost its vote to a member with a disk also names a successor. No driver limits that wait, so it is limited here.
-    private bool TryYieldToDisks() => !_settings.IsDurable && _departure.Selection.UsesDisks
-        && _step.Now < (_displacedAt ??= _step.Now) + _settings.ElectionTimeout && HandOver();
+    private bool TryYieldToDurableVoter() => !_settings.IsDurable && _departure.Selection.UsesDisks
+        && _step.Now < (_displacedAt ??= _step.Now) + _settings.ElectionTimeout && BeginTransfer();
 
     // The successor is not released: it leads next, and then decides for itself.
     private void ReleaseLeavingMembers()
@@ -263,22 +263,22 @@ internal sealed class Leadership
     // Naming a successor spares the followers an election timeout (docs/protocol/groups.md#leadership-transfer).
     private void NameSuccessor()
     {
-        if (!_isLeaving || _successor is not null || _log.Committed.Index != _log.Last.Index)
+        if (!_isTransferring || _successor is not null || _log.Committed.Index != _log.Last.Index)
             return;
 
         // A member that is leaving too is chosen only if no other could take over.
         var phase = DeparturePhase.Announced;
         foreach (var bond in _bonds)
         {
-            if (bond is { IsExtended: true, Departure: DeparturePhase.None } && _progress.MaySucceed(bond) && _progress.AcknowledgedBy(bond) is not null)
+            if (bond is { IsExtended: true, Departure: DeparturePhase.None } && _progress.CanBeSuccessor(bond) && _progress.MatchIndexOf(bond) is not null)
                 phase = DeparturePhase.None;
         }
 
         foreach (var bond in _bonds)
         {
-            if (bond.Departure != phase || !_progress.MaySucceed(bond))
+            if (bond.Departure != phase || !_progress.CanBeSuccessor(bond))
                 continue;
-            if (!bond.IsExtended || _progress.AcknowledgedBy(bond) is not { } acknowledged || acknowledged < _log.Last.Index.Value)
+            if (!bond.IsExtended || _progress.MatchIndexOf(bond) is not { } acknowledged || acknowledged < _log.Last.Index.Value)
                 continue;
 
             // The successor is named only once. If it declines, the others hold an ordinary election. All members get the heartbeat, because their

@@ -15,11 +15,11 @@ internal sealed record LevelObstacle(string Reason, bool NeedsUpgrade)
         }
 
         // The next step of a membership change is derived from the last configuration entry, so no other entry may interrupt it.
-        if (configs.Current is not { } roster || roster.Count != settings.TargetSizeOf(roster))
+        if (configs.Current is not { } voterSet || voterSet.Count != settings.TargetSizeOf(voterSet))
             return new("the voter set is incomplete or changing", NeedsUpgrade: false);
 
         // An absent voter may be restarting with an older release, whatever it has announced before.
-        foreach (var voter in roster.Members)
+        foreach (var voter in voterSet.Members)
         {
             if (voter != settings.Member && !bonds.Contains(voter))
                 return new($"the voter {voter.PeerId:N} is not connected, so its release is unknown", NeedsUpgrade: false);

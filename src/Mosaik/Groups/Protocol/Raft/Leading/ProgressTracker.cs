@@ -19,7 +19,7 @@ internal abstract class ProgressTracker
     public virtual int TrackedCount => 0;
 
     /// <summary>The entry that the leader appends first in its term, or null if it needs none.</summary>
-    public virtual ReadOnlyMemory<byte>? Opening => null;
+    public virtual ReadOnlyMemory<byte>? FirstEntry => null;
 
     /// <summary>The highest index that all counted members have, which commits entries of earlier terms; 0 if that rule does not apply.</summary>
     public virtual ulong CommonIndex => 0;
@@ -31,7 +31,7 @@ internal abstract class ProgressTracker
     /// Whether commands may be appended. They wait until the bootstrap is committed, so that any member with a command knows that the voter set
     /// alone decides elections.
     /// </summary>
-    public virtual bool TakesCommands => true;
+    public virtual bool AcceptsCommands => true;
 
     /// <summary>Whether no voter is missing, so that no membership change can become due by time alone.</summary>
     public virtual bool IsComplete => true;
@@ -46,14 +46,14 @@ internal abstract class ProgressTracker
     public abstract ulong QuorumIndex(ulong own);
 
     /// <summary>The match index of a member; null if the member does not count toward the quorum.</summary>
-    public abstract ulong? AcknowledgedBy(BondView bond);
+    public abstract ulong? MatchIndexOf(BondView bond);
 
     /// <summary>Records an AppendEntries response.</summary>
     /// <param name="bond">The bond of the responding member.</param>
     /// <param name="vote">Granted if the member has the entries and counts toward the quorum.</param>
     /// <param name="index">The index that the member reports.</param>
     /// <param name="round">The highest round that the member has seen.</param>
-    public abstract void OnAnswer(BondView bond, Vote vote, ulong index, ulong round);
+    public abstract void OnResponse(BondView bond, Vote vote, ulong index, ulong round);
 
     /// <summary>Records a vote that arrived after the election was won.</summary>
     public virtual void OnLateVote(BondView bond, Vote vote)
@@ -62,7 +62,7 @@ internal abstract class ProgressTracker
     }
 
     /// <summary>Records that a member is alive, although its responses are queued after other data.</summary>
-    public virtual void OnSignOfLife(BondView bond)
+    public virtual void OnActivity(BondView bond)
     {
         // Without check-quorum, liveness is not tracked.
     }
@@ -82,10 +82,10 @@ internal abstract class ProgressTracker
     }
 
     /// <summary>Whether a member could be the next leader, once it has the whole log.</summary>
-    public virtual bool MaySucceed(BondView bond) => bond.Departure != DeparturePhase.Final;
+    public virtual bool CanBeSuccessor(BondView bond) => bond.Departure != DeparturePhase.Final;
 
-    /// <inheritdoc cref="VoteHandover.TryNoteRequest"/>
-    public virtual bool TryNoteLeavingVoters(ulong committed) => false;
+    /// <inheritdoc cref="VoteHandover.TryRecordRequest"/>
+    public virtual bool TryRecordLeavingVoters(ulong committed) => false;
 
     /// <inheritdoc cref="VoteHandover.MayRelease"/>
     public virtual bool MayRelease(GroupMember member, bool isConfigCommitted) => true;

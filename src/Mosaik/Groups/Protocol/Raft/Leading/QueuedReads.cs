@@ -24,16 +24,16 @@ internal sealed class QueuedReads(StepContext step, RaftLog log)
 
     public void Add(Read read)
     {
-        var isOver = _reads.Count >= MaxReads
+        var isOverLimit = _reads.Count >= MaxReads
             || (read.From is not null && _reads.Count >= MaxReadsPerPeer && _reads.Count(r => r.From == read.From) >= MaxReadsPerPeer);
-        if (isOver)
+        if (isOverLimit)
             Fail(read);
         else
             _reads.Add(read);
     }
 
     /// <summary>Assigns a round that has not started yet to the reads without one. Returns whether there were any.</summary>
-    public bool Begin(ulong round)
+    public bool AssignRound(ulong round)
     {
         var isAny = false;
         for (var i = _reads.Count - 1; i >= 0 && _reads[i].Round == 0; i--)
@@ -93,7 +93,7 @@ internal sealed class QueuedReads(StepContext step, RaftLog log)
         }
     }
 
-    public void DropThoseOf(BondView bond) => _reads.RemoveAll(r => r.From == bond);
+    public void DropForwardedBy(BondView bond) => _reads.RemoveAll(r => r.From == bond);
 
     private void Fail(Read read)
     {

@@ -8,7 +8,7 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// </summary>
 internal sealed class Quiescence(RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, ProgressTracker progress, Replicator replicator)
 {
-    public bool IsOn { get; private set; }
+    public bool IsActive { get; private set; }
 
     /// <summary>When quiescence ends unless pulses arrive.</summary>
     public TimeSpan Deadline
@@ -23,17 +23,17 @@ internal sealed class Quiescence(RaftSettings settings, StepContext step, BondTa
     }
 
     /// <summary>Records a response of the leader's term. Only a denial ends quiescence; any other response is merely late.</summary>
-    public void OnAnswer(BondView bond, in AppendEntriesResponse answer)
+    public void OnResponse(BondView bond, in AppendEntriesResponse response)
     {
-        if (answer.Vote == Vote.Denied)
+        if (response.Vote == Vote.Denied)
             End();
-        (bond.Follows, bond.AnsweredAt) = (answer.Vote == Vote.Denied ? null : answer.LastIndex.Value, step.Now);
+        (bond.ReportedIndex, bond.AnsweredAt) = (response.Vote == Vote.Denied ? null : response.LastIndex.Value, step.Now);
     }
 
     /// <summary>Records that a member's node heard this node at the given time.</summary>
     public void OnPulse(BondView bond, TimeSpan at)
     {
-        if (!IsOn || at <= bond.AnsweredAt)
+        if (!IsActive || at <= bond.AnsweredAt)
             return;
         bond.AnsweredAt = at;
         progress.OnPulse(bond, at);
@@ -46,28 +46,28 @@ internal sealed class Quiescence(RaftSettings settings, StepContext step, BondTa
             return false;
         foreach (var bond in bonds)
         {
-            if (!bond.IsPulsed || bond.Follows != log.Last.Index.Value)
+            if (!bond.IsPulsed || bond.ReportedIndex != log.Last.Index.Value)
                 return false;
         }
 
         replicator.BeginQuiescence();
-        return IsOn = true;
+        return IsActive = true;
     }
 
     /// <summary>Ends quiescence and wakes all followers immediately, because the leader may step down in this same step.</summary>
     public void End()
     {
-        if (!IsOn)
+        if (!IsActive)
             return;
-        IsOn = false;
-        ForgetAnswers();
+        IsActive = false;
+        ClearResponses();
         replicator.Heartbeat();
     }
 
     /// <summary>Requires every member to respond again before the next quiescence.</summary>
-    public void ForgetAnswers()
+    public void ClearResponses()
     {
         foreach (var bond in bonds)
-            bond.Follows = null;
+            bond.ReportedIndex = null;
     }
 }

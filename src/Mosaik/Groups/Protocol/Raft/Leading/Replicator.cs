@@ -7,12 +7,12 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>Sends the leader's AppendEntries messages: each entry once to all members, and heartbeats (docs/protocol/groups.md#leading).</summary>
-internal sealed class Replicator(RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, PartitionTieBreak parts, Term term)
+internal sealed class Replicator(RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, PartitionTieBreak tieBreak, Term term)
 {
-    private const int PerEntry = 20;
+    private const int EntryOverhead = 20;
 
     private ulong _announcedCommit = log.Committed.Index.Value;
-    private bool _isWanted;
+    private bool _isHeartbeatRequested;
 
     /// <summary>When the next heartbeat is due.</summary>
     public TimeSpan Deadline { get; private set; }
@@ -24,17 +24,17 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
     public bool HasUnannouncedCommit => log.Committed.Index.Value > _announcedCommit;
 
     /// <summary>Whether a read or a voter handover waits for a round that has not started.</summary>
-    public bool IsWanted => _isWanted;
+    public bool IsHeartbeatRequested => _isHeartbeatRequested;
 
     /// <summary>Requests a heartbeat at the end of the step, unless entries are broadcast first.</summary>
-    public void Want() => _isWanted = true;
+    public void RequestHeartbeat() => _isHeartbeatRequested = true;
 
     /// <summary>Broadcasts a heartbeat with the commit index and, during a leadership transfer, the successor.</summary>
     public void Heartbeat(PeerId? successor = null) =>
-        TellAll(Message(NextRound(), log.Last, [], 0, successor), FrameKind.Heartbeat);
+        Broadcast(Message(NextRound(), log.Last, [], 0, successor), FrameKind.Heartbeat);
 
     /// <summary>Broadcasts the last heartbeat before quiescence.</summary>
-    public void BeginQuiescence() => TellAll(Message(NextRound(), log.Last, [], 0, beginsQuiescence: true), FrameKind.Heartbeat);
+    public void BeginQuiescence() => Broadcast(Message(NextRound(), log.Last, [], 0, beginsQuiescence: true), FrameKind.Heartbeat);
 
     public void SendHeartbeatTo(BondView bond) => step.Send(bond, Message(NextRound(), log.Last, [], 0), FrameKind.Heartbeat);
 
@@ -43,7 +43,7 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
     /// have an earlier leader's entries. It must be the first message of the term, because a peer that is already catching up would append the
     /// entry twice.
     /// </summary>
-    public void RepeatLastEntry()
+    public void ResendLastEntry()
     {
         if (log.Last.Index <= log.Committed.Index || !log.Store.TryGet(log.Last.Index, out var last))
             return;
@@ -60,16 +60,16 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
     /// Sends one member the entries after a cursor again. Committed entries go in pages, because a bond skips entries when its queue is
     /// long: a heartbeat after the page shows the member that more is missing, and it asks for the next one.
     /// </summary>
-    public void Repeat(BondView to, LogCursor cursor)
+    public void Resend(BondView to, LogCursor cursor)
     {
         List<LogEntry> page = [];
         long bytes = 0;
         for (var index = cursor.Index.Next; index <= log.Committed.Index && log.Store.TryGet(index, out var entry); index = index.Next)
         {
-            if (page.Count > 0 && bytes + entry.Bytes.Length + (page.Count * PerEntry) > settings.ReplayAnswerBytes)
+            if (page.Count > 0 && bytes + entry.Bytes.Length + (page.Count * EntryOverhead) > settings.ReplayResponseBytes)
             {
                 // A member asks for one page at a time, so a page need not be skipped unless it is one very large entry.
-                Send(cursor, CollectionsMarshal.AsSpan(page), to, bytes <= settings.ReplayAnswerBytes ? FrameKind.Message : FrameKind.Entries);
+                Send(cursor, CollectionsMarshal.AsSpan(page), to, bytes <= settings.ReplayResponseBytes ? FrameKind.Message : FrameKind.Entries);
                 SendHeartbeatTo(to);
                 return;
             }
@@ -90,20 +90,20 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
             var count = 1;
             long bytes = entries[0].Bytes.Length;
             while (count < entries.Length
-                && bytes + entries[count].Bytes.Length + ((count + 1L) * PerEntry) <= settings.MaxEntryBytes)
+                && bytes + entries[count].Bytes.Length + ((count + 1L) * EntryOverhead) <= settings.MaxEntryBytes)
                 bytes += entries[count++].Bytes.Length;
             var frame = Message(NextRound(), previous, entries[..count], bytes);
             if (onlyTo is { } one)
                 step.Send(one, frame, kind);
             else
-                TellAll(frame, kind);
+                Broadcast(frame, kind);
             previous = new LogCursor(entries[count - 1].Term, new LogIndex(previous.Index.Value + (ulong)count));
             entries = entries[count..];
         }
     }
 
     // Only a broadcast postpones the next heartbeat, because a message to one member does not reach the others.
-    private void TellAll(SharedFrame frame, FrameKind kind)
+    private void Broadcast(SharedFrame frame, FrameKind kind)
     {
         step.Broadcast(frame, kind);
         Deadline = step.Now + settings.HeartbeatInterval;
@@ -112,7 +112,7 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
         if (settings.ElectionTimeout / 4 < settings.HeartbeatInterval && bonds is { Count: > 0, AllSupportPreVote: true })
             Deadline = step.Now + (settings.ElectionTimeout / 4);
         _announcedCommit = log.Committed.Index.Value;
-        _isWanted = false;
+        _isHeartbeatRequested = false;
     }
 
     private ulong NextRound() => ++Round;
@@ -124,7 +124,7 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
         {
             Successor = successor,
             BeginsQuiescence = beginsQuiescence,
-            Part = entries.IsEmpty ? parts.Describe() : null,
+            Side = entries.IsEmpty ? tieBreak.Describe() : null,
         };
         return RaftFrames.AppendEntries(term, settings.Self, previous, entries, bytes, log.Committed.Index, tail);
     }

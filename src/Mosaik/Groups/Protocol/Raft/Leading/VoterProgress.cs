@@ -1,23 +1,23 @@
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>Majority: the leader's progress table, with each member's match index, time of last contact and highest round.</summary>
-/// <param name="beganAt">When the leader was elected.</param>
+/// <param name="electedAt">When the leader was elected.</param>
 /// <remarks>
 /// The key is the peer id and incarnation. Members outside the voter set are included, so that they count as soon as they are added.
 /// </remarks>
-internal sealed class VoterProgress(TimeSpan beganAt)
+internal sealed class VoterProgress(TimeSpan electedAt)
 {
     private const int MaxTracked = 4096;
 
     private readonly Dictionary<GroupMember, Entry> _entries = [];
 
     /// <summary>When the leader was elected. Contact and absence are both measured from this time.</summary>
-    public TimeSpan BeganAt => beganAt;
+    public TimeSpan ElectedAt => electedAt;
 
     public int Count => _entries.Count;
 
     /// <summary>Records contact with a member in the leader's term.</summary>
-    public void Heard(GroupMember member, TimeSpan now, ulong round)
+    public void RecordContact(GroupMember member, TimeSpan now, ulong round)
     {
         if (Track(member) is not { } entry)
             return;
@@ -28,7 +28,7 @@ internal sealed class VoterProgress(TimeSpan beganAt)
     }
 
     /// <summary>Extends the contact time because of a shared heartbeat (pulse). The member may have crashed before that time.</summary>
-    public void Cover(GroupMember member, TimeSpan until)
+    public void ExtendContact(GroupMember member, TimeSpan until)
     {
         if (Track(member) is { } entry)
             entry.HeardAt = entry.HeardAt > until ? entry.HeardAt : until;
@@ -53,7 +53,7 @@ internal sealed class VoterProgress(TimeSpan beganAt)
     public bool HasAnsweredSince(GroupMember member, GroupMember standby) => RoundOf(member) >= _entries.GetValueOrDefault(standby)?.FirstRound;
 
     /// <summary>Drops a member that is neither in the voter set nor bonded.</summary>
-    public void Forget(GroupMember member) => _entries.Remove(member);
+    public void Remove(GroupMember member) => _entries.Remove(member);
 
     private Entry? Track(GroupMember member)
     {

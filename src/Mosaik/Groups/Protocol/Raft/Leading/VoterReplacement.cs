@@ -31,16 +31,16 @@ internal sealed class VoterReplacement(
     /// <summary>The membership change that is due and can be committed, or null.</summary>
     public ConfigEntry? Next(ulong committed)
     {
-        if (configs.Current is not { } roster)
+        if (configs.Current is not { } voterSet)
             return null;
-        var size = settings.TargetSizeOf(roster);
-        if (ProposeResize(roster, size, committed) is { } resize)
+        var size = settings.TargetSizeOf(voterSet);
+        if (ProposeResize(voterSet, size, committed) is { } resize)
             return resize;
-        if (roster.Count <= size && handover.MayReduce(roster) && ProposeReduction(roster, size) is { } reduction && CanCommit(reduction))
+        if (voterSet.Count <= size && handover.MayReduce(voterSet) && ProposeReduction(voterSet, size) is { } reduction && CanCommit(reduction))
             return reduction;
-        if (roster.Count < size)
-            return ProposeRebuild(roster, committed);
-        var change = roster.Count <= size ? ProposeAdd(roster, committed) : ProposeRemove(roster);
+        if (voterSet.Count < size)
+            return ProposeRebuild(voterSet, committed);
+        var change = voterSet.Count <= size ? ProposeAdd(voterSet, committed) : ProposeRemove(voterSet);
         return change is not null && CanCommit(change) ? change : null;
     }
 
@@ -48,103 +48,103 @@ internal sealed class VoterReplacement(
     public VoterRemoval? Removed(GroupMember member)
     {
         if (!IsPresent(member))
-            progress.Forget(member);
+            progress.Remove(member);
         return _removal is { } removal && removal.Member == member ? removal.Reason : null;
     }
 
     private bool IsPresent(GroupMember member) => member == settings.Member || bonds.HasVoter(member);
 
     // The entry changes only the target, so the current voter set commits it. The entries that follow change one member each.
-    private ConfigEntry? ProposeResize(VoterSet roster, int size, ulong committed)
+    private ConfigEntry? ProposeResize(VoterSet voterSet, int size, ulong committed)
     {
         var wanted = _agreement.Of(size);
 
         // A resize ends the rules of a reduced set, so the set's own quorum must be enough for the new size.
-        if (wanted == size || (configs.IsReduced && roster.Quorum <= wanted / 2) || !CanCommit(Resize(roster, wanted)))
+        if (wanted == size || (configs.IsReduced && voterSet.Quorum <= wanted / 2) || !CanCommit(Resize(voterSet, wanted)))
             return null;
         var available = 0;
-        foreach (var member in roster.Members)
+        foreach (var member in voterSet.Members)
             available += departure.PhaseOf(member) == DeparturePhase.None ? 1 : 0;
         foreach (var bond in bonds)
-            available += IsCandidate(bond, roster, committed) && _selection.MayEnlarge(bond, roster) ? 1 : 0;
-        return wanted < size || available >= wanted ? Resize(roster, wanted) : null;
+            available += IsCandidate(bond, voterSet, committed) && _selection.MayEnlarge(bond, voterSet) ? 1 : 0;
+        return wanted < size || available >= wanted ? Resize(voterSet, wanted) : null;
     }
 
-    private ConfigEntry Resize(VoterSet roster, int size) => new(ConfigChangeKind.Resize, settings.Member, new VoterSet(roster.Members, size));
+    private ConfigEntry Resize(VoterSet voterSet, int size) => new(ConfigChangeKind.Resize, settings.Member, new VoterSet(voterSet.Members, size));
 
     // Only an entry with a target size can describe a reduced set, so the target is recorded first.
-    private ConfigEntry? ProposeReduction(VoterSet roster, int size)
+    private ConfigEntry? ProposeReduction(VoterSet voterSet, int size)
     {
-        if (_selection.NextToDrop(roster) is not { } dropped)
+        if (_selection.NextToDrop(voterSet) is not { } dropped)
             return null;
         _removal = (dropped, ReasonToDrop(dropped));
-        return roster.TargetSize is null ? Resize(roster, size) : new ConfigEntry(ConfigChangeKind.Remove, dropped, roster.Without(dropped));
+        return voterSet.TargetSize is null ? Resize(voterSet, size) : new ConfigEntry(ConfigChangeKind.Remove, dropped, voterSet.Without(dropped));
     }
 
     /// <summary>Adds a caught-up standby to a voter set that is below its target size after a recovery, a resize or a reduction.</summary>
-    private ConfigEntry? ProposeRebuild(VoterSet roster, ulong committed)
+    private ConfigEntry? ProposeRebuild(VoterSet voterSet, ulong committed)
     {
         BondView? chosen = null;
         foreach (var bond in bonds)
         {
-            if ((IsCandidate(bond, roster, committed) || handover.CanTakeOver(bond, roster)) && _selection.MayFillVacancy(bond, roster)
+            if ((IsCandidate(bond, voterSet, committed) || handover.CanTakeOver(bond, voterSet)) && _selection.MayFillVacancy(bond, voterSet)
                 && CanCommit(Adding(bond)))
-                chosen = Better(chosen, bond, roster);
+                chosen = Better(chosen, bond, voterSet);
         }
 
         return chosen is null ? null : Adding(chosen);
 
-        ConfigEntry Adding(BondView bond) => new(configs.IsReduced ? ConfigChangeKind.Add : ConfigChangeKind.Rebuild, bond.Member, roster.With(bond.Member));
+        ConfigEntry Adding(BondView bond) => new(configs.IsReduced ? ConfigChangeKind.Add : ConfigChangeKind.Rebuild, bond.Member, voterSet.With(bond.Member));
     }
 
-    private ConfigEntry? ProposeAdd(VoterSet roster, ulong committed)
+    private ConfigEntry? ProposeAdd(VoterSet voterSet, ulong committed)
     {
-        var chosen = ReplaceLost(roster, committed) ?? ReplaceLeaving(roster) ?? Rebalance(roster, committed);
-        return chosen is null || IsReserved(chosen, roster) ? null : new ConfigEntry(ConfigChangeKind.Add, chosen.Member, roster.With(chosen.Member));
+        var chosen = ReplaceLost(voterSet, committed) ?? ReplaceLeaving(voterSet) ?? Rebalance(voterSet, committed);
+        return chosen is null || IsReserved(chosen, voterSet) ? null : new ConfigEntry(ConfigChangeKind.Add, chosen.Member, voterSet.With(chosen.Member));
     }
 
-    private BondView? ReplaceLost(VoterSet roster, ulong committed)
+    private BondView? ReplaceLost(VoterSet voterSet, ulong committed)
     {
         BondView? chosen = null;
-        foreach (var member in roster.Members)
+        foreach (var member in voterSet.Members)
         {
             if (ReasonOf(member) is null)
                 continue;
             foreach (var bond in bonds)
             {
-                if (!IsCandidate(bond, roster, committed) || !_selection.MayReplace(bond, member))
+                if (!IsCandidate(bond, voterSet, committed) || !_selection.MayReplace(bond, member))
                     continue;
 
                 // Prefer the restarted node with the lost voter's peer id.
                 if (bond.Peer == member.PeerId)
                     return bond;
-                chosen = Better(chosen, bond, roster);
+                chosen = Better(chosen, bond, voterSet);
             }
         }
 
         return chosen;
     }
 
-    private BondView? ReplaceLeaving(VoterSet roster)
+    private BondView? ReplaceLeaving(VoterSet voterSet)
     {
         if (!handover.IsRequested)
             return null;
         BondView? chosen = null;
         foreach (var bond in bonds)
         {
-            if (handover.CanTakeOver(bond, roster))
-                chosen = Better(chosen, bond, roster);
+            if (handover.CanTakeOver(bond, voterSet))
+                chosen = Better(chosen, bond, voterSet);
         }
 
         return chosen;
     }
 
     /// <summary>Finds a standby that improves a voter set whose members are all present and staying.</summary>
-    private BondView? Rebalance(VoterSet roster, ulong committed)
+    private BondView? Rebalance(VoterSet voterSet, ulong committed)
     {
-        if (bonds.Count < roster.Count)
+        if (bonds.Count < voterSet.Count)
             return null;
-        foreach (var member in roster.Members)
+        foreach (var member in voterSet.Members)
         {
             if (departure.PhaseOf(member) != DeparturePhase.None)
                 return null;
@@ -153,8 +153,8 @@ internal sealed class VoterReplacement(
         BondView? chosen = null;
         foreach (var bond in bonds)
         {
-            if (IsCandidate(bond, roster, committed) && IsAnswering(bond.Member) && _selection.Improves(bond, roster) && HaveAllAnswered(roster.Members, bond))
-                chosen = Better(chosen, bond, roster);
+            if (IsCandidate(bond, voterSet, committed) && IsAnswering(bond.Member) && _selection.Improves(bond, voterSet) && HaveAllAnswered(voterSet.Members, bond))
+                chosen = Better(chosen, bond, voterSet);
         }
 
         return chosen;
@@ -164,25 +164,25 @@ internal sealed class VoterReplacement(
     private bool HaveAllAnswered(IEnumerable<GroupMember> voters, BondView standby) =>
         voters.All(member => member == settings.Member || progress.HasAnsweredSince(member, standby.Member));
 
-    private bool IsReserved(BondView standby, VoterSet roster) => standby.IsDurable && !departure.IsUrgent && !roster.Members.All(_selection.HasDisk)
-        && !HaveAllAnswered(roster.Members.Where(member => _selection.HasDisk(member) && IsPresent(member)), standby);
+    private bool IsReserved(BondView standby, VoterSet voterSet) => standby.IsDurable && !departure.IsUrgent && !voterSet.Members.All(_selection.HasDisk)
+        && !HaveAllAnswered(voterSet.Members.Where(member => _selection.HasDisk(member) && IsPresent(member)), standby);
 
-    private BondView Better(BondView? best, BondView next, VoterSet roster) =>
-        best is null || _selection.Rank(next.Member, roster).CompareTo(_selection.Rank(best.Member, roster)) < 0 ? next : best;
+    private BondView Better(BondView? best, BondView next, VoterSet voterSet) =>
+        best is null || _selection.Rank(next.Member, voterSet).CompareTo(_selection.Rank(best.Member, voterSet)) < 0 ? next : best;
 
-    private bool IsCandidate(BondView bond, VoterSet roster, ulong committed)
+    private bool IsCandidate(BondView bond, VoterSet voterSet, ulong committed)
     {
-        if (!bond.IsVoter || roster.Contains(bond.Member) || bond.Departure != DeparturePhase.None)
+        if (!bond.IsVoter || voterSet.Contains(bond.Member) || bond.Departure != DeparturePhase.None)
             return false;
         return progress.HeardAt(bond.Member) is not null
             && progress.IndexOf(bond.Member) >= Math.Min(committed, _commitAtPreviousTick);
     }
 
-    private ConfigEntry? ProposeRemove(VoterSet roster)
+    private ConfigEntry? ProposeRemove(VoterSet voterSet)
     {
         (GroupMember Member, VoterRemoval Reason)? chosen = null;
         var isAnyAbsent = false;
-        var removable = _selection.Removable(roster);
+        var removable = _selection.Removable(voterSet);
         foreach (var member in removable)
         {
             if (ReasonOf(member) is { } reason)
@@ -204,10 +204,10 @@ internal sealed class VoterReplacement(
             chosen = NextMissingDisk(removable) ?? chosen;
         if (chosen is null && isAnyAbsent)
             return null;
-        var worst = removable.MaxBy(member => _selection.Rank(member, roster));
-        _removal = chosen ?? (isReplacing ? Displaced(worst, roster) : (worst, VoterRemoval.Surplus));
+        var worst = removable.MaxBy(member => _selection.Rank(member, voterSet));
+        _removal = chosen ?? (isReplacing ? Displaced(worst, voterSet) : (worst, VoterRemoval.Surplus));
         var removed = _removal.Value.Member;
-        return roster.Contains(removed) ? new ConfigEntry(ConfigChangeKind.Remove, removed, roster.Without(removed)) : null;
+        return voterSet.Contains(removed) ? new ConfigEntry(ConfigChangeKind.Remove, removed, voterSet.Without(removed)) : null;
     }
 
     // A new voter with a disk first replaces a missing voter with a disk, because any standby can replace a voter without one.
@@ -235,10 +235,10 @@ internal sealed class VoterReplacement(
     }
 
     /// <summary>Chooses the voter to remove if all are present after an addition. The addition is undone unless it improved the set.</summary>
-    private (GroupMember, VoterRemoval) Displaced(GroupMember worst, VoterSet roster)
+    private (GroupMember, VoterRemoval) Displaced(GroupMember worst, VoterSet voterSet)
     {
         var added = configs.Last?.Subject ?? default;
-        return _selection.Displaces(added, worst, roster) ? (worst, VoterRemoval.Rebalanced) : (added, VoterRemoval.Surplus);
+        return _selection.Displaces(added, worst, voterSet) ? (worst, VoterRemoval.Rebalanced) : (added, VoterRemoval.Surplus);
     }
 
     // Superseded voters go first, then departed ones, then the one absent longest. Ties keep the ascending order of the members.
@@ -262,7 +262,7 @@ internal sealed class VoterReplacement(
         return !isInfinite && step.Now - AbsentSince(member) >= settings.VoterReplacementDelay ? VoterRemoval.Absent : null;
     }
 
-    private TimeSpan AbsentSince(GroupMember member) => absences.Since(member, progress.BeganAt);
+    private TimeSpan AbsentSince(GroupMember member) => absences.Since(member, progress.ElectedAt);
 
     // A change that cannot be committed would block the group permanently.
     private bool CanCommit(ConfigEntry proposed)

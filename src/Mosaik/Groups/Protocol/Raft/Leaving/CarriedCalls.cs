@@ -56,14 +56,14 @@ internal sealed class CarriedCalls(RaftSettings settings, StepContext step, Pend
     }
 
     /// <summary>Records where the carried term ends in the successor's log. It must be called before the log is compacted.</summary>
-    public void NoteRemains(EntrySearch? remains)
+    public void RecordSurvivors(EntrySearch? survivors)
     {
         if (_carried is { } carried)
-            carried.LastKept ??= remains?.EndOf(carried.Term);
+            carried.LastKept ??= survivors?.EndOf(carried.Term);
     }
 
     /// <summary>Ends a step: redirects the calls that are known not to be in the log, and fails the rest at the deadline.</summary>
-    public void Settle()
+    public void EndStep()
     {
         if (_carried is { Leader: { } bond } carried && carried.LastKept <= carried.End)
             pending.RedirectCommands(bond, step.Effects);

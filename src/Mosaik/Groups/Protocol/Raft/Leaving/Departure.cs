@@ -23,7 +23,7 @@ internal sealed class Departure(RaftSettings settings, StepContext step, BondTab
     /// <summary>The phase of this node's own departure.</summary>
     public DeparturePhase Phase { get; private set; }
 
-    /// <summary>When the grace period expires, so that <see cref="Review"/> must run even without an input.</summary>
+    /// <summary>When the grace period expires, so that <see cref="Evaluate"/> must run even without an input.</summary>
     public TimeSpan Deadline => Phase == DeparturePhase.Announced && _due is { } due && due > step.Now ? due : TimeSpan.MaxValue;
 
     /// <summary>Whether this node or a bonded member waits to be released.</summary>
@@ -62,20 +62,20 @@ internal sealed class Departure(RaftSettings settings, StepContext step, BondTab
     /// <summary>Whether a member is in the current voter set or in the last committed one.</summary>
     public bool HasVote(GroupMember member) => configs.Current?.Contains(member) == true || configs.Committed?.Contains(member) == true;
 
-    public void Announce() => Reach(DeparturePhase.Announced);
+    public void Announce() => AdvanceTo(DeparturePhase.Announced);
 
     /// <summary>
     /// Announces that this node's shutdown timeout is about to expire, so that the leader no longer postpones a reduction of the voter set.
     /// </summary>
-    public void Urge()
+    public void MarkUrgent()
     {
         _isUrgent = true;
         foreach (var bond in bonds)
-            Tell(bond);
+            SendPhase(bond);
     }
 
     /// <summary>Makes this node's departure final.</summary>
-    public void Finish() => Reach(DeparturePhase.Final);
+    public void Finish() => AdvanceTo(DeparturePhase.Final);
 
     /// <summary>On the leader, releases a waiting member, which may be the leader itself.</summary>
     public void Release(GroupMember member)
@@ -91,7 +91,7 @@ internal sealed class Departure(RaftSettings settings, StepContext step, BondTab
     }
 
     /// <summary>Sends this node's phase on a bond. On a new bond it precedes every response, so no leader mistakes this node for a standby.</summary>
-    public void Tell(BondView bond)
+    public void SendPhase(BondView bond)
     {
         if (Phase != DeparturePhase.None && bond.AnnouncesDeparture)
             step.Send(bond, RaftFrames.Leaving(Phase == DeparturePhase.Final ? LeavingStep.Final : LeavingStep.Announced, _isUrgent));
@@ -115,36 +115,36 @@ internal sealed class Departure(RaftSettings settings, StepContext step, BondTab
     /// <summary>Decides at the end of a step whether this node stops without having been released.</summary>
     /// <param name="leader">The leader: this node, or a bonded member; null if there is none.</param>
     /// <param name="awaitsSuccessor">Whether the successor of a leader is being elected, which may need this node's vote.</param>
-    public void Review(GroupMember? leader, bool awaitsSuccessor)
+    public void Evaluate(GroupMember? leader, bool awaitsSuccessor)
     {
         if (Phase != DeparturePhase.Announced)
             return;
-        var roster = configs.Current;
-        if (settings.IsMajority && (roster is null || Remaining(roster) < configs.Quorum))
+        var voterSet = configs.Current;
+        if (settings.IsMajority && (voterSet is null || Remaining(voterSet) < configs.Quorum))
         {
             Finish();   // no membership change can be committed, with or without this node
             return;
         }
 
-        var isNeeded = roster is not null && IsNeeded(roster);
+        var isNeeded = voterSet is not null && IsNeeded(voterSet);
         var isReleasing = leader is { } leading && bonds.Find(leading) is not { AnnouncesDeparture: false };
         if (awaitsSuccessor)
             _due = null;
         else if (!isNeeded && !isReleasing)
             Finish();
-        else if (!isNeeded || (leader is not null && !isReleasing && IsOwnTurn(roster!))) // isNeeded implies a voter set
+        else if (!isNeeded || (leader is not null && !isReleasing && IsOwnTurn(voterSet!))) // isNeeded implies a voter set
             FinishAfterGrace();
         else
             _due = null;
     }
 
-    private void Reach(DeparturePhase phase)
+    private void AdvanceTo(DeparturePhase phase)
     {
         if (phase <= Phase)
             return;
         Phase = phase;
         foreach (var bond in bonds)
-            Tell(bond);
+            SendPhase(bond);
     }
 
     private void FinishAfterGrace()
@@ -155,13 +155,13 @@ internal sealed class Departure(RaftSettings settings, StepContext step, BondTab
     }
 
     /// <summary>The number of voters that are present and whose departure is not final.</summary>
-    private int Remaining(VoterSet roster) => roster.Members.Count(member => PhaseOf(member) < DeparturePhase.Final);
+    private int Remaining(VoterSet voterSet) => voterSet.Members.Count(member => PhaseOf(member) < DeparturePhase.Final);
 
-    private bool IsChanging(VoterSet roster) => roster != configs.Committed || roster.Count > settings.TargetSizeOf(roster);
+    private bool IsChanging(VoterSet voterSet) => voterSet != configs.Committed || voterSet.Count > settings.TargetSizeOf(voterSet);
 
-    private bool IsNeeded(VoterSet roster) => HasVote(settings.Member)
-        && (IsChanging(roster) || HoldsQuorum || HasBond(static (self, bond) => self.IsStandby(bond) || self.DependsOnRelease(bond))
-            || Selection.ExpectsStandbyFor(settings.Member) || Selection.NextToDrop(roster) is not null);
+    private bool IsNeeded(VoterSet voterSet) => HasVote(settings.Member)
+        && (IsChanging(voterSet) || HoldsQuorum || HasBond(static (self, bond) => self.IsStandby(bond) || self.DependsOnRelease(bond))
+            || Selection.ExpectsStandbyFor(settings.Member) || Selection.NextToDrop(voterSet) is not null);
 
     private bool DependsOnRelease(BondView bond) => Selection.NeedsRelease(settings.Member) && bond is { IsStayingVoter: true, SupportsReduction: true };
 
@@ -169,8 +169,8 @@ internal sealed class Departure(RaftSettings settings, StepContext step, BondTab
 
     // A leader of an earlier version replaces a voter only after it has departed. Leaving voters therefore depart one at a time, by id, each when
     // the others and one standby are a quorum of the enlarged voter set.
-    private bool IsOwnTurn(VoterSet roster) => !IsChanging(roster) && Remaining(roster) > (roster.Count + 1) / 2
-        && !roster.Members.Any(member => member < settings.Member && PhaseOf(member) == DeparturePhase.Announced);
+    private bool IsOwnTurn(VoterSet voterSet) => !IsChanging(voterSet) && Remaining(voterSet) > (voterSet.Count + 1) / 2
+        && !voterSet.Members.Any(member => member < settings.Member && PhaseOf(member) == DeparturePhase.Announced);
 
     private bool HasBond(Func<Departure, BondView, bool> isMatch)
     {

@@ -25,7 +25,7 @@ internal readonly record struct AppendEntries(
             || !MessageTail.TryRead(ref reader, isExtended, out var tail))
             return false;
         value = new AppendEntries(term, PeerId.FromRawUnchecked(leader), previous, entries, commit, tail);
-        return !term.IsZero && RaftWire.IsSane(term) && RaftWire.IsSane(previous) && RaftWire.IsSane(commit)
+        return !term.IsZero && RaftWire.IsInRange(term) && RaftWire.IsInRange(previous) && RaftWire.IsInRange(commit)
             && previous.Term <= term && entries.GreatestTerm <= term;
     }
 }

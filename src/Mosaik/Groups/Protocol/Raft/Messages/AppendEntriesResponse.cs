@@ -18,6 +18,6 @@ internal readonly record struct AppendEntriesResponse(Term Term, LogIndex LastIn
             || !MessageTail.TryRead(ref reader, isExtended, out var tail))
             return false;
         value = new AppendEntriesResponse(term, last, vote, tail);
-        return RaftWire.IsSane(term) && RaftWire.IsSane(last);
+        return RaftWire.IsInRange(term) && RaftWire.IsInRange(last);
     }
 }

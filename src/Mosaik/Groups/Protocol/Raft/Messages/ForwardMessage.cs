@@ -55,7 +55,7 @@ internal abstract record ForwardMessage
 
     private static CommandAck? ReadAck(scoped ref PostcardReader reader) =>
         reader.TryReadUInt64(out var id) && LogRange.TryRead(ref reader, out var range)
-        && RaftWire.IsSane(range.End) && !range.Start.IsZero && !range.IsEmpty
+        && RaftWire.IsInRange(range.End) && !range.Start.IsZero && !range.IsEmpty
             ? new CommandAck(id, range)
             : null;
 

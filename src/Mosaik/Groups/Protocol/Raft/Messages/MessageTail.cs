@@ -16,9 +16,9 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
     private const ulong LineageType = 0x10;
     private const ulong RoundType = 0x11;
     private const ulong SuccessorType = 0x14;
-    private const ulong PartType = 0x16;
+    private const ulong SideType = 0x16;
     private const ulong TermType = 0x18;
-    private const ulong RestType = 0x1a;
+    private const ulong QuiescenceType = 0x1a;
     private const ulong SnapshotBytesType = 0x24;
 
     /// <summary>The maximum number of bytes that <see cref="Write"/> writes.</summary>
@@ -28,7 +28,7 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
     public PeerId? Successor { get; init; }
 
     /// <summary>The sender's side of a partition. It is never sent with entries.</summary>
-    public PartitionSide? Part { get; init; }
+    public PartitionSide? Side { get; init; }
 
     /// <summary>The term whose leader a forwarded call is meant for.</summary>
     public Term? Term { get; init; }
@@ -56,10 +56,10 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
             writer.WriteBytes(successor.AsSpan());
         }
 
-        if (Part is { } part)
+        if (Side is { } side)
         {
-            writer.WriteUInt64(PartType);
-            part.Write(ref writer);
+            writer.WriteUInt64(SideType);
+            side.Write(ref writer);
         }
 
         if (Term is { } term)
@@ -67,7 +67,7 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
 
         if (BeginsQuiescence)
         {
-            writer.WriteUInt64(RestType);
+            writer.WriteUInt64(QuiescenceType);
             writer.WriteBytes([]);
         }
 
@@ -88,7 +88,7 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
             if (!reader.TryReadUInt64(out var type) || !reader.TryReadBytes(out var value))
                 return false;
             var repeated = type < 64 ? (seen & (1UL << (int)type)) != 0 : type == previous;
-            if (repeated || !tail.TryTake(type, value, out tail))
+            if (repeated || !tail.TryReadField(type, value, out tail))
                 return reader.Fail(PostcardError.NotCanonical);
             seen |= type < 64 ? 1UL << (int)type : 0;
             previous = type;
@@ -99,14 +99,14 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
 
     private static void WriteNumber(ref PostcardWriter writer, ulong type, ulong number)
     {
-        Span<byte> room = stackalloc byte[10];
-        var value = new PostcardWriter(room);
+        Span<byte> buffer = stackalloc byte[10];
+        var value = new PostcardWriter(buffer);
         value.WriteUInt64(number);
         writer.WriteUInt64(type);
         writer.WriteBytes(value.Written);
     }
 
-    private bool TryTake(ulong type, ReadOnlySpan<byte> value, out MessageTail tail)
+    private bool TryReadField(ulong type, ReadOnlySpan<byte> value, out MessageTail tail)
     {
         tail = this;
         if (type == LineageType)
@@ -133,13 +133,13 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
                 return false;
             tail = this with { Successor = PeerId.FromRawUnchecked(value) };
         }
-        else if (type == PartType)
+        else if (type == SideType)
         {
-            if (PartitionSide.Read(value) is not { } part)
+            if (PartitionSide.Read(value) is not { } side)
                 return false;
-            tail = this with { Part = part };
+            tail = this with { Side = side };
         }
-        else if (type == RestType)
+        else if (type == QuiescenceType)
         {
             tail = this with { BeginsQuiescence = true };
         }

@@ -22,7 +22,7 @@ internal sealed record PartitionSide(ulong Size, IReadOnlyList<LogCursor> TermHi
         var ends = new List<LogCursor>();
         while (!reader.IsAtEnd)
         {
-            if (ends.Count == MaxTerms || !LogCursor.TryRead(ref reader, out var end) || !RaftWire.IsSane(end))
+            if (ends.Count == MaxTerms || !LogCursor.TryRead(ref reader, out var end) || !RaftWire.IsInRange(end))
                 return null;
             ends.Add(end);
         }
@@ -33,8 +33,8 @@ internal sealed record PartitionSide(ulong Size, IReadOnlyList<LogCursor> TermHi
     /// <summary>Writes the length and the value of the TLV.</summary>
     public void Write(ref PostcardWriter writer)
     {
-        Span<byte> room = stackalloc byte[MaxLength];
-        var value = new PostcardWriter(room);
+        Span<byte> buffer = stackalloc byte[MaxLength];
+        var value = new PostcardWriter(buffer);
         value.WriteUInt64(Size);
         foreach (var end in TermHistory)
             end.Write(ref value);

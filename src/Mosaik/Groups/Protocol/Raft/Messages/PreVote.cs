@@ -16,6 +16,6 @@ internal readonly record struct PreVote(Term Term, LogCursor Last)
         if (!reader.TryReadByte(out _) || !Term.TryRead(ref reader, out var term) || !LogCursor.TryRead(ref reader, out var last))
             return false;
         value = new PreVote(term, last);
-        return RaftWire.IsSane(term) && RaftWire.IsSane(last) && last.Term <= term;
+        return RaftWire.IsInRange(term) && RaftWire.IsInRange(last) && last.Term <= term;
     }
 }

@@ -49,14 +49,14 @@ internal static class RaftFrames
     }
 
     public static SharedFrame RequestVote(
-        Term term, PeerId candidate, LogCursor last, bool isSuccessor = false, PartitionSide? part = null, UniqueId? lineage = null)
+        Term term, PeerId candidate, LogCursor last, bool isSuccessor = false, PartitionSide? side = null, UniqueId? lineage = null)
     {
         var frame = SharedFrame.Rent(MaxSmall);
         var writer = Begin(frame, RaftMessageKind.RequestVote);
         term.Write(ref writer);
         writer.WriteRaw(candidate.AsSpan());
         last.Write(ref writer);
-        new MessageTail(part is null ? null : lineage, null) { Successor = isSuccessor ? candidate : null, Part = part }.Write(ref writer);
+        new MessageTail(side is null ? null : lineage, null) { Successor = isSuccessor ? candidate : null, Side = side }.Write(ref writer);
         return Seal(frame, ref writer);
     }
 

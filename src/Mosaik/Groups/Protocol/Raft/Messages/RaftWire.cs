@@ -23,22 +23,22 @@ internal static class RaftWire
 
     /// <summary>Whether the core keeps slices of a message after <see cref="RaftCore.Receive"/> returns. If not, the buffer may be reused.</summary>
     /// <param name="message">A Raft message, without the bond tag.</param>
-    /// <param name="keepsStateSync">The value of <see cref="Sync.ISyncScheme.KeepsMessages"/>.</param>
-    public static bool IsKept(ReadOnlySpan<byte> message, bool keepsStateSync) => message.Length > 0 && (RaftMessageKind)message[0] switch
+    /// <param name="retainsSyncMessages">The value of <see cref="Sync.ISyncScheme.KeepsMessages"/>.</param>
+    public static bool IsRetained(ReadOnlySpan<byte> message, bool retainsSyncMessages) => message.Length > 0 && (RaftMessageKind)message[0] switch
     {
         RaftMessageKind.AppendEntries => HasEntries(message),
         RaftMessageKind.Forward => message.Length > 1 && message[1] != (byte)ForwardMessage.Kind.CommandAck,
-        RaftMessageKind.StateSync => keepsStateSync,
+        RaftMessageKind.StateSync => retainsSyncMessages,
         _ => false,
     };
 
-    public static bool IsSane(Term term) => term.Value < NumberLimit;
+    public static bool IsInRange(Term term) => term.Value < NumberLimit;
 
-    public static bool IsSane(LogIndex index) => index.Value < NumberLimit;
+    public static bool IsInRange(LogIndex index) => index.Value < NumberLimit;
 
     // Index 0 is the sentinel and has term 0; every entry has a term.
-    public static bool IsSane(LogCursor cursor) =>
-        IsSane(cursor.Term) && IsSane(cursor.Index) && cursor.Term.IsZero == cursor.Index.IsZero;
+    public static bool IsInRange(LogCursor cursor) =>
+        IsInRange(cursor.Term) && IsInRange(cursor.Index) && cursor.Term.IsZero == cursor.Index.IsZero;
 
     public static bool TryReadVote(scoped ref PostcardReader reader, out Vote vote)
     {
@@ -59,7 +59,7 @@ internal static class RaftWire
 
     /// <summary>Reads a cursor in the manner of <see cref="PostcardFields"/>, and checks its range.</summary>
     public static LogCursor ReadCursor(this ref PostcardReader reader) =>
-        LogCursor.TryRead(ref reader, out var cursor) && reader.Require(IsSane(cursor)) ? cursor : default;
+        LogCursor.TryRead(ref reader, out var cursor) && reader.Require(IsInRange(cursor)) ? cursor : default;
 
     /// <summary>Reads an index in the manner of <see cref="PostcardFields"/>, and checks its range.</summary>
     public static LogIndex ReadIndex(this ref PostcardReader reader) => new(reader.ReadUInt64(NumberLimit - 1));

@@ -13,9 +13,9 @@ namespace Mosaik.Groups.Protocol.Raft.Messages;
 internal readonly record struct RequestVote(Term Term, PeerId Candidate, LogCursor Last, bool IsSuccessor = false)
 {
     /// <summary>The candidate's side of a partition, while the partition may be healing.</summary>
-    public PartitionSide? Part { get; init; }
+    public PartitionSide? Side { get; init; }
 
-    /// <summary>The id of the candidate's bootstrap. It is sent only with <see cref="Part"/>.</summary>
+    /// <summary>The id of the candidate's bootstrap. It is sent only with <see cref="Side"/>.</summary>
     public UniqueId? Lineage { get; init; }
 
     public static bool TryRead(ReadOnlySpan<byte> message, bool isExtended, out RequestVote value)
@@ -30,9 +30,9 @@ internal readonly record struct RequestVote(Term Term, PeerId Candidate, LogCurs
             return false;
         value = new RequestVote(term, PeerId.FromRawUnchecked(candidate), last, tail.Successor is not null)
         {
-            Part = tail.Part,
+            Side = tail.Side,
             Lineage = tail.Lineage,
         };
-        return !term.IsZero && RaftWire.IsSane(term) && RaftWire.IsSane(last) && last.Term <= term;
+        return !term.IsZero && RaftWire.IsInRange(term) && RaftWire.IsInRange(last) && last.Term <= term;
     }
 }

@@ -17,6 +17,6 @@ internal readonly record struct RequestVoteResponse(Term Term, Vote Vote)
             || !MessageTail.TryRead(ref reader, isExtended, out _))
             return false;
         value = new RequestVoteResponse(term, vote);
-        return RaftWire.IsSane(term);
+        return RaftWire.IsInRange(term);
     }
 }

@@ -35,10 +35,10 @@ internal sealed class AvailableQuorumPolicy(
 
     public override void Permit(BootstrapPermit permit) => _permit = permit;
 
-    public override bool HoldsBack(LogCursor last) => restartBarrier.IsWaiting;
+    public override bool WithholdsVote(LogCursor last) => restartBarrier.IsWaiting;
 
-    public override Vote Judge(bool isEqual, bool isYoung) =>
-        isYoung || !isEqual || Preference.IsObserver ? Vote.Abstained : Vote.Granted;
+    public override Vote DecideVote(bool isEqual, bool isRecentlyJoined) =>
+        isRecentlyJoined || !isEqual || Preference.IsObserver ? Vote.Abstained : Vote.Granted;
 
     public override bool IsElected(Election election) => election.HasMajorityOfPresent;
 

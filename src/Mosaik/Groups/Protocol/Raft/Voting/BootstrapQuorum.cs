@@ -7,29 +7,29 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 /// </summary>
 internal sealed class BootstrapQuorum(RaftSettings settings, ConfigLog configs)
 {
-    private bool _knowsOnlyRosters;
+    private bool _usesLegacyRule;
 
     /// <summary>F, the size of the bootstrap quorum.</summary>
-    public int BootstrapQuorumSize => FoundersOf(settings.Voters, settings.Members);
+    public int BootstrapQuorumSize => SizeFor(settings.Voters, settings.Members);
 
     /// <summary>What the driver allows while the log has no voter set.</summary>
     public BootstrapPermit Permit { get; set; }
 
     /// <summary>Whether the bootstrap needs a unanimous vote, which allows more than 2F − 1 voters.</summary>
-    public bool NeedsEveryVote => Permit == BootstrapPermit.Unanimous && !_knowsOnlyRosters;
+    public bool NeedsEveryVote => Permit == BootstrapPermit.Unanimous && !_usesLegacyRule;
 
     /// <summary>The maximum number of voters that may run during the bootstrap.</summary>
-    public int MaxBootstrapVoters => _knowsOnlyRosters ? settings.Voters : NeedsEveryVote ? int.MaxValue : (2 * BootstrapQuorumSize) - 1;
+    public int MaxBootstrapVoters => _usesLegacyRule ? settings.Voters : NeedsEveryVote ? int.MaxValue : (2 * BootstrapQuorumSize) - 1;
 
     /// <summary>The maximum number of voters that may run after the bootstrap.</summary>
-    public int MostLater => _knowsOnlyRosters ? settings.Voters + (settings.Voters / 2) : int.MaxValue;
+    public int MaxVotersAfterBootstrap => _usesLegacyRule ? settings.Voters + (settings.Voters / 2) : int.MaxValue;
 
     /// <summary>Whether F voters are needed in addition to a quorum of the voter set.</summary>
-    public bool IsInForce => configs.Committed is null && !_knowsOnlyRosters;
+    public bool IsActive => configs.Committed is null && !_usesLegacyRule;
 
     /// <summary>F for a voter count and the configured number of members, if any.</summary>
-    public static int FoundersOf(int voters, int members) => Math.Max(voters, (members / 2) + 1);
+    public static int SizeFor(int voters, int members) => Math.Max(voters, (members / 2) + 1);
 
     /// <summary>Uses the old rule once a voter of an earlier version connects: exactly n voters bootstrap, and only the voter set counts.</summary>
-    public void OnBondUp(BondView bond) => _knowsOnlyRosters |= bond is { IsVoter: true, SupportsBootstrapQuorum: false };
+    public void OnBondUp(BondView bond) => _usesLegacyRule |= bond is { IsVoter: true, SupportsBootstrapQuorum: false };
 }

@@ -7,9 +7,9 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 internal sealed class EarlyElection(RaftSettings settings, StepContext step, BondTable bonds, IRaftMachine machine, QuorumPolicy quorumPolicy)
 {
     /// <summary>A short delay for anything in flight: an announcement, a hint about a peer, or the application's next call.</summary>
-    private static readonly TimeSpan Moment = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan SettleDelay = TimeSpan.FromMilliseconds(100);
 
-    private bool _isOver;
+    private bool _isDisabled;
     private bool _hasHistory;
 
     // Whether the early election has already been tried with the current bonds.
@@ -19,14 +19,14 @@ internal sealed class EarlyElection(RaftSettings settings, StepContext step, Bon
     public TimeSpan Deadline { get; private set; } = TimeSpan.MaxValue;
 
     /// <summary>The traits that this node announces in a handshake.</summary>
-    public BondTraits Traits => _isOver || _hasHistory ? BondTraits.None : IsEager ? BondTraits.New | BondTraits.Eager : BondTraits.New;
+    public BondTraits Traits => _isDisabled || _hasHistory ? BondTraits.None : IsEager ? BondTraits.New | BondTraits.Eager : BondTraits.New;
 
     /// <summary>Whether neither this node nor any bonded peer rules out an early election.</summary>
     public bool IsPossible
     {
         get
         {
-            if (_isOver || _hasTried || !IsEager)
+            if (_isDisabled || _hasTried || !IsEager)
                 return false;
             foreach (var bond in bonds)
             {
@@ -39,22 +39,22 @@ internal sealed class EarlyElection(RaftSettings settings, StepContext step, Bon
     }
 
     private bool IsEager => settings.MayStartEarly && quorumPolicy.IsVoter && machine.Preference == LeadershipPreference.Normal
-        && (settings.MayFound || _hasHistory);
+        && (settings.AllowBootstrap || _hasHistory);
 
     /// <summary>Records that this node saw a term in an earlier run. Others may have advanced since, so it starts early only if alone.</summary>
-    public void NoteHistory() => _hasHistory = true;
+    public void OnHistoryRestored() => _hasHistory = true;
 
     /// <summary>Schedules the early election if no further member is expected, and cancels it otherwise.</summary>
-    public void Plan(bool expectsNobody)
+    public void Plan(bool areAllBonded)
     {
-        if (!expectsNobody || !IsPossible)
+        if (!areAllBonded || !IsPossible)
             Deadline = TimeSpan.MaxValue;
         else if (Deadline == TimeSpan.MaxValue)
-            Deadline = step.Now + Moment + (Rank() * settings.HeartbeatInterval);
+            Deadline = step.Now + SettleDelay + (Rank() * settings.HeartbeatInterval);
     }
 
     /// <summary>Whether the early election is due now. Returns true at most once until the bonds change.</summary>
-    public bool TryTake()
+    public bool TryFire()
     {
         if (step.Now < Deadline)
             return false;
@@ -67,7 +67,7 @@ internal sealed class EarlyElection(RaftSettings settings, StepContext step, Bon
     public void OnBondsChanged() => (Deadline, _hasTried) = (TimeSpan.MaxValue, false);
 
     /// <summary>Disables early elections, because the group has started.</summary>
-    public void End() => (Deadline, _isOver) = (TimeSpan.MaxValue, true);
+    public void Disable() => (Deadline, _isDisabled) = (TimeSpan.MaxValue, true);
 
     // Eager members are staggered by id, because two simultaneous candidates deny each other and wait a whole election timeout.
     private int Rank()

@@ -34,7 +34,7 @@ internal sealed class Election
     public bool IsAbstained(GroupMember member) => _abstained.Contains(member);
 
     /// <summary>Records a response from a member that was asked. Its first grant or abstention is final.</summary>
-    public void Answer(GroupMember member, Vote vote)
+    public void RecordVote(GroupMember member, Vote vote)
     {
         if (!_requested.Contains(member) || _granted.Contains(member) || _abstained.Contains(member))
             return;

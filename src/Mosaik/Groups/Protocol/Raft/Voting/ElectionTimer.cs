@@ -7,20 +7,20 @@ internal sealed class ElectionTimer(
     RaftSettings settings, StepContext step, BondTable bonds, IRaftMachine machine, QuorumPolicy quorumPolicy, RandomSource random)
 {
     private const int OutsiderFactor = 3;
-    private const int MostVainLeads = 4;
-    private const int MostVainCatchUps = 4;
+    private const int MaxOutsiderElections = 4;
+    private const int MaxAbortedCatchUps = 4;
     private const int CrashDivisor = 50;
-    private static readonly TimeSpan LeastCorrection = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan MinShortenedRange = TimeSpan.FromMilliseconds(100);
 
     private TimeSpan _joinedAt;
     private TimeSpan _firstTimeout = settings.BootstrapDelay;
     private bool _hasCampaigned;
 
     // How often this node was elected from outside the voter set since a voter last led.
-    private int _vainLeads;
+    private int _outsiderElections;
 
     // How many catch-ups in a row were aborted because the bond with a legacy leader closed.
-    private int _vainCatchUps;
+    private int _abortedCatchUps;
 
     /// <summary>When the timer fires; <see cref="TimeSpan.MaxValue"/> if it is stopped.</summary>
     public TimeSpan Deadline { get; private set; }
@@ -32,7 +32,7 @@ internal sealed class ElectionTimer(
     public bool IsRecentlyJoined => step.Now < _joinedAt + settings.BootstrapDelay;
 
     /// <summary>Whether a candidacy is allowed yet. The first one waits for the bootstrap delay.</summary>
-    public bool IsOpen => step.Now >= Earliest;
+    public bool AllowsCandidacy => step.Now >= Earliest;
 
     private TimeSpan Earliest => _hasCampaigned ? TimeSpan.MinValue : _joinedAt + (_firstTimeout * Factor);
 
@@ -45,11 +45,11 @@ internal sealed class ElectionTimer(
     private double Factor => (double)machine.Preference.Factor * (IsOutsider ? OutsiderFactor : 1);
 
     /// <summary>Starts the timer at the join. A node that already knows the voter set skips the bootstrap delay.</summary>
-    public void Start(bool knowsRoster = false)
+    public void Start(bool knowsVoterSet = false)
     {
         _joinedAt = step.Now;
-        _firstTimeout = settings.BootstrapDelay + DrawTimeout();
-        if (knowsRoster)
+        _firstTimeout = settings.BootstrapDelay + RandomTimeout();
+        if (knowsVoterSet)
             _firstTimeout = TimeSpan.Zero;
         Restart();
     }
@@ -58,8 +58,8 @@ internal sealed class ElectionTimer(
     public void Restart()
     {
         // A leader outside the voter set steps down immediately, so it backs off exponentially until even a reluctant voter campaigns first.
-        var patience = IsOutsider ? 1 << _vainLeads : _vainCatchUps == 0 ? 1 : 2 << _vainCatchUps;
-        Deadline = step.Now + (DrawTimeout() * Factor * patience);
+        var backoff = IsOutsider ? 1 << _outsiderElections : _abortedCatchUps == 0 ? 1 : 2 << _abortedCatchUps;
+        Deadline = step.Now + (RandomTimeout() * Factor * backoff);
         if (Yields)
             Deadline += settings.ElectionTimeoutJitter;
         if (Deadline < Earliest)
@@ -75,10 +75,10 @@ internal sealed class ElectionTimer(
     }
 
     /// <summary>Shortens the timeout after a request from a candidate that should not win, so that the best log is elected sooner.</summary>
-    public void Hurry()
+    public void Shorten()
     {
-        var most = settings.ElectionTimeoutJitter > LeastCorrection ? settings.ElectionTimeoutJitter : LeastCorrection;
-        var soon = step.Now + (DrawUpTo(most) * Factor);
+        var max = settings.ElectionTimeoutJitter > MinShortenedRange ? settings.ElectionTimeoutJitter : MinShortenedRange;
+        var soon = step.Now + (RandomUpTo(max) * Factor);
         if (soon < Earliest)
             soon = Earliest;
         if (soon < Deadline)
@@ -97,7 +97,7 @@ internal sealed class ElectionTimer(
     public void Postpone(TimeSpan until) => Deadline = Deadline < until ? until : Deadline;
 
     /// <summary>Makes the timer fire no later than when the first candidacy is allowed.</summary>
-    public void FireWhenOpen()
+    public void FireWhenAllowed()
     {
         // The trigger may repeat before the first candidacy is allowed, and must not postpone it.
         var earliest = Earliest;
@@ -106,7 +106,7 @@ internal sealed class ElectionTimer(
     }
 
     /// <summary>Rearms a timer that fired too early, which can happen if the leadership preference changed after it was started.</summary>
-    public void WaitUntilOpen() => Deadline = Earliest;
+    public void WaitUntilAllowed() => Deadline = Earliest;
 
     /// <summary>Stops the timer while this node leads.</summary>
     public void Stop() => Deadline = TimeSpan.MaxValue;
@@ -115,16 +115,16 @@ internal sealed class ElectionTimer(
     public void OnCandidacy() => _hasCampaigned = true;
 
     /// <summary>Increases the backoff after this node was elected from outside the voter set and stepped down.</summary>
-    public void OnOutsiderStepDown() => _vainLeads = Math.Min(_vainLeads + 1, MostVainLeads);
+    public void OnOutsiderStepDown() => _outsiderElections = Math.Min(_outsiderElections + 1, MaxOutsiderElections);
 
     /// <summary>Resets that backoff, because a member of the voter set leads.</summary>
-    public void OnMemberLeads() => _vainLeads = 0;
+    public void OnMemberLeads() => _outsiderElections = 0;
 
     /// <summary>Increases the backoff after an aborted catch-up. A lagging node would only depose the leader that the others still follow.</summary>
-    public void OnCatchUpAborted() => _vainCatchUps = Math.Min(_vainCatchUps + 1, MostVainCatchUps);
+    public void OnCatchUpAborted() => _abortedCatchUps = Math.Min(_abortedCatchUps + 1, MaxAbortedCatchUps);
 
     /// <summary>Drops the bootstrap delay once this node has a leader's log, unless the delay was configured explicitly.</summary>
-    public void OnFound()
+    public void SkipBootstrapDelay()
     {
         if (!settings.MayStartEarly || _firstTimeout == TimeSpan.Zero)
             return;
@@ -133,11 +133,11 @@ internal sealed class ElectionTimer(
     }
 
     /// <summary>Resets the catch-up backoff, because the log matches the leader's.</summary>
-    public void OnCaughtUp() => _vainCatchUps = 0;
+    public void OnCaughtUp() => _abortedCatchUps = 0;
 
-    private TimeSpan DrawUpTo(TimeSpan most) => TimeSpan.FromTicks((long)random.NextBelow((ulong)most.Ticks + 1));
+    private TimeSpan RandomUpTo(TimeSpan max) => TimeSpan.FromTicks((long)random.NextBelow((ulong)max.Ticks + 1));
 
-    private TimeSpan DrawTimeout() => UsesShortTimeout
-        ? settings.ElectionTimeout + DrawUpTo(settings.ElectionTimeoutJitter / 4)
-        : settings.FallbackElectionTimeout + DrawUpTo(settings.ElectionTimeoutJitter);
+    private TimeSpan RandomTimeout() => UsesShortTimeout
+        ? settings.ElectionTimeout + RandomUpTo(settings.ElectionTimeoutJitter / 4)
+        : settings.FallbackElectionTimeout + RandomUpTo(settings.ElectionTimeoutJitter);
 }

@@ -19,10 +19,10 @@ internal sealed class KnownMembers(RaftSettings settings, StepContext step, Bond
     {
         get
         {
-            if (configs.Current is not { } roster)
+            if (configs.Current is not { } voterSet)
                 return [];
-            if (_voters.Of != roster)
-                _voters = (roster, [.. roster.Members.Select(Describe)]);
+            if (_voters.Of != voterSet)
+                _voters = (voterSet, [.. voterSet.Members.Select(Describe)]);
             return _voters.Records;
         }
     }

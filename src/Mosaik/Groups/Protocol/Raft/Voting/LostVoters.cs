@@ -7,15 +7,15 @@ internal sealed class LostVoters(RaftSettings settings, StepContext step, Config
 {
     private readonly Dictionary<GroupMember, Loss> _losses = [];
 
-    public void Note(GroupMember member, bool departed)
+    public void Record(GroupMember member, bool departed)
     {
         if (configs.Current?.Contains(member) == true)
             _losses[member] = new Loss(step.Now, departed);
         if (_losses.Count > 4 * ((configs.Current?.Count ?? settings.Voters) + 1))
-            ForgetStrangers();
+            RemoveNonVoters();
     }
 
-    public void Forget(GroupMember member) => _losses.Remove(member);
+    public void Remove(GroupMember member) => _losses.Remove(member);
 
     /// <summary>Whether the voter sent a leave notification.</summary>
     public bool HasDeparted(GroupMember member) => _losses.TryGetValue(member, out var loss) && loss.HasDeparted;
@@ -24,7 +24,7 @@ internal sealed class LostVoters(RaftSettings settings, StepContext step, Config
     public TimeSpan Since(GroupMember member, TimeSpan elected) =>
         _losses.TryGetValue(member, out var loss) && loss.At > elected ? loss.At : elected;
 
-    private void ForgetStrangers()
+    private void RemoveNonVoters()
     {
         foreach (var member in _losses.Keys.Where(m => configs.Current?.Contains(m) != true).ToArray())
             _losses.Remove(member);

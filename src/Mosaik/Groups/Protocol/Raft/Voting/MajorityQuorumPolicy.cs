@@ -16,7 +16,7 @@ internal sealed class MajorityQuorumPolicy(
     private readonly LostVoters _absences = new(settings, step, configs);
     private readonly BootstrapQuorum _rule = new(settings, configs);
     private bool _isVoter = settings.IsVoter;
-    private Term _outrun;
+    private Term _termToExceed;
     private TimeSpan _nextTooManyVoters;
     private TimeSpan _nextNoQuorum;
 
@@ -32,9 +32,9 @@ internal sealed class MajorityQuorumPolicy(
     {
         get
         {
-            if (configs.Committed is not { } roster || roster.Count != settings.TargetSizeOf(roster))
+            if (configs.Committed is not { } voterSet || voterSet.Count != settings.TargetSizeOf(voterSet))
                 return false;
-            foreach (var member in roster.Members)
+            foreach (var member in voterSet.Members)
             {
                 if (!IsPresent(member))
                     return false;
@@ -46,27 +46,27 @@ internal sealed class MajorityQuorumPolicy(
 
     /// <inheritdoc/>
     /// <remarks>During a replacement the voter set has an extra member, so one more failure can cost it the quorum.</remarks>
-    public override bool IsSettled => !_rule.IsInForce
-        && (!_isVoter || configs.Committed is not { } roster || IsComplete || (IsEffective && roster.Count <= settings.TargetSizeOf(roster)));
+    public override bool IsSettled => !_rule.IsActive
+        && (!_isVoter || configs.Committed is not { } voterSet || IsComplete || (IsEffective && voterSet.Count <= settings.TargetSizeOf(voterSet)));
 
     public override QuorumStatus QuorumStatus
     {
         get
         {
-            if (configs.Current is not { } roster || _rule.IsInForce)
-                return new QuorumStatus(0, _rule.BootstrapQuorumSize, BondedVoters + (_isVoter ? 1 : 0), 0, settings.MayFound || configs.Current is not null);
-            var (present, forgetful) = (0, 0);
-            foreach (var member in roster.Members)
+            if (configs.Current is not { } voterSet || _rule.IsActive)
+                return new QuorumStatus(0, _rule.BootstrapQuorumSize, BondedVoters + (_isVoter ? 1 : 0), 0, settings.AllowBootstrap || configs.Current is not null);
+            var (present, withoutState) = (0, 0);
+            foreach (var member in voterSet.Members)
             {
                 if (IsPresent(member))
                     present++;
                 else if ((member.PeerId == settings.Self ? settings.Member : bonds.Find(member.PeerId)?.Member ?? member) != member)
-                    forgetful++;
+                    withoutState++;
             }
 
-            return configs.Last is { } last && last.IsMinority() && present >= roster.Quorum
-                ? new QuorumStatus(settings.TargetSizeOf(roster), last.WriteQuorum(), present, 0) { AwaitsStandbys = true }
-                : new QuorumStatus(roster.Count, configs.Quorum, present, forgetful);
+            return configs.Last is { } last && last.IsMinority() && present >= voterSet.Quorum
+                ? new QuorumStatus(settings.TargetSizeOf(voterSet), last.WriteQuorum(), present, 0) { AwaitsStandbys = true }
+                : new QuorumStatus(voterSet.Count, configs.Quorum, present, withoutState);
         }
     }
 
@@ -78,7 +78,7 @@ internal sealed class MajorityQuorumPolicy(
 
     public override bool HasLeaderStickiness => true;
 
-    protected override bool StandsInAtNeed => true;
+    protected override bool LeadsAsLastResort => true;
 
     private int BondedVoters
     {
@@ -93,7 +93,7 @@ internal sealed class MajorityQuorumPolicy(
 
     public override void BecomeVoter() => _isVoter = true;
 
-    public override Term NextTerm(Term current) => _outrun > current ? _outrun.Next : current.Next;
+    public override Term NextTerm(Term current) => _termToExceed > current ? _termToExceed.Next : current.Next;
 
     /// <inheritdoc/>
     /// <remarks>A node with an empty log may campaign only as <see cref="BootstrapQuorum"/> allows. Any node with a voter set may campaign.</remarks>
@@ -106,29 +106,29 @@ internal sealed class MajorityQuorumPolicy(
         var voters = BondedVoters + 1;
         if (voters > _rule.MaxBootstrapVoters)
             ReportTooManyVoters(voters, _rule.MaxBootstrapVoters);
-        return settings.MayFound && voters >= _rule.BootstrapQuorumSize && voters <= _rule.MaxBootstrapVoters && !IsFoundedAround();
+        return settings.AllowBootstrap && voters >= _rule.BootstrapQuorumSize && voters <= _rule.MaxBootstrapVoters && !HasVoterWithLog();
     }
 
-    public override bool HoldsBack(LogCursor last) => last.Index.IsZero && (!settings.MayFound || _rule.Permit == BootstrapPermit.Refuse);
+    public override bool WithholdsVote(LogCursor last) => last.Index.IsZero && (!settings.AllowBootstrap || _rule.Permit == BootstrapPermit.Refuse);
 
     public override void Permit(BootstrapPermit permit) => _rule.Permit = permit;
 
-    public override bool IsOutsider(GroupMember member) => configs.Current is { } roster && !roster.Contains(member);
+    public override bool IsOutsider(GroupMember member) => configs.Current is { } voterSet && !voterSet.Contains(member);
 
-    public override void Outrun(Term asked)
+    public override void Preempt(Term requestedTerm)
     {
-        if (asked > _outrun)
-            _outrun = asked;
+        if (requestedTerm > _termToExceed)
+            _termToExceed = requestedTerm;
     }
 
-    public override Vote Judge(bool isEqual, bool isYoung) => Vote.Granted;
+    public override Vote DecideVote(bool isEqual, bool isRecentlyJoined) => Vote.Granted;
 
     public override bool IsElected(Election election)
     {
-        if (_rule.IsInForce && election.Granted.Count < _rule.BootstrapQuorumSize)
+        if (_rule.IsActive && election.Granted.Count < _rule.BootstrapQuorumSize)
             return false;
-        if (configs.Current is { } roster)
-            return roster.Members.Count(election.IsGranted) >= configs.Quorum;
+        if (configs.Current is { } voterSet)
+            return voterSet.Members.Count(election.IsGranted) >= configs.Quorum;
         if (_rule.Permit is BootstrapPermit.Wait or BootstrapPermit.Refuse || (_rule.NeedsEveryVote && !HasEveryVote(election)))
             return false;
         return election.Granted.Count >= settings.Voters;
@@ -138,15 +138,15 @@ internal sealed class MajorityQuorumPolicy(
     /// <remarks>The leader first appends the bootstrap entry or a no-op, because only entries of its own term are committed by counting.</remarks>
     public override ProgressTracker Elect(Election election, LogCursor last)
     {
-        var opening = configs.Current is null
+        var firstEntry = configs.Current is null
             ? new ConfigEntry(ConfigChangeKind.Bootstrap, default, departure.Selection.ChooseFirst(election.Granted)).Encode()
             : ConfigEntry.NoOp;
-        return new MajorityProgressTracker(settings, step, bonds, configs, this, _absences, opening);
+        return new MajorityProgressTracker(settings, step, bonds, configs, this, _absences, firstEntry);
     }
 
     public override void ReportMissingQuorum()
     {
-        if (configs.Current is null && !settings.MayFound && step.Now >= _nextNoQuorum)
+        if (configs.Current is null && !settings.AllowBootstrap && step.Now >= _nextNoQuorum)
         {
             _nextNoQuorum = step.Now + ReportInterval;
             step.Raise(new RaftEvent.WaitsForData());
@@ -165,7 +165,7 @@ internal sealed class MajorityQuorumPolicy(
     public void ReportSurplus()
     {
         var voters = BondedVoters + (_isVoter ? 1 : 0);
-        var limit = _rule.MostLater;
+        var limit = _rule.MaxVotersAfterBootstrap;
         if (voters > limit)
             ReportTooManyVoters(voters, limit);
     }
@@ -173,10 +173,10 @@ internal sealed class MajorityQuorumPolicy(
     public override void OnBondUp(BondView bond)
     {
         _rule.OnBondUp(bond);
-        _absences.Forget(bond.Member);
+        _absences.Remove(bond.Member);
     }
 
-    public override void OnBondDown(GroupMember member, bool departed) => _absences.Note(member, departed);
+    public override void OnBondDown(GroupMember member, bool departed) => _absences.Record(member, departed);
 
     private bool IsPresent(GroupMember member) => member == settings.Member ? _isVoter : bonds.HasVoter(member);
 
@@ -193,7 +193,7 @@ internal sealed class MajorityQuorumPolicy(
 
     // A voter with a log denies every bootstrap. Campaigning anyway would only raise the term, and a leader that sees the higher term in a response
     // steps down. One persistent candidate could then keep deposing every leader.
-    private bool IsFoundedAround()
+    private bool HasVoterWithLog()
     {
         foreach (var bond in bonds)
         {

@@ -15,7 +15,7 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 internal sealed class PartitionTieBreak(RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, BootstrapHistory history, SyncProvider provider)
 {
     /// <summary>How long a bond counts as new. This exceeds the time that the sides need to agree on a leader.</summary>
-    private static readonly TimeSpan MeetingTime = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan NewBondPeriod = TimeSpan.FromSeconds(10);
 
     private bool Applies => !settings.IsMajority && !history.IsMixed && !log.Committed.Index.IsZero;
 
@@ -26,7 +26,7 @@ internal sealed class PartitionTieBreak(RaftSettings settings, StepContext step,
         {
             var size = 1;
             foreach (var bond in bonds)
-                size += bond.MadeAt + MeetingTime <= step.Now ? 1 : 0;
+                size += bond.EstablishedAt + NewBondPeriod <= step.Now ? 1 : 0;
             return size;
         }
     }

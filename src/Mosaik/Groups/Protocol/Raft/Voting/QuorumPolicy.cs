@@ -36,10 +36,10 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
     public virtual bool HasLeaderStickiness => false;
 
     /// <summary>Whether this node never leads, even if it has the most complete log.</summary>
-    public bool NeverLeads => Preference.IsObserver && !StandsInAtNeed;
+    public bool NeverLeads => Preference.IsObserver && !LeadsAsLastResort;
 
     /// <summary>Whether this node, which never leads, stops denying candidates with shorter logs because no better one has appeared.</summary>
-    public bool LeavesItToOthers => NeverLeads && _shorterLogs > 1;
+    public bool AbstainsForShorterLogs => NeverLeads && _shorterLogs > 1;
 
     /// <summary>Whether this node wants to lead, or must stand in as the leader.</summary>
     public bool IsCandidate => _standsIn || !Preference.IsObserver;
@@ -47,7 +47,7 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
     protected LeadershipPreference Preference => machine.Preference;
 
     /// <summary>Whether an observer leads when no other member can. In Majority it must, because it may hold the last copy of a commit.</summary>
-    protected virtual bool StandsInAtNeed => Preference.StandsIn;
+    protected virtual bool LeadsAsLastResort => Preference.StandsIn;
 
     /// <summary>Majority: promotes this learner, which has never voted, to a voter.</summary>
     public virtual void BecomeVoter()
@@ -56,10 +56,10 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
     }
 
     /// <summary>Records that this node has accepted a leader.</summary>
-    public void NoteLeader() => (_standsIn, _shorterLogs) = (false, 0);
+    public void OnLeaderAccepted() => (_standsIn, _shorterLogs) = (false, 0);
 
     /// <summary>Records a would-be leader with an outdated log. An observer stands in only the second time, so that others can win first.</summary>
-    public void NoteShorterLog() => _standsIn |= ++_shorterLogs > 1 && StandsInAtNeed;
+    public void OnShorterLog() => _standsIn |= ++_shorterLogs > 1 && LeadsAsLastResort;
 
     /// <summary>The term of the next candidacy.</summary>
     public abstract Term NextTerm(Term current);
@@ -68,7 +68,7 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
     public abstract bool MayRequestVotes(LogCursor last);
 
     /// <summary>Whether to deny a candidate whose log, ending at <paramref name="last"/>, is up to date, because it must not lead yet.</summary>
-    public abstract bool HoldsBack(LogCursor last);
+    public abstract bool WithholdsVote(LogCursor last);
 
     /// <inheritdoc cref="RaftCore.Permit"/>
     public virtual void Permit(BootstrapPermit permit)
@@ -80,15 +80,15 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
     public virtual bool IsOutsider(GroupMember member) => false;
 
     /// <summary>Records the term of a candidate that cannot win, so that this node's next candidacy uses a higher term.</summary>
-    public virtual void Outrun(Term asked)
+    public virtual void Preempt(Term requestedTerm)
     {
         // With striped terms, candidates do not compete for the same term.
     }
 
     /// <summary>Decides the vote for a candidate whose log is up to date, if this node has voted for no other candidate in the term.</summary>
     /// <param name="isEqual">Whether both logs end with the same entry.</param>
-    /// <param name="isYoung">Whether this node joined less than the bootstrap delay ago.</param>
-    public abstract Vote Judge(bool isEqual, bool isYoung);
+    /// <param name="isRecentlyJoined">Whether this node joined less than the bootstrap delay ago.</param>
+    public abstract Vote DecideVote(bool isEqual, bool isRecentlyJoined);
 
     /// <summary>Whether the granted votes form a quorum.</summary>
     public abstract bool IsElected(Election election);

@@ -6,10 +6,10 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 /// <param name="Members">The size of the current voter set; 0 until the bootstrap is known to be committed.</param>
 /// <param name="Needed">The quorum size, or the size of the bootstrap quorum while Members is 0.</param>
 /// <param name="Present">The number of voters that are present, including this node if it is one.</param>
-/// <param name="Forgetful">The number of voters whose node has restarted without its state.</param>
-/// <param name="MayFound">Whether this node would take part in a bootstrap.</param>
+/// <param name="WithoutState">The number of voters whose node has restarted without its state.</param>
+/// <param name="AllowBootstrap">Whether this node would take part in a bootstrap.</param>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct QuorumStatus(int Members, int Needed, int Present, int Forgetful, bool MayFound = true)
+internal readonly record struct QuorumStatus(int Members, int Needed, int Present, int WithoutState, bool AllowBootstrap = true)
 {
     /// <summary>Whether the voter set is reduced to a minority that any new member can enlarge. The counts then refer to its target size.</summary>
     public bool AwaitsStandbys { get; init; }

@@ -20,30 +20,30 @@ internal sealed class Zones(RaftSettings settings, BondTable bonds)
 
     /// <summary>The number of other voters in a member's zone that are present and not leaving.</summary>
     /// <param name="member">This node or a bonded member.</param>
-    /// <param name="roster">The voter set, which need not contain the member.</param>
+    /// <param name="voterSet">The voter set, which need not contain the member.</param>
     /// <param name="countsSelf">False if this node is leaving.</param>
-    public int VotersBeside(GroupMember member, VoterSet roster, bool countsSelf = true)
+    public int OtherVotersInZone(GroupMember member, VoterSet voterSet, bool countsSelf = true)
     {
         var zone = member == settings.Member ? settings.Zone : bonds.Find(member)?.Profile.Zone;
         var count = 0;
-        foreach (var other in roster.Members)
+        foreach (var other in voterSet.Members)
         {
-            var isBeside = other == settings.Member
+            var isInZone = other == settings.Member
                 ? countsSelf && IsSame(settings.Zone, zone)
                 : bonds.Find(other) is { IsStayingVoter: true } bond && IsSame(bond.Profile.Zone, zone);
-            count += isBeside && other != member ? 1 : 0;
+            count += isInZone && other != member ? 1 : 0;
         }
 
         return count;
     }
 
-    /// <summary>The highest <see cref="VotersBeside"/> among the members of a voter set.</summary>
-    public int MostBeside(VoterSet roster)
+    /// <summary>The highest <see cref="OtherVotersInZone"/> among the members of a voter set.</summary>
+    public int MaxOtherVotersInZone(VoterSet voterSet)
     {
-        var most = 0;
-        foreach (var member in roster.Members)
-            most = Math.Max(most, VotersBeside(member, roster));
-        return most;
+        var max = 0;
+        foreach (var member in voterSet.Members)
+            max = Math.Max(max, OtherVotersInZone(member, voterSet));
+        return max;
     }
 
     private static bool IsSame(string? one, string? other) => string.Equals(one, other, StringComparison.Ordinal);

@@ -4,11 +4,11 @@ namespace Mosaik.Groups.Protocol.Sync.Fetching;
 internal sealed class FetchSource(FetchLimits limits)
 {
     private const int FirstBatch = 8;
-    private const int SmallAnswer = 64 * 1024;
-    private const int LargeAnswer = 512 * 1024;
+    private const int SmallResponseBytes = 64 * 1024;
+    private const int LargeResponseBytes = 512 * 1024;
     private const int MaxFailures = 3;
     private const int MaxDoublings = 16;
-    private static readonly TimeSpan Quick = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan FastResponseTime = TimeSpan.FromMilliseconds(500);
 
     private int _failures;
 
@@ -26,27 +26,27 @@ internal sealed class FetchSource(FetchLimits limits)
     public TimeSpan BackoffUntil { get; private set; }
 
     /// <summary>Whether the source has timed out so often that it should be replaced.</summary>
-    public bool IsGone => _failures >= MaxFailures;
+    public bool IsUnresponsive => _failures >= MaxFailures;
 
-    /// <summary>Adapts the limits to a response with <paramref name="count"/> of the <paramref name="asked"/> positions.</summary>
-    public void Succeed(int asked, int count, int bytes, TimeSpan took, TimeSpan now)
+    /// <summary>Adapts the limits to a response with <paramref name="count"/> of the <paramref name="requested"/> positions.</summary>
+    public void Succeed(int requested, int count, int bytes, TimeSpan elapsed, TimeSpan now)
     {
         _failures = 0;
         (AnsweredAt, BackoffUntil) = (now, TimeSpan.Zero);
-        Window = took <= Quick ? Math.Min(Window + 1, limits.MaxWindow) : Math.Max(Window - 1, MinWindow);
-        if (took > limits.Timeout / 2 && bytes > SmallAnswer)
+        Window = elapsed <= FastResponseTime ? Math.Min(Window + 1, limits.MaxWindow) : Math.Max(Window - 1, MinWindow);
+        if (elapsed > limits.Timeout / 2 && bytes > SmallResponseBytes)
             Batch = Math.Max(1, count / 2);
-        else if (count < asked)
+        else if (count < requested)
             Batch = count; // a response cannot hold more
-        else if (bytes <= SmallAnswer || (took <= limits.Timeout / 4 && bytes < LargeAnswer))
+        else if (bytes <= SmallResponseBytes || (elapsed <= limits.Timeout / 4 && bytes < LargeResponseBytes))
             Batch = (int)Math.Min(Math.Max(Batch, count * 2L), limits.MaxBatch);
     }
 
     /// <summary>Handles a timeout with exponential backoff.</summary>
     public void Fail(TimeSpan now)
     {
-        var rest = limits.Timeout * (1 << Math.Min(_failures++, MaxDoublings));
-        BackoffUntil = now + (rest < limits.MaxBackoff ? rest : limits.MaxBackoff);
+        var backoff = limits.Timeout * (1 << Math.Min(_failures++, MaxDoublings));
+        BackoffUntil = now + (backoff < limits.MaxBackoff ? backoff : limits.MaxBackoff);
         Window = MinWindow;
         Batch = Math.Max(1, Batch / 2);
     }

@@ -64,7 +64,7 @@ internal sealed class RangeFetcher<TContent>(FetchLimits limits)
     }
 
     /// <summary>Records a request.</summary>
-    public void Ask(PeerId source, ulong start, ulong end, TimeSpan now)
+    public void AddRequest(PeerId source, ulong start, ulong end, TimeSpan now)
     {
         _ = SourceOf(source);
         _ranges.Insert(_ranges.FindLastIndex(p => p.Start < start) + 1, new RequestedRange<TContent>(source, start, end, now));
@@ -72,8 +72,8 @@ internal sealed class RangeFetcher<TContent>(FetchLimits limits)
     }
 
     /// <summary>Finds the request for a response. Returns null for a late or unsolicited response.</summary>
-    public RequestedRange<TContent>? FindOpen(PeerId source, Func<RequestedRange<TContent>, bool> isIt) =>
-        _ranges.Find(p => p.Source == source && !p.HasArrived && isIt(p));
+    public RequestedRange<TContent>? FindOpen(PeerId source, Func<RequestedRange<TContent>, bool> isMatch) =>
+        _ranges.Find(p => p.Source == source && !p.HasArrived && isMatch(p));
 
     /// <summary>Drops a request, so that its range is a gap again.</summary>
     public void Drop(RequestedRange<TContent> range) => _ranges.Remove(range);
@@ -86,7 +86,7 @@ internal sealed class RangeFetcher<TContent>(FetchLimits limits)
         _ranges.RemoveAll(p => p.Source == source && !p.HasArrived && DueAt(p) <= now);
 
     /// <summary>Drops a member's requests and statistics.</summary>
-    public void Forget(PeerId source)
+    public void RemoveSource(PeerId source)
     {
         _sources.Remove(source);
         DropOpen(source);
@@ -134,7 +134,7 @@ internal sealed class RangeFetcher<TContent>(FetchLimits limits)
     private TimeSpan DueAt(RequestedRange<TContent> range)
     {
         var source = SourceOf(range.Source);
-        var since = range.AskedAt > source.AnsweredAt ? range.AskedAt : source.AnsweredAt;
+        var since = range.RequestedAt > source.AnsweredAt ? range.RequestedAt : source.AnsweredAt;
         return (since > source.BackoffUntil ? since : source.BackoffUntil) + limits.Timeout;
     }
 

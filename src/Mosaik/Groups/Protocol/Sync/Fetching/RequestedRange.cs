@@ -4,11 +4,11 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Sync.Fetching;
 
 /// <summary>A range that is in flight, or has arrived and waits for earlier ranges.</summary>
-internal sealed class RequestedRange<TContent>(PeerId source, ulong start, ulong end, TimeSpan askedAt)
+internal sealed class RequestedRange<TContent>(PeerId source, ulong start, ulong end, TimeSpan requestedAt)
 {
     public PeerId Source => source;
 
-    public TimeSpan AskedAt => askedAt;
+    public TimeSpan RequestedAt => requestedAt;
 
     public ulong Start => start;
 

@@ -1,0 +1,182 @@
+using System.Numerics;
+using System.Threading.Channels;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
+using Mosaik.Primitives;
+using Mosaik.Streams;
+using Mosaik.Waiting;
+
+namespace Mosaik.AspNetCore.Caching;
+
+/// <summary>The kind of an invalidation message. A message consists of this letter followed by the key or tag.</summary>
+internal enum InvalidationKind
+{
+    /// <summary>A key was removed.</summary>
+    Key = 'k',
+
+    /// <summary>A key has a new value, or a late write was removed from the L2 cache.</summary>
+    Replaced = 'r',
+
+    /// <summary>A tag was removed.</summary>
+    Tag = 't',
+}
+
+/// <summary>
+/// Exchanges the tag evictions of an output cache with the other servers. Each entry also has one of 16 shard tags. After a gap in the
+/// broadcast, the shards are evicted one at a time, so that not all responses are regenerated simultaneously.
+/// </summary>
+internal sealed partial class EvictionBroadcaster : IAsyncDisposable
+{
+    private static readonly TimeSpan InvalidationSpread = TimeSpan.FromSeconds(5);
+    private static readonly string[][] ShardTags = [.. "0123456789abcdef".Select(static digit => new[] { $"mosaik/part/{digit}" })];
+
+    private readonly Broadcast<string> _broadcast;
+    private readonly ILogger _logger;
+    private readonly Signal _gap, _pause;
+    private readonly CancellationTokenSource _stopping = new();
+    private Func<string, ValueTask> _evictLocally = static _ => default;
+    private Task _loops = Task.CompletedTask;
+    private int _shardsLeft;
+
+    /// <summary>Joins the broadcast.</summary>
+    /// <param name="provider">The host's services.</param>
+    /// <param name="method">The name of the registration method, for error messages.</param>
+    /// <param name="channel">The name of the broadcast.</param>
+    public EvictionBroadcaster(IServiceProvider provider, string method, string channel)
+    {
+        var time = provider.GetService<TimeProvider>() ?? TimeProvider.System;
+        _logger = provider.GetService<ILoggerFactory>()?.CreateLogger("Mosaik.AspNetCore.Caching") ?? NullLogger.Instance;
+        (_gap, _pause) = (new Signal(), new Signal(timeProvider: time));
+        _broadcast = provider.RequireNode(method).Streams.Broadcast<string>(channel, new BroadcastOptions { Format = DatumFormat.Postcard });
+    }
+
+    /// <summary>Tracks the evictions of all servers.</summary>
+    public EvictionTracker Tracker { get; } = new();
+
+    /// <summary>Returns an entry's tags followed by its shard tag. The array may be shared and must not be modified.</summary>
+    public static string[] WithShardTag(string? key, IEnumerable<string>? tags)
+    {
+        var hash = 0u;
+        foreach (var letter in key.AsSpan())
+            hash = BitOperations.Crc32C(hash, letter);
+        var shard = ShardTags[hash % ShardTags.Length];
+        return tags is null ? shard : [.. tags, shard[0]];
+    }
+
+    /// <summary>Starts to receive evictions.</summary>
+    /// <param name="evictLocally">Applies another server's eviction to the local store.</param>
+    public void Start(Func<string, ValueTask> evictLocally)
+    {
+        _evictLocally = evictLocally;
+        _loops = Task.WhenAll(TaskScheduler.Default.StartForApplication(ListenAsync), TaskScheduler.Default.StartForApplication(EvictShardsAsync));
+    }
+
+    /// <summary>
+    /// Evicts a tag locally and notifies the other servers, even after a failure, because the eviction may be partially applied.
+    /// </summary>
+    public async ValueTask EvictAsync(string tag, Func<ValueTask> evict)
+    {
+        Tracker.Record(tag);
+        try
+        {
+            await evict().ConfigureAwait(false);
+        }
+        finally
+        {
+            await SendAsync(tag).ConfigureAwait(false);
+        }
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        _stopping.Cancel();
+        await _broadcast.DisposeAsync().ConfigureAwait(false);
+        await _loops.ConfigureAwait(false);
+    }
+
+    /// <summary>A stopped node must neither fail a local eviction nor hide that eviction's own error.</summary>
+    private async ValueTask SendAsync(string tag)
+    {
+        try
+        {
+            await _broadcast.SendAsync((char)InvalidationKind.Tag + tag, CancellationToken.None).ConfigureAwait(false);
+        }
+        catch (ChannelClosedException)
+        {
+            NotSent(_logger, _broadcast.Name);
+        }
+    }
+
+    private async Task ListenAsync()
+    {
+        try
+        {
+            await foreach (var message in _broadcast.WithCancellation(CancellationToken.None).ConfigureAwait(false))
+            {
+                if (!message.IsGap && message.Datum is [(char)InvalidationKind.Tag, .. var tag])
+                {
+                    await ApplyEvictionAsync(tag).ConfigureAwait(false);
+                    continue;
+                }
+
+                // An unknown message from a later release may also be an eviction, so it is treated as a gap.
+                if (Interlocked.Exchange(ref _shardsLeft, ShardTags.Length) <= 0)
+                    MissedInvalidations(_logger, _broadcast.Name, message.From, InvalidationSpread);
+                _gap.Set();
+            }
+        }
+        catch (ChannelClosedException)
+        {
+            // The node has failed, which stops the host.
+        }
+    }
+
+    /// <summary>Evicts the shards round-robin. Another gap restarts the count but not the position, so no shard is starved.</summary>
+    private async Task EvictShardsAsync()
+    {
+        try
+        {
+            for (var shard = 0; await _gap.WaitAsync(_stopping.Token).ConfigureAwait(false);)
+            {
+                for (; Interlocked.Decrement(ref _shardsLeft) >= 0; shard = (shard + 1) % ShardTags.Length)
+                {
+                    await ApplyEvictionAsync(ShardTags[shard][0]).ConfigureAwait(false);
+                    await _pause.WaitAsync(InvalidationSpread / ShardTags.Length, _stopping.Token).ConfigureAwait(false);
+                }
+            }
+        }
+        catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
+        {
+            // The host is stopping.
+        }
+    }
+
+    private async ValueTask ApplyEvictionAsync(string tag)
+    {
+        Tracker.Record(tag);
+        try
+        {
+            // An unresponsive store must not block the host's shutdown.
+            await _evictLocally(tag).AsTask().WaitAsync(_stopping.Token).ConfigureAwait(false);
+        }
+        catch (Exception e)
+        {
+            if (!_stopping.IsCancellationRequested)
+                Failed(_logger, e, _broadcast.Name);
+        }
+    }
+
+    [LoggerMessage(7201, LogLevel.Warning,
+        "{Cache} may have missed invalidations from peer {Peer:N}. To avoid stale values, it invalidates all its "
+        + "entries within {Time}.", EventName = "Forgets")]
+    private static partial void MissedInvalidations(ILogger logger, string cache, Primitives.PeerId peer, TimeSpan time);
+
+    [LoggerMessage(7202, LogLevel.Warning,
+        "{Cache} failed to apply an invalidation from another server. Its store may hold a stale response.")]
+    private static partial void Failed(ILogger logger, Exception error, string cache);
+
+    [LoggerMessage(7207, LogLevel.Warning,
+        "{Cache} could not send an eviction, because the node has stopped. Other servers may serve the old response until it expires.")]
+    private static partial void NotSent(ILogger logger, string cache);
+}

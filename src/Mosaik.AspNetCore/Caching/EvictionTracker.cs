@@ -1,0 +1,30 @@
+namespace Mosaik.AspNetCore.Caching;
+
+/// <summary>
+/// Tracks whether a tag was evicted after a given version, because a value that was computed before an eviction must not be stored after
+/// it. Tags are hashed into a fixed number of slots. A collision causes only a false positive, so one value is not cached.
+/// </summary>
+internal sealed class EvictionTracker
+{
+    private const int Slots = 1 << 15;
+
+    private readonly Lock _lock = new();
+    private readonly long[] _lastEviction = new long[Slots];
+    private long _count;
+
+    /// <summary>The number of evictions so far, used as a logical clock.</summary>
+    public long Version => Volatile.Read(ref _count);
+
+    public void Record(string tag)
+    {
+        lock (_lock)
+        {
+            Volatile.Write(ref SlotOf(tag), _count + 1);
+            Volatile.Write(ref _count, _count + 1);
+        }
+    }
+
+    public bool IsEvictedSince(long version, string[] tags) => Version != version && tags.Any(tag => Volatile.Read(ref SlotOf(tag)) > version);
+
+    private ref long SlotOf(string tag) => ref _lastEviction[tag.GetHashCode(StringComparison.Ordinal) & (Slots - 1)];
+}

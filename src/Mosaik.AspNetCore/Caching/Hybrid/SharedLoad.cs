@@ -1,0 +1,47 @@
+using System.Diagnostics.CodeAnalysis;
+using Mosaik.Waiting;
+
+namespace Mosaik.AspNetCore.Caching.Hybrid;
+
+/// <summary>One load of a value, which all concurrent callers on this server share. It is cancelled when the last of them cancels.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "the token source has no timer, and the value factory may outlive the callers")]
+internal sealed class SharedLoad<T>
+{
+    private readonly CancellationTokenSource _abandoned = new();
+    private volatile Dependency[] _dependencies = [];
+    private int _callers = 1;
+
+    public Completion<Payload<T>> Result { get; } = new();
+
+    public CancellationToken Token => _abandoned.Token;
+
+    /// <summary>The generations that the value depends on. No caller joins this load after one of them is invalidated.</summary>
+    public Dependency[] Dependencies { get => _dependencies; set => _dependencies = value; }
+
+    /// <summary>Adds a caller, unless all earlier callers have cancelled.</summary>
+    public bool TryJoin()
+    {
+        for (int callers; (callers = Volatile.Read(ref _callers)) > 0;)
+        {
+            if (Interlocked.CompareExchange(ref _callers, callers + 1, callers) == callers)
+                return true;
+        }
+
+        return false;
+    }
+
+    /// <summary>Waits for the value on behalf of one caller.</summary>
+    public async ValueTask<T> WaitAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            return (await Result.WaitAsync(cancellationToken).ConfigureAwait(false)).Read();
+        }
+        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+        {
+            if (Interlocked.Decrement(ref _callers) == 0)
+                _abandoned.Cancel();
+            throw;
+        }
+    }
+}

@@ -1,0 +1,130 @@
+using Mosaik.Primitives;
+using Mosaik.Streams.Protocol.Broadcasting;
+
+namespace Mosaik.AspNetCore.SignalR;
+
+/// <content>Operations on a connection of another server, which that server must confirm.</content>
+internal sealed partial class Backplane
+{
+    private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(250);
+
+    /// <summary>The maximum time by which transfers to or from a server extend its response timeout.</summary>
+    private static readonly TimeSpan MaxExtension = TimeSpan.FromMinutes(10);
+
+    /// <summary>The connected servers that may have the connection, and whether they were last known to have it.</summary>
+    public List<(PeerId Peer, bool IsLikely)> ServersOf(string connection) => _broadcast.SubscribersOf(HubNames.TopicOf(HubDatumKind.Connections, connection));
+
+    /// <summary>
+    /// Registers a request to the servers that may have the connection, including those that are still connecting to this server.
+    /// </summary>
+    public async ValueTask<RemoteRequest> CreateRequestAsync(string connection, CancellationToken cancellationToken)
+    {
+        await _broadcast.WaitForFirstContactAsync(cancellationToken).ConfigureAwait(false);
+        var expected = _broadcast.ExpectedPeers; // first, so that a server that connects meanwhile is in one of the lists
+        return Requests.Add([.. ServersOf(connection), .. expected.Select(static peer => (peer, false))]);
+    }
+
+    /// <summary>Asks the server that has the connection, which is the first target, to perform an operation.</summary>
+    /// <returns>False if no reachable server has the connection. That is logged if some server could not be asked.</returns>
+    /// <exception cref="TimeoutException">The outcome is unknown, because a server that probably has the connection does not answer.</exception>
+    public async Task<bool> SendRequestAsync(RemoteRequest request, HubDatum datum, CancellationToken cancellationToken)
+    {
+        var connection = datum.Targets[0];
+        if (request.Recipients.Count > 0)
+            await SendAsync(request.Recipients, datum with { Call = request.Id }, cancellationToken).ConfigureAwait(false);
+        var isAccepted = request.IsAccepted.WaitAsync(cancellationToken).AsTask();
+        var (start, extension) = (TimeProvider.System.GetTimestamp(), TimeSpan.Zero);
+        while (true)
+        {
+            await ((Task)isAccepted).WaitAsync(CheckInterval, TimeProvider.System, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (isAccepted.IsCompleted)
+                break;
+            if (CheckPendingServers(request) && extension < MaxExtension)
+                extension += CheckInterval;
+            if (TimeProvider.System.GetElapsedTime(start) > _responseTimeout + extension && !request.IsAccepted.IsCompleted
+                && Requests.PendingServersOf(request) is [var silent, ..])
+                throw NoResponseError(silent, connection, $"did not report within {_responseTimeout}");
+        }
+
+        if (await isAccepted.ConfigureAwait(false))
+            return true;
+        if (request.Unconfirmed.FindAll(request.IsLikelyAt) is [var owner, ..])
+            throw NoResponseError(owner, connection, "has crashed or is unreachable, and did not report");
+        if ((request.Unconfirmed.Count > 0 ? request.Unconfirmed : _broadcast.UnreachablePeers) is [var absent, ..])
+        {
+            _metrics.AssumedClosed();
+            if (_logLimiter.TryPass(nameof(SignalRLog.Unconfirmed), out var suppressed))
+                SignalRLog.Unconfirmed(_logger, _broadcast.Name, SettingText.Visible(connection), absent, suppressed);
+        }
+        else if (_broadcast.IsIsolated)
+        {
+            _metrics.AssumedClosed();
+            if (_logLimiter.TryPass(nameof(SignalRLog.UnconfirmedInIsolation), out var suppressed))
+                SignalRLog.UnconfirmedInIsolation(_logger, _broadcast.Name, SettingText.Visible(connection), suppressed);
+        }
+
+        return false;
+    }
+
+    /// <summary>
+    /// Waits for the client's result of an invocation that a server has accepted. Null means that the client has disconnected.
+    /// </summary>
+    /// <exception cref="IOException">The client's server has crashed or is unreachable.</exception>
+    public async Task<HubPayload?> WaitForResultAsync(RemoteRequest request, string connection, CancellationToken cancellationToken)
+    {
+        _awaitsResult.Set();
+        var result = await request.Result.WaitAsync(cancellationToken).ConfigureAwait(false);
+        if (!request.IsOwnerLost)
+            return result;
+        _metrics.Failed();
+        throw new IOException(
+            $"Connection '{SettingText.Visible(connection)}' is treated as disconnected, because its server {request.Owner:N} has crashed "
+            + "or is unreachable. The client may have run the method.");
+    }
+
+    /// <summary>One loop consults the failure detector for all pending client results, and only while there are some.</summary>
+    private async Task WatchOwnersAsync()
+    {
+        for (var hasPending = false; !Requests.IsClosed; hasPending = CheckOwners())
+        {
+            if (!hasPending)
+                await _awaitsResult.WaitAsync(CancellationToken.None).ConfigureAwait(false);
+            await _receiving.WaitAsync(CheckInterval, TimeProvider.System, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private bool CheckOwners()
+    {
+        var owners = Requests.OwnersOfPendingResults();
+        foreach (var owner in owners)
+        {
+            if (_detector.Check(owner) is PeerHealth.Suspected or PeerHealth.Disconnected)
+                Requests.OnOwnerLost(owner);
+        }
+
+        return owners.Count > 0;
+    }
+
+    private TimeoutException NoResponseError(PeerId server, string connection, string problem)
+    {
+        _metrics.Failed();
+        return new TimeoutException(
+            $"Server {server:N} {problem} whether it has the connection '{SettingText.Visible(connection)}'. "
+            + "If it has the connection and becomes reachable again soon, it will still perform the operation.");
+    }
+
+    /// <summary>Gives up on the servers that will not answer, and returns whether an answer may be queued behind a transfer.</summary>
+    private bool CheckPendingServers(RemoteRequest request)
+    {
+        var (expected, connected, isTransferring) = (_broadcast.ExpectedPeers, _broadcast.Listeners, false);
+        foreach (var server in Requests.PendingServersOf(request).Except(expected))
+        {
+            var health = connected.Contains(server) ? _detector.Check(server) : PeerHealth.Disconnected;
+            isTransferring |= health == PeerHealth.Transferring;
+            if (health is PeerHealth.Suspected or PeerHealth.Disconnected)
+                Requests.GiveUp(request, server, hasLeft: health == PeerHealth.Disconnected && !_broadcast.UnreachablePeers.Contains(server));
+        }
+
+        return isTransferring;
+    }
+}

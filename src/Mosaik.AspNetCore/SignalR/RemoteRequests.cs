@@ -1,0 +1,169 @@
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.AspNetCore.SignalR;
+
+/// <summary>The pending requests of this server about connections on other servers. Thread-safe.</summary>
+/// <param name="lastId">The initial request id. It must exceed the ids of this node's earlier runs, whose responses may still arrive.</param>
+internal sealed class RemoteRequests(ulong lastId)
+{
+    private const int Capacity = 100_000;
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<ulong, RemoteRequest> _pending = [];
+    private ulong _lastId = lastId;
+    private volatile bool _isClosed;
+
+    /// <summary>Whether <see cref="Close"/> was called.</summary>
+    public bool IsClosed => _isClosed;
+
+    /// <summary>Returns a new id for a request or an invocation.</summary>
+    public ulong NextId() => Interlocked.Increment(ref _lastId);
+
+    /// <summary>Registers a request to the given servers. The caller must <see cref="Remove"/> it.</summary>
+    public RemoteRequest Add(List<(PeerId Peer, bool IsLikely)> servers)
+    {
+        var request = new RemoteRequest(NextId(), servers);
+        lock (_lock)
+        {
+            if (_pending.Count == Capacity)
+                throw new InvalidOperationException(
+                    $"The limit of {Capacity} pending calls to other servers was reached. "
+                    + "Await or cancel earlier calls before you make more.");
+            _pending.Add(request.Id, request);
+            if (request.PendingServers.Count == 0 || _isClosed)
+                request.IsAccepted.TrySetResult(false);
+        }
+
+        return request;
+    }
+
+    public void Remove(RemoteRequest request)
+    {
+        lock (_lock)
+            _pending.Remove(request.Id);
+    }
+
+    /// <summary>Returns the servers that have not responded to a request.</summary>
+    public PeerId[] PendingServersOf(RemoteRequest request)
+    {
+        lock (_lock)
+            return [.. request.PendingServers];
+    }
+
+    /// <summary>Returns the servers that have accepted a request and have not sent its result.</summary>
+    public HashSet<PeerId> OwnersOfPendingResults()
+    {
+        lock (_lock)
+            return [.. _pending.Values.Where(static pending => pending.Owner is not null && !pending.Result.IsCompleted).Select(static pending => pending.Owner.GetValueOrDefault())];
+    }
+
+    /// <summary>Aborts the waits for results from a server that has crashed or is unreachable.</summary>
+    public void OnOwnerLost(PeerId server)
+    {
+        lock (_lock)
+        {
+            foreach (var request in _pending.Values)
+                AbortResult(server, request);
+        }
+    }
+
+    /// <summary>Stops waiting for a server, which has left with its connections or is unreachable.</summary>
+    public void GiveUp(RemoteRequest request, PeerId server, bool hasLeft)
+    {
+        lock (_lock)
+            GiveUpOn(server, request, isUnconfirmed: !hasLeft);
+    }
+
+    public void OnResponse(PeerId from, HubDatum response)
+    {
+        lock (_lock)
+        {
+            if (!_pending.TryGetValue(response.Call, out var request))
+                return;
+            if (response.Kind == HubDatumKind.Unknown)
+            {
+                GiveUpOn(from, request, isUnconfirmed: false);
+                return;
+            }
+
+            request.Owner = from;
+            request.IsAccepted.TrySetResult(true);
+            if (response.Kind == HubDatumKind.Result)
+                request.Result.TrySetResult(response.Payloads is [var payload] ? payload : null);
+        }
+    }
+
+    /// <summary>Stops waiting for a server whose responses may be lost, most likely because it has crashed.</summary>
+    public void OnGap(PeerId from)
+    {
+        lock (_lock)
+        {
+            foreach (var request in _pending.Values)
+                GiveUpOn(from, request, isUnconfirmed: true);
+        }
+    }
+
+    /// <summary>Completes all requests, because no more responses can arrive.</summary>
+    public void Close()
+    {
+        lock (_lock)
+        {
+            _isClosed = true;
+            foreach (var request in _pending.Values)
+            {
+                foreach (var server in request.PendingServers.ToArray())
+                    GiveUpOn(server, request, isUnconfirmed: true);
+                request.Result.TrySetResult(null);
+            }
+        }
+    }
+
+    private static void GiveUpOn(PeerId server, RemoteRequest request, bool isUnconfirmed)
+    {
+        if (isUnconfirmed && request.PendingServers.Contains(server) && !request.IsAccepted.IsCompleted)
+            request.Unconfirmed.Add(server);
+        if (request.PendingServers.Remove(server) && request.PendingServers.Count == 0)
+            request.IsAccepted.TrySetResult(false);
+        AbortResult(server, request);
+    }
+
+    private static void AbortResult(PeerId server, RemoteRequest request)
+    {
+        if (request.Owner != server || request.Result.IsCompleted)
+            return;
+        request.IsOwnerLost = true;
+        request.Result.TrySetResult(null);
+    }
+}
+
+/// <summary>A request about a connection on another server.</summary>
+internal sealed class RemoteRequest(ulong id, List<(PeerId Peer, bool IsLikely)> servers)
+{
+    public ulong Id => id;
+
+    public IReadOnlyList<PeerId> Recipients { get; } = [.. servers.Select(static server => server.Peer).Distinct()];
+
+    /// <summary>
+    /// The servers that became unreachable before they responded. The list does not change after <see cref="IsAccepted"/> has completed.
+    /// </summary>
+    public List<PeerId> Unconfirmed { get; } = [];
+
+    /// <summary>The servers that may still have the connection. Guarded by the lock of <see cref="RemoteRequests"/>.</summary>
+    public HashSet<PeerId> PendingServers { get; } = [.. servers.Select(static server => server.Peer)];
+
+    /// <summary>The server that has the connection. Guarded by the same lock.</summary>
+    public PeerId? Owner { get; set; }
+
+    /// <summary>Whether <see cref="Result"/> is null because the owner became unreachable. It is set before the result.</summary>
+    public bool IsOwnerLost { get; set; }
+
+    /// <summary>Whether a server has the connection and has performed the operation.</summary>
+    public Completion<bool> IsAccepted { get; } = new();
+
+    /// <summary>The client's result of an invocation, or null if there will be none.</summary>
+    public Completion<HubPayload?> Result { get; } = new();
+
+    /// <summary>Whether the server's last known connections include this one, or it does not announce its connections.</summary>
+    public bool IsLikelyAt(PeerId server) => servers.Contains((server, true));
+}

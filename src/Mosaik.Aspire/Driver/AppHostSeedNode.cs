@@ -1,0 +1,50 @@
+using System.Net;
+using Aspire.Hosting.ApplicationModel;
+using Mosaik.Networking;
+
+namespace Mosaik.Aspire.Driver;
+
+/// <summary>
+/// The AppHost's node, through which replicas discover each other, because they have no fixed ports or DNS name when run locally. It has no
+/// other role. Thread-safe.
+/// </summary>
+internal sealed class AppHostSeedNode(string network, ParameterResource key) : IAsyncDisposable
+{
+    private readonly Lock _lock = new();
+    private readonly CancellationTokenSource _stopping = new();
+    private Task<Network>? _node;
+
+    /// <summary>Returns the node's address. The first call starts the node as soon as the key has a value.</summary>
+    public async Task<string> AddressAsync(CancellationToken cancellationToken)
+    {
+        Task<Network> node;
+        lock (_lock)
+            node = _node ??= StartAsync();
+        return (await node.WaitAsync(cancellationToken).ConfigureAwait(false)).Local.Address.ToString();
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        _stopping.Cancel();
+        Task<Network>? node;
+        lock (_lock)
+            node = _node;
+        if (node is null)
+            return;
+        await ((Task)node).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // the callers of AddressAsync observe a failure
+        if (node.IsCompletedSuccessfully)
+            await (await node.ConfigureAwait(false)).DisposeAsync().ConfigureAwait(false);
+    }
+
+    private async Task<Network> StartAsync()
+    {
+        var options = new NetworkOptions
+        {
+            Name = "AppHost",
+            BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)],
+            Key = await key.GetValueAsync(_stopping.Token).ConfigureAwait(false)
+                ?? throw new MosaikConfigurationException($"The parameter \"{key.Name}\"", "has no value"),
+        };
+        return await Network.StartAsync(network, options, _stopping.Token).ConfigureAwait(false);
+    }
+}

@@ -1,0 +1,33 @@
+using System.Buffers.Binary;
+
+namespace Mosaik.Cli.Bench;
+
+/// <summary>The header of a <c>mosaik bench streams</c> message: its sequence number, scheduled send time and phase.</summary>
+internal static class BenchMessage
+{
+    public const int MinLength = 17;
+
+    /// <summary>The phase of the last message of a run.</summary>
+    public const byte End = 2;
+
+    /// <summary>The phase of the messages after the warm-up.</summary>
+    public const byte Measured = 1;
+
+    public static void Write(Span<byte> message, long number, long timestamp, byte phase)
+    {
+        BinaryPrimitives.WriteInt64LittleEndian(message, number);
+        BinaryPrimitives.WriteInt64LittleEndian(message[8..], timestamp);
+        message[16] = phase;
+    }
+
+    public static bool TryRead(ReadOnlySpan<byte> message, out long number, out long timestamp, out byte phase)
+    {
+        (number, timestamp, phase) = (0, 0, 0);
+        if (message.Length < MinLength)
+            return false;
+        number = BinaryPrimitives.ReadInt64LittleEndian(message);
+        timestamp = BinaryPrimitives.ReadInt64LittleEndian(message[8..]);
+        phase = message[16];
+        return true;
+    }
+}

@@ -1,0 +1,36 @@
+using System.Text.Json;
+using Mosaik.Collections.Json;
+using Mosaik.Primitives;
+
+namespace Mosaik.Cli.Collections;
+
+/// <summary>A string, number or boolean type that the command line can name.</summary>
+/// <param name="name">The name of the type on the command line.</param>
+/// <param name="expected">Describes the valid values, for error messages.</param>
+/// <param name="parse">Parses a value, or returns null if the text is invalid.</param>
+/// <param name="format">Formats a value.</param>
+internal sealed class BuiltInType<T>(string name, string expected, Func<string, object?> parse, Func<T, string> format) : TextType<T>(name, WireNames.Of<T>())
+    where T : notnull
+{
+    /// <inheritdoc/>
+    public override T Parse(string text) => parse(text) is T value ? value : throw new ToolException(InvalidValueMessage(text));
+
+    /// <inheritdoc/>
+    public override string? Validate(string text) => parse(text) is T ? null : InvalidValueMessage(text);
+
+    /// <inheritdoc/>
+    public override TextField ToField(string field, T value)
+    {
+        var text = format(value);
+        return new TextField(field, text, value is string || (value is double number && !double.IsFinite(number)) ? JsonText.Quote(text) : text);
+    }
+
+    /// <inheritdoc/>
+    protected override T FromJson(JsonElement json)
+    {
+        var text = typeof(T) == typeof(string) ? JsonText.StringOf(json) : JsonText.Unquote(json);
+        return parse(text) is T value ? value : throw new FormatException(InvalidValueMessage(text));
+    }
+
+    private string InvalidValueMessage(string text) => $"'{text}' is not a valid {Name}; expected {expected}";
+}

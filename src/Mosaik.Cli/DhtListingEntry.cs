@@ -1,0 +1,61 @@
+using Mosaik.Discovery.Protocol.Bootstrap;
+using Mosaik.Mainline.Driver;
+using Mosaik.Mainline.Protocol;
+using Mosaik.Primitives;
+
+namespace Mosaik.Cli;
+
+/// <summary>One node entry, or one empty slot, of a network's records in the DHT.</summary>
+internal sealed record DhtListingEntry
+{
+    private const long LatestMicroseconds = 253_402_300_799_000_000; // the end of the year 9999
+
+    /// <summary>The node, or null if the entry is empty or invalid.</summary>
+    public EndpointAddress? Node { get; init; }
+
+    /// <summary>Why the entry is invalid, or null.</summary>
+    public string? Problem { get; init; }
+
+    /// <summary>The write time, according to the writer's clock.</summary>
+    public DateTimeOffset? WrittenAt { get; init; }
+
+    /// <summary>The number of peers that the node reported.</summary>
+    public int? Peers { get; init; }
+
+    /// <summary>Reads the entries of a network's shared record.</summary>
+    public static async Task<DhtListingEntry[]> ReadSharedAsync(DhtNode dht, NetworkId network, CancellationToken cancellation)
+    {
+        var record = new SharedRecord(network);
+        if (await ReadAsync(dht, record.Key, cancellation) is not { } item)
+            return [];
+        return record.Read(item.Value.Span) is { } entries
+            ? [.. entries.Select(e => new DhtListingEntry { Node = new EndpointAddress(e.Peer, e.Addresses), WrittenAt = TimeOf(item), Peers = e.Peers })]
+            : [new DhtListingEntry { Problem = "malformed record", WrittenAt = TimeOf(item) }];
+    }
+
+    /// <summary>Reads the 16 slots of the Rust-compatible scheme.</summary>
+    public static Task<DhtListingEntry[]> ReadSlotsAsync(DhtNode dht, NetworkId network, CancellationToken cancellation) =>
+        Task.WhenAll(SlotRecord.Of(network).Select(async slot =>
+        {
+            if (await ReadAsync(dht, slot.Key, cancellation) is not { } item)
+                return new DhtListingEntry();
+            var node = slot.Read(item.Value.Span);
+            var hasId = item.Value.Span.IndexOf("\u0003_id"u8) >= 0; // the first DNS label of the id record
+            return new DhtListingEntry
+            {
+                Node = node,
+                Problem = node is not null ? null : hasId ? "malformed peer id" : "missing _id",
+                WrittenAt = TimeOf(item),
+            };
+        }));
+
+    private static async Task<MutableItem?> ReadAsync(DhtNode dht, SecretKey key, CancellationToken cancellation) =>
+        await dht.GetMostRecentAsync(key.PeerId.ToByteArray(), cancellation);
+
+    /// <summary>
+    /// Nodes use the write time as the sequence number. Anyone who knows the network name can write any number, so the range is checked.
+    /// </summary>
+    private static DateTimeOffset? TimeOf(MutableItem item) => item.Sequence is >= 0 and < LatestMicroseconds
+        ? DateTimeOffset.UnixEpoch.AddTicks(item.Sequence * TimeSpan.TicksPerMicrosecond)
+        : null;
+}

@@ -1,0 +1,86 @@
+using System.Net;
+using System.Net.Sockets;
+using Mosaik.Cli.Commands;
+using Mosaik.Discovery.Driver;
+using Mosaik.Hosting.Settings;
+using Mosaik.Networking;
+using Mosaik.Primitives;
+
+namespace Mosaik.Cli;
+
+/// <summary>
+/// Diagnoses why no peer was found. A command times out sooner than a connection attempt, so the log does not explain an unresponsive peer
+/// yet.
+/// </summary>
+internal static class SeedDiagnostics
+{
+    /// <summary>The timeout is short because the command has already waited. The probe only looks for an explicit error.</summary>
+    private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(1);
+
+    /// <summary>
+    /// Creates the error for a command that found no peer, with the result of probing each <c>--peer</c> or advice on how to specify one.
+    /// </summary>
+    public static async Task<ToolException> NoPeersErrorAsync(Node node, TimeSpan wait, CancellationToken cancellation)
+    {
+        var settings = node.Settings;
+        var reasons = await Task.WhenAll(settings.BootstrapPeers.Select(peer => PeerSetting.HostOf(peer) is { } host
+            ? ProbeDnsNameAsync(node.Network, peer, host, cancellation)
+            : ProbePeerAsync(node.Network, peer, cancellation)));
+        var details = reasons.Length > 0 ? $": {string.Join("; ", reasons)}"
+            : settings.Mdns || settings.DhtNodes.Count > 0 ? "; increase --wait, or give a seed node with --peer"
+            : "; give a seed node with --peer, or search the local network with --mdns";
+        return new ToolException($"no peer was found within {DurationText.Format(wait)}{details}");
+    }
+
+    private static async Task<string> ProbeDnsNameAsync(Network network, string peer, DnsEndPoint host, CancellationToken cancellation)
+    {
+        try
+        {
+            var addresses = await Dns.GetHostAddressesAsync(host.Host, cancellation).WaitAsync(ProbeTimeout, cancellation);
+            var reasons = await Task.WhenAll(addresses.Take(SharedNameSearch.MaxAsked).Select(async address =>
+            {
+                var at = new IPEndPoint(address, host.Port);
+                var (id, problem) = await SharedNameSearch.IdentifyAsync(network.Local, at, ProbeTimeout, cancellation);
+                return id is null ? problem : await ProbePeerAsync(network, $"{id}@{at}", cancellation);
+            }));
+            return $"{peer}: {string.Join(", ", reasons)}";
+        }
+        catch (Exception error) when (error is SocketException or TimeoutException)
+        {
+            return $"{peer}: the host name does not resolve";
+        }
+    }
+
+    private static async Task<string> ProbePeerAsync(Network network, string peer, CancellationToken cancellation)
+    {
+        var id = EndpointAddress.Split(peer).Known.Id;
+        var name = peer.IndexOf('@', StringComparison.Ordinal) is >= 0 and var at ? $"{id:S}{peer[at..]}" : $"{id:S}";
+        if (id == network.Local.Id)
+            return $"{name} has the same identity as this command's own node";
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        timeout.CancelAfter(ProbeTimeout);
+        EndpointAddress? address = null;
+        try
+        {
+            address = await EndpointAddress.ResolveAsync(peer, timeout.Token);
+            await network.Discovery.PingAsync(address, timeout.Token);
+            return $"{name} answered too late; increase --wait";
+        }
+        catch (Exception error) when (error is OperationCanceledException or MosaikTimeoutException)
+        {
+            cancellation.ThrowIfCancellationRequested();
+            return address is null
+                ? $"{name}: the DNS lookup timed out"
+                : $"{name} does not answer; check that a node listens at this address and that UDP is allowed";
+        }
+        catch (LinkException error) when (error.RemoteCode == CloseCode.WrongKey)
+        {
+            return $"{name} rejected this node; give the network key in {NodeOptions.Key.Variable} "
+                + $"or with {NodeOptions.Key.File.Name}";
+        }
+        catch (MosaikException error)
+        {
+            return $"{name}: {error.Message.TrimEnd('.')}";
+        }
+    }
+}

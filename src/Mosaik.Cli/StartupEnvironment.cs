@@ -1,0 +1,48 @@
+using System.Collections;
+using System.Text.Unicode;
+
+namespace Mosaik.Cli;
+
+/// <summary>
+/// Inspects the variables, standard streams and arguments that the process was started with. Detecting the faults that the runtime hides
+/// requires <c>/proc</c>.
+/// </summary>
+internal static class StartupEnvironment
+{
+    private const int CloseOnExec = 0x80000;
+
+    /// <summary>Returns the <c>MOSAIK_*</c> environment variables.</summary>
+    public static Dictionary<string, string> Variables() => Environment.GetEnvironmentVariables().Cast<DictionaryEntry>()
+        .Select(static v => (Name: (string)v.Key, Value: v.Value as string ?? ""))
+        .Where(static v => v.Name.StartsWith("MOSAIK_", StringComparison.Ordinal))
+        .ToDictionary(StringComparer.Ordinal);
+
+    /// <summary>
+    /// Whether a standard stream was closed at startup, as by <c>&gt;&amp;-</c>. The runtime has then reused its descriptor, so a read
+    /// would hang and a write would go to the wrong file. The close-on-exec flag reveals this, because an inherited descriptor cannot have
+    /// it.
+    /// </summary>
+    public static bool IsClosed(int descriptor)
+    {
+        const string folder = "/proc/self/fdinfo", flags = "flags:";
+        try
+        {
+            return Directory.Exists(folder) && File.ReadLines($"{folder}/{descriptor}").Any(static line =>
+                line.StartsWith(flags, StringComparison.Ordinal) && (Convert.ToInt64(line[flags.Length..].Trim(), 8) & CloseOnExec) != 0);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            return error is FileNotFoundException;
+        }
+    }
+
+    /// <summary>
+    /// Returns the index of the first argument that was not valid UTF-8, or null. The runtime has replaced the invalid bytes with U+FFFD.
+    /// </summary>
+    public static int? FirstInvalidArgument(string[] args)
+    {
+        const string path = "/proc/self/cmdline";
+        var first = Array.FindIndex(args, static argument => argument.Contains('\uFFFD', StringComparison.Ordinal));
+        return first >= 0 && File.Exists(path) && !Utf8.IsValid(File.ReadAllBytes(path)) ? first : null;
+    }
+}

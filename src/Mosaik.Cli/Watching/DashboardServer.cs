@@ -1,0 +1,83 @@
+using System.Net;
+using System.Net.Sockets;
+using System.Text;
+using Mosaik.Diagnostics.Http;
+using Mosaik.Monitoring.Driver;
+using Mosaik.Monitoring.Protocol.Presentation;
+using Mosaik.Networking;
+
+namespace Mosaik.Cli.Watching;
+
+/// <summary>Serves the embedded web dashboard and its server-sent events to local browsers.</summary>
+/// <remarks>It listens only on loopback, and rejects requests whose Host header is not a loopback name.</remarks>
+internal sealed class DashboardServer : IAsyncDisposable
+{
+    private readonly Watcher _watcher;
+    private readonly string _localAddress;
+    private readonly DashboardPage _page = new(typeof(DashboardServer).Assembly);
+    private readonly HttpResponder _responder;
+    private int _openPages;
+
+    /// <summary>Starts to listen.</summary>
+    /// <param name="watcher">Provides the views of the network.</param>
+    /// <param name="localAddress">The address at which other nodes can reach this node.</param>
+    /// <param name="port">The port, or 0 for any free port.</param>
+    /// <exception cref="ToolException">The port is in use.</exception>
+    public DashboardServer(Watcher watcher, string localAddress, int port)
+    {
+        (_watcher, _localAddress) = (watcher, localAddress);
+        try
+        {
+            _responder = new HttpResponder(new IPEndPoint(IPAddress.Loopback, port), HandleAsync);
+        }
+        catch (SocketException error)
+        {
+            throw new ToolException($"cannot listen on port {port}: {error.Message}; choose another one with --port");
+        }
+    }
+
+    public string Url => $"http://{_responder.LocalEndPoint}/";
+
+    public ValueTask DisposeAsync() => _responder.DisposeAsync();
+
+    private async Task HandleAsync(HttpExchange exchange, CancellationToken cancellation)
+    {
+        var headers = $"Content-Security-Policy: {_page.Policy}\r\nReferrer-Policy: no-referrer\r\n";
+        if (!DashboardPage.IsLoopback(exchange.Host))
+            await exchange.RespondAsync("421 Misdirected Request", "text/plain", "Open the dashboard as localhost.\n"u8.ToArray(), "", cancellation).ConfigureAwait(false);
+        else if (exchange.Path == "/")
+            await exchange.RespondAsync("200 OK", "text/html; charset=utf-8", _page.Bytes, headers, cancellation).ConfigureAwait(false);
+        else if (exchange.Path == "/state.json")
+            await exchange.RespondAsync("200 OK", "application/json", Encoding.UTF8.GetBytes(OverviewJson.Of(_watcher.Overview)), "", cancellation).ConfigureAwait(false);
+        else if (exchange.Path == "/events")
+            await SendEventsAsync(exchange, cancellation).ConfigureAwait(false);
+        else
+            await exchange.RespondAsync("404 Not Found", "text/plain", "Not found. The paths are / and /state.json.\n"u8.ToArray(), "", cancellation).ConfigureAwait(false);
+    }
+
+    /// <summary>Sends one event per view update until the browser disconnects.</summary>
+    private async Task SendEventsAsync(HttpExchange exchange, CancellationToken cancellation)
+    {
+        try
+        {
+            if (Interlocked.Increment(ref _openPages) > DashboardPage.MaxOpen)
+            {
+                await exchange.RespondAsync("503 Service Unavailable", "text/plain", "Too many dashboards are open. Close one and try again.\n"u8.ToArray(), "", cancellation).ConfigureAwait(false);
+                return;
+            }
+
+            await exchange.WriteHeadersAsync("200 OK", "text/event-stream", "", cancellation).ConfigureAwait(false);
+            var feed = new DashboardFeed(_watcher.History, _localAddress);
+            for (var overview = _watcher.Overview; ; overview = await _watcher.NextAsync(cancellation).ConfigureAwait(false))
+                await exchange.WriteAsync(DashboardPage.EventOf(feed.Next(overview)), cancellation).ConfigureAwait(false);
+        }
+        catch (NetworkClosedException)
+        {
+            // The command is stopping. The dashboard shows that it is disconnected.
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _openPages);
+        }
+    }
+}

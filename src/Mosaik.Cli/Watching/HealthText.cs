@@ -1,0 +1,41 @@
+using Mosaik.Monitoring.Protocol.Analysis;
+using Mosaik.Monitoring.Protocol.Watching;
+
+namespace Mosaik.Cli.Watching;
+
+/// <summary>Formats health reports and events for the terminal.</summary>
+internal static class HealthText
+{
+    /// <summary>Renders the headline with its cause, impact and fix, followed by the other problems.</summary>
+    /// <param name="overview">The network.</param>
+    /// <param name="width">Characters per line.</param>
+    /// <param name="isShort">Whether to omit the details of the other problems.</param>
+    public static IEnumerable<string> Lines(NetworkOverview overview, int width, bool isShort)
+    {
+        var health = overview.Health;
+        var headline = overview.Nodes.Any(static node => node.State != NodeState.Unknown) ? health.Headline : "No node has answered yet.";
+        List<(string Label, string Text)> parts = [("", headline)];
+        foreach (var (index, problem) in health.Problems.Concat(health.Notices).Index())
+        {
+            var isHeadline = index == 0 && problem.Level > Level.Healthy;
+            if (!isHeadline)
+                parts.Add((problem.Level > Level.Healthy ? "Also   " : "Notice ", problem.Summary));
+            if (!isHeadline && isShort)
+                continue;
+            parts.Add(("Cause  ", problem.Since is { } since ? $"{problem.Cause} Since {TimeOf(since, overview.At)}." : problem.Cause));
+            parts.Add(("Impact ", problem.Impact));
+            parts.Add(("Fix    ", problem.Fix));
+        }
+
+        return parts.SelectMany(part => TextWidth.Wrap(part.Label, part.Text, width));
+    }
+
+    public static string Of(EventView item, DateTimeOffset now) => $"{TimeOf(item.At, now)}  {MarkOf(item.Level)}{item.Text}. {item.Reason}".TrimEnd();
+
+    /// <summary>Formats a local time, with the date unless it is today.</summary>
+    public static string TimeOf(DateTimeOffset time, DateTimeOffset now) =>
+        time.ToLocalTime().ToString(time.ToLocalTime().Date == now.ToLocalTime().Date ? "HH:mm:ss" : "yyyy-MM-dd HH:mm:ss");
+
+    /// <summary>Returns a name prefix, so that health is never indicated by color alone.</summary>
+    public static string MarkOf(Level level) => level switch { Level.Healthy => "", Level.Degraded => "! ", _ => "!! " };
+}

@@ -1,0 +1,78 @@
+using Mosaik.Primitives;
+
+namespace Mosaik.Hosting.Driver;
+
+/// <summary>
+/// Runs all leader-only services of one group. At shutdown it stops them together and then steps down, so that another node takes over
+/// while the host's other services are still stopping.
+/// </summary>
+internal sealed class LeaderJobSupervisor(IServiceProvider provider, NodeComponent group) : IDisposable
+{
+    // Without a delay between step-downs, two hosts that stop together would pass leadership back and forth, and a group accepts no
+    // commands during a transfer.
+    private static readonly TimeSpan DelayAfterSuccess = TimeSpan.FromSeconds(1), DelayAfterFailure = TimeSpan.FromSeconds(5);
+
+    private readonly Lock _lock = new();
+    private readonly GroupLeadership _leadership = group.Leadership!(provider); // only groups have leaders
+    private readonly TimeProvider _time = provider.Clock;
+    private readonly List<Task> _work = [];
+    private readonly CancellationTokenSource _stop = new(), _abort = new(), _disposed = new();
+    private Task? _stopped;
+
+    /// <summary>Runs <paramref name="job"/> whenever this node is the leader.</summary>
+    public void Start(LeaderJob job)
+    {
+        lock (_lock)
+            _work.Add(job.RunAsync(_leadership.When, _stop.Token, _abort.Token));
+    }
+
+    /// <summary>Stops all jobs and then steps down.</summary>
+    /// <param name="cancellationToken">The host's token, which is canceled when the shutdown is no longer graceful.</param>
+    public async Task StopAsync(CancellationToken cancellationToken)
+    {
+        Task stopped;
+        lock (_lock)
+            stopped = _stopped ??= StopOnceAsync([.. _work]);
+        await using var registration = cancellationToken.Register(_abort.Cancel).ConfigureAwait(false);
+        await stopped.ConfigureAwait(false);
+    }
+
+    /// <summary>
+    /// Also stops the jobs if the host was never stopped. The token sources are not disposed: they have no timers, and jobs may still use
+    /// them.
+    /// </summary>
+    public void Dispose()
+    {
+        _disposed.Cancel();
+        _stop.Cancel();
+        _abort.Cancel();
+    }
+
+    private async Task StopOnceAsync(Task[] jobs)
+    {
+        await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding); // no service is stopped under the lock
+        _stop.Cancel();
+        await Task.WhenAll(jobs).ConfigureAwait(false);
+        var declining = DeclineLeadershipAsync(_disposed.Token);
+        lock (_lock)
+            _work.Add(declining);
+    }
+
+    /// <summary>Steps down now, and again whenever this node is elected during the shutdown.</summary>
+    private async Task DeclineLeadershipAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            while (true)
+            {
+                await _leadership.When.IsLeader().WaitAsync(cancellationToken).ConfigureAwait(false);
+                var delay = await _leadership.StepDownAsync(cancellationToken).ConfigureAwait(false) ? DelayAfterSuccess : DelayAfterFailure;
+                await Task.Delay(delay, _time, cancellationToken).ConfigureAwait(false);
+            }
+        }
+        catch (Exception error) when (error is OperationCanceledException or MosaikException or ObjectDisposedException)
+        {
+            // The node has left the group, so it is no longer the leader.
+        }
+    }
+}

@@ -1,0 +1,62 @@
+using Microsoft.Extensions.DependencyInjection;
+using Mosaik.Groups;
+using Mosaik.Primitives;
+
+namespace Mosaik.Hosting.Driver;
+
+/// <summary>The registration of one node in a host, collected before the host starts.</summary>
+/// <param name="key">The key passed to <c>AddKeyedMosaik</c>, or null for the default node.</param>
+/// <param name="section">The node's configuration section.</param>
+/// <param name="network">The network name to use if the configuration has none.</param>
+/// <param name="configure">Modifies the options that were read from the configuration.</param>
+internal sealed class NodeRegistration(string? key, string section, string? network, Func<NetworkOptions, NetworkOptions>? configure)
+{
+    private readonly List<NodeComponent> _components = [];
+
+    public string? Key => key;
+
+    /// <summary>The key under which the node's internal services are registered.</summary>
+    public string ServiceKey => section;
+
+    public string Section => section;
+
+    public string? Network => network;
+
+    /// <summary>The name of the liveness check, and the prefix of the readiness check's name.</summary>
+    public string HealthName => key is null ? "mosaik" : $"mosaik-{key}";
+
+    /// <summary>All nodes of the host if this node was registered first; otherwise empty.</summary>
+    public List<NodeRegistration> Nodes { get; } = [];
+
+    /// <summary>The components that the node opens, in this order, when the host starts.</summary>
+    public IReadOnlyList<NodeComponent> Components => _components;
+
+    /// <summary>The format set in code, or null to use the configured format.</summary>
+    public DatumFormat? Format { get; set; }
+
+    /// <summary>Applies the application's callback to <paramref name="options"/>.</summary>
+    public NetworkOptions Configure(NetworkOptions options) => configure?.Invoke(options) ?? options;
+
+    public Network ResolveNetwork(IServiceProvider provider) =>
+        key is null ? provider.GetRequiredService<Network>() : provider.GetRequiredKeyedService<Network>(key);
+
+    public void Add(NodeComponent component) => _components.Add(component);
+}
+
+/// <summary>A group, collection or stream of a node.</summary>
+/// <param name="Kind">The kind of component, for messages.</param>
+/// <param name="Name">The component's name.</param>
+/// <param name="Type">The service type for dependency injection.</param>
+/// <param name="Open">Opens the component, or returns it if it is already open.</param>
+internal sealed record NodeComponent(string Kind, string Name, Type Type, Func<IServiceProvider, object> Open)
+{
+    public Func<IServiceProvider, GroupLeadership>? Leadership { get; init; }
+
+    /// <inheritdoc/>
+    public override string ToString() => $"{Kind} \"{Name}\"";
+}
+
+/// <summary>Non-generic access to the leadership of a group.</summary>
+/// <param name="When">The group's conditions.</param>
+/// <param name="StepDownAsync">Transfers leadership to another member.</param>
+internal sealed record GroupLeadership(GroupWhen When, Func<CancellationToken, ValueTask<bool>> StepDownAsync);

@@ -1,0 +1,82 @@
+using System.Text.RegularExpressions;
+using Microsoft.Extensions.Configuration;
+
+namespace Mosaik.Hosting.Settings;
+
+/// <summary>Finds settings that are valid but almost certainly mistakes.</summary>
+/// <remarks>
+/// The findings are only warnings, because a deployment may depend on the mistake: replicas that all have the same unexpanded key do work
+/// together. No finding quotes a value, which may be a secret.
+/// </remarks>
+internal static partial class SettingsLinter
+{
+    private const string Root = MosaikBuilder.RootSection;
+
+    /// <summary>Returns each suspicious configuration key, with a clause that describes the problem and the fix.</summary>
+    public static IEnumerable<(string Key, string Problem)> Find(IConfiguration configuration) =>
+        [.. configuration.GetChildren().SelectMany(entry => FindMisspelledKeys(configuration, entry)), .. FindSuspiciousValues(configuration.GetSection(Root))];
+
+    private static IEnumerable<(string, string)> FindMisspelledKeys(IConfiguration configuration, IConfigurationSection entry)
+    {
+        if (entry.Key.Equals(Root, StringComparison.OrdinalIgnoreCase))
+            yield break;
+        var letters = LettersOf(entry.Key);
+
+        // The CLI reads variables such as MOSAIK_KEY, so they are not a mistake if the real setting is also present.
+        if (entry.Value is not null && NodeSettings.Names.FirstOrDefault(name => letters == LettersOf(Root + name)) is { } intended && !IsSet(intended))
+            yield return (entry.Key, $"is not read. The setting is {Root}:{intended}, or {Root}__{intended} with two underscores as an environment variable");
+        if (Distance(letters, LettersOf(Root)) <= 2
+            && entry.GetChildren().Any(child => NodeSettings.Names.Contains(child.Key, StringComparer.OrdinalIgnoreCase) && !IsSet(child.Key)))
+        {
+            yield return (entry.Key, $"is not read. The section is called {Root}");
+        }
+
+        bool IsSet(string name) => configuration.GetSection($"{Root}:{name}").Exists();
+    }
+
+    private static IEnumerable<(string, string)> FindSuspiciousValues(IConfigurationSection section)
+    {
+        foreach (var entry in section.GetChildren())
+        {
+            foreach (var finding in FindSuspiciousValues(entry))
+                yield return finding;
+            if (ProblemOf(entry) is { } problem)
+                yield return (entry.Path, problem);
+        }
+    }
+
+    private static string? ProblemOf(IConfigurationSection entry) => entry.Value?.Trim() switch
+    {
+        null when !entry.Exists() && LettersOf(entry.Key) is "KEY" or "SECRET" or "REPLICAS" or "PEERS" or "DATADIRECTORY" or "SAFETY" =>
+            "is null, so the default applies. Give it a value, or remove it",
+        null => null,
+        var text when Placeholder().IsMatch(text) => "contains a placeholder such as ${NAME} that nothing has expanded, and is used literally. Supply the value",
+        var text when Comment().IsMatch(text) => "ends with what looks like a # comment, which is part of the value. Move the comment to its own line",
+        var text when text.Any(static c => c is '\e' or '\u00a0' or '\u202f') =>
+            "contains a no-break space or a terminal color code, which is part of the value. Type the value again",
+        _ => null,
+    };
+
+    private static string LettersOf(string text) => string.Concat(text.Where(char.IsLetterOrDigit)).ToUpperInvariant();
+
+    /// <summary>The Levenshtein distance.</summary>
+    private static int Distance(string one, string other)
+    {
+        var row = Enumerable.Range(0, other.Length + 1).ToArray();
+        foreach (var letter in one)
+        {
+            var diagonal = row[0]++;
+            for (var i = 1; i < row.Length; i++)
+                (diagonal, row[i]) = (row[i], Math.Min(Math.Min(row[i], row[i - 1]) + 1, diagonal + (letter == other[i - 1] ? 0 : 1)));
+        }
+
+        return row[^1];
+    }
+
+    // Matches the placeholder syntax of shells, Compose, Kubernetes, Helm and Windows.
+    [GeneratedRegex(@"\$\{[^}]+\}|\$\([^)]+\)|\{\{[^}]+\}\}|^\$[A-Za-z_]+\w*$|^%\w+%", RegexOptions.NonBacktracking)]
+    private static partial Regex Placeholder();
+
+    [GeneratedRegex(@"\s#", RegexOptions.NonBacktracking)]
+    private static partial Regex Comment();
+}

@@ -1,0 +1,105 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Mosaik.Groups;
+using Mosaik.Networking;
+using Mosaik.Orleans.Protocol;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+using Orleans.Configuration;
+
+namespace Mosaik.Orleans.Driver;
+
+/// <summary>
+/// This process's member of the group that replicates a cluster's membership table. Calls wait through a leader change, up to the
+/// configured timeout.
+/// </summary>
+internal sealed class MembershipGroup : IAsyncDisposable, IDisposable
+{
+    private const int MaxCommandBytes = 32 * 1024;
+
+    private readonly Group<MembershipCommand, MembershipQuery, MembershipSnapshot, MembershipReply> _group;
+    private readonly TimeProvider _time;
+    private readonly CallOptions _callOptions;
+
+    /// <param name="network">The node.</param>
+    /// <param name="cluster">Identifies the Orleans cluster.</param>
+    /// <param name="options">The clustering options.</param>
+    /// <param name="role">The member's role. A client is a learner, which does not count toward the quorum.</param>
+    public MembershipGroup(Network network, ClusterOptions cluster, MosaikClusteringOptions options, GroupRole role)
+    {
+        var safety = options.Safety ?? network.Groups.DefaultSafety;
+        if (safety == Safety.Available)
+            throw Invalid(nameof(options.Safety),
+                "must be Majority or Strict, or each side of a network partition would form its own cluster. "
+                + "Set Mosaik:Replicas to the number of silos");
+        if (options.Timeout <= TimeSpan.Zero || options.Timeout > TimeSpan.FromDays(1))
+            throw Invalid(nameof(options.Timeout), "must be greater than zero and at most one day");
+        _time = network.TimeProvider;
+        _callOptions = new CallOptions { Timeout = options.Timeout };
+        ClusterId = cluster.ClusterId;
+        NodeId = network.Local.Id.ToString(null, null);
+        var name = UniqueId.From("mosaik.net/orleans").Derive(cluster.ServiceId).Derive(cluster.ClusterId);
+        _group = network.Groups.Join(
+            GroupKey.FromName(name),
+            static () => new MembershipMachine(), // with a factory, a client can follow silos that have bootstrapped the table again
+            new GroupOptions
+            {
+                Name = "orleans",
+                Safety = safety,
+                Role = role,
+                IsStored = role == GroupRole.Learner ? false : null,
+                RepeatableCalls = true,
+                AffectsReadiness = options.AffectsReadiness,
+                Format = DatumFormat.Postcard,
+                MaxCommandBytes = MaxCommandBytes,
+
+                // When all silos stop together, the slowest needs a quorum to write that it is dead, which Orleans retries for minutes.
+                QuorumHoldTime = options.Timeout,
+            });
+    }
+
+    public string ClusterId { get; }
+
+    public string NodeId { get; }
+
+    public DateTimeOffset Now => _time.GetUtcNow();
+
+    public GroupWhen When => _group.When;
+
+    /// <summary>Creates the member from a host's services.</summary>
+    public static MembershipGroup Create(IServiceProvider services, GroupRole role)
+    {
+        var options = services.GetRequiredService<IOptions<MosaikClusteringOptions>>().Value;
+        var network = SiloTables.NodeOf(services, options.NodeKey, "UseMosaikClustering", nameof(MosaikClusteringOptions));
+        return new MembershipGroup(network, services.GetRequiredService<IOptions<ClusterOptions>>().Value, options, role);
+    }
+
+    /// <summary>Executes a command exactly once across leader changes, so that an applied write is never reported as a conflict.</summary>
+    public async Task<MembershipReply> ExecuteAsync(MembershipCommand command, CancellationToken cancellationToken) =>
+        (await TranslateErrorsAsync(_group.ExecuteOnceAsync(command, null, _callOptions, cancellationToken)).ConfigureAwait(false)).Reply;
+
+    public async Task<MembershipSnapshot> ReadAsync(string? silo, Consistency consistency, CancellationToken cancellationToken) =>
+        (await TranslateErrorsAsync(_group.QueryAsync(new MembershipQuery(silo), consistency, _callOptions, cancellationToken)).ConfigureAwait(false)).Result;
+
+    /// <inheritdoc/>
+    public ValueTask DisposeAsync() => _group.DisposeAsync();
+
+    public void Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
+
+    private static MosaikConfigurationException Invalid(string property, string problem) =>
+        new($"{nameof(MosaikClusteringOptions)}.{property}", problem);
+
+    private async ValueTask<T> TranslateErrorsAsync<T>(ValueTask<T> call)
+    {
+        try
+        {
+            return await call.ConfigureAwait(false);
+        }
+        catch (MosaikException error) when (error is GroupOfflineException { Reason: not OfflineReason.ReplyLost } or GroupQueryOfflineException<MembershipQuery>)
+        {
+            throw new TimeoutException(
+                $"No quorum of the silos that store the membership table responded within {_callOptions.Timeout}. "
+                + "Check that the number of running silos matches Mosaik:Replicas.", error);
+        }
+    }
+}

@@ -1,0 +1,110 @@
+using Mosaik.Groups;
+using Mosaik.Postcard;
+using Mosaik.Primitives;
+
+namespace Mosaik.Orleans.Protocol;
+
+/// <summary>The result of a membership command.</summary>
+internal enum MembershipReply
+{
+    Done,
+
+    /// <summary>The row or the table does not have the expected revision.</summary>
+    Conflict,
+
+    /// <summary>The table is at capacity and has no dead silo to evict.</summary>
+    Full,
+}
+
+/// <summary>The replicated state machine of one cluster's membership table.</summary>
+/// <param name="capacity">The maximum number of rows. In a full table, a new silo evicts the silo that has been dead the longest.</param>
+[WireName("mosaik::orleans_members")]
+internal sealed class MembershipMachine(int capacity = MembershipMachine.Capacity)
+    : IStateMachine<MembershipCommand, MembershipQuery, MembershipSnapshot, MembershipReply>, ISnapshotable, IResettable, IFeatureLevels<MembershipCommand>
+{
+    public const int Capacity = 10_000;
+
+    private const int RowsPerChunk = 64;
+
+    private readonly SortedDictionary<string, Row> _rows = new(StringComparer.Ordinal);
+    private int _version;
+    private long _revision;
+
+    public UniqueId Signature { get; } = UniqueId.From("mosaik.net/orleans/members/1");
+
+    public int MaxFeatureLevel => 1;
+
+    public IStateSync StateSync { get; } = new SnapshotSync(typeof(MembershipMachine)) { RetainedCommands = 10_000 };
+
+    public MembershipReply Apply(MembershipCommand command, in ApplyContext context)
+    {
+        switch (command)
+        {
+            case MembershipCommand.Write write:
+                return Write(write);
+            case MembershipCommand.Alive(var silo, var at) when _rows.TryGetValue(silo, out var row) && at > row.AliveAt:
+                _rows[silo] = row with { AliveAt = at };
+                break;
+            case MembershipCommand.Sweep(var before):
+                foreach (var dead in _rows.Values.Where(row => row.Status == Row.Dead && LastActivityOf(row) < before).ToArray())
+                    _rows.Remove(dead.Silo);
+                break;
+            case MembershipCommand.Clear:
+                _rows.Clear();
+                (_version, _revision) = (0, _revision + 1);
+                break;
+        }
+
+        return MembershipReply.Done;
+    }
+
+    public void Reset()
+    {
+        _rows.Clear();
+        (_version, _revision) = (0, 0);
+    }
+
+    public MembershipSnapshot Query(MembershipQuery query) =>
+        new(_version, _revision, query.Silo is null ? [.. _rows.Values] : _rows.TryGetValue(query.Silo, out var row) ? [row] : []);
+
+    public IEnumerable<ReadOnlyMemory<byte>> Save()
+    {
+        var table = Query(new MembershipQuery(null));
+        return table.Rows.Chunk(RowsPerChunk).DefaultIfEmpty([])
+            .Select(rows => (ReadOnlyMemory<byte>)PostcardSerializer.Default.Encode(table with { Rows = rows }));
+    }
+
+    public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces)
+    {
+        _rows.Clear();
+        foreach (var piece in pieces)
+        {
+            (_version, _revision, var rows) = PostcardSerializer.Default.Decode<MembershipSnapshot>(piece.Span, PostcardForm.Canonical);
+            foreach (var row in rows)
+                _rows.Add(row.Silo, row);
+        }
+    }
+
+    /// <summary>
+    /// Includes the votes, because a silo that was just declared dead may have a very old heartbeat, and the other silos must still see its
+    /// status.
+    /// </summary>
+    private static long LastActivityOf(Row row) => row.Suspicions.Select(static vote => vote.At).Append(row.StartedAt).Append(row.AliveAt).Max();
+
+    private MembershipReply Write(MembershipCommand.Write write)
+    {
+        var old = _rows.GetValueOrDefault(write.Row.Silo);
+        if (write.TableRevision != _revision || write.RowRevision != old?.Revision)
+            return MembershipReply.Conflict;
+        if (old is null && _rows.Count >= capacity)
+        {
+            if (_rows.Values.Where(static row => row.Status == Row.Dead).MinBy(LastActivityOf) is not { } oldest)
+                return MembershipReply.Full;
+            _rows.Remove(oldest.Silo);
+        }
+
+        (_version, _revision) = (write.Version, _revision + 1);
+        _rows[write.Row.Silo] = write.Row with { Revision = _revision, AliveAt = Math.Max(write.Row.AliveAt, old?.AliveAt ?? 0) };
+        return MembershipReply.Done;
+    }
+}

@@ -1,0 +1,56 @@
+using System.Net;
+using Microsoft.AspNetCore.Authorization;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Mosaik.Monitoring.Driver;
+
+namespace Mosaik.Ui;
+
+/// <summary>Decides whether a request may use the dashboard.</summary>
+/// <remarks>
+/// A request cannot prove that it is local: with its default settings, nginx forwards requests from the loopback address, addresses them to
+/// that address, and adds no header. Local requests are therefore trusted only in the Development environment.
+/// </remarks>
+internal sealed partial class DashboardGuard
+{
+    private static readonly string[] ProxyHeaderPrefixes = ["Forwarded", "X-Forwarded-", "X-Original-", "X-Real-IP", "Via"];
+
+    private int _hasWarned;
+
+    /// <summary>Returns the reason why the request is refused, or null if it is allowed.</summary>
+    public async Task<string?> CheckAsync(HttpContext context)
+    {
+        // ASP.NET Core refuses to run an endpoint with authorization metadata unless the authorization middleware has checked the request.
+        if (context.GetEndpoint()?.Metadata.Any(static item => item is IAuthorizeData or IAllowAnonymous) == true)
+            return null;
+        var services = context.RequestServices;
+        var fallback = services.GetService<IAuthorizationPolicyProvider>() is { } policies ? await policies.GetFallbackPolicyAsync().ConfigureAwait(false) : null;
+        if (fallback is not null && await SatisfiesAsync(context, fallback).ConfigureAwait(false))
+            return null;
+        if (services.GetService<IHostEnvironment>()?.IsDevelopment() == true)
+            return IsLocal(context) ? null : "The dashboard is available only on localhost. To allow other hosts, add RequireAuthorization to MapMosaikUi.";
+        if (fallback is not null)
+            return "The dashboard requires a signed-in user who satisfies the fallback authorization policy.";
+        if (Interlocked.Exchange(ref _hasWarned, 1) == 0 && services.GetService<ILoggerFactory>() is { } loggers)
+            NoAuthorization(loggers.CreateLogger("Mosaik.Ui"));
+        return "The dashboard requires authorization outside the Development environment. Add RequireAuthorization or AllowAnonymous to MapMosaikUi.";
+    }
+
+    /// <summary>Evaluates the policy here, because nothing detects a pipeline in which the authorization middleware has not applied it.</summary>
+    private static async Task<bool> SatisfiesAsync(HttpContext context, AuthorizationPolicy fallback) =>
+        context.User.Identity?.IsAuthenticated == true && context.RequestServices.GetService<IAuthorizationService>() is { } authorization
+        && (await authorization.AuthorizeAsync(context.User, context, fallback).ConfigureAwait(false)).Succeeded;
+
+    private static bool IsLocal(HttpContext context) =>
+        context.Connection.RemoteIpAddress is { } from && IPAddress.IsLoopback(from.IsIPv4MappedToIPv6 ? from.MapToIPv4() : from)
+        && DashboardPage.IsLoopback(context.Request.Host.Value ?? "") && !context.Request.Headers.Keys.Any(IsProxyHeader);
+
+    private static bool IsProxyHeader(string name) => ProxyHeaderPrefixes.Any(prefix => name.StartsWith(prefix, StringComparison.OrdinalIgnoreCase));
+
+    [LoggerMessage(7301, LogLevel.Warning,
+        "The dashboard refuses all requests, because MapMosaikUi has no authorization rule and the environment is not Development. "
+        + "Add RequireAuthorization, or add AllowAnonymous if something else restricts access.")]
+    private static partial void NoAuthorization(ILogger logger);
+}

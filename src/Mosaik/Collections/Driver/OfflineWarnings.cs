@@ -1,0 +1,63 @@
+using Microsoft.Extensions.Logging;
+using Mosaik.Groups.Driver;
+using Mosaik.Groups.Driver.Definitions;
+
+namespace Mosaik.Collections.Driver;
+
+/// <summary>
+/// Logs warnings about a collection that has no state yet: it is read too early, or no member can provide the state. Each warning is logged
+/// once.
+/// </summary>
+internal sealed class OfflineWarnings : IDisposable
+{
+    /// <summary>Longer than an election, and than the time that a first member waits for others.</summary>
+    private static readonly TimeSpan WarningDelay = TimeSpan.FromSeconds(15);
+
+    /// <summary>Hundreds of groups that start together share the disk and the CPU, so their delay says nothing about the other nodes.</summary>
+    private static readonly TimeSpan DelayPerGroup = TimeSpan.FromMilliseconds(100);
+
+    private readonly CollectionInstance _instance;
+    private readonly ILogger _logger;
+    private readonly GroupsContext _context;
+    private readonly ITimer _timer;
+    private int _hasWarnedOfRead;
+    private bool _isExtended;
+
+    public OfflineWarnings(CollectionInstance instance, ILogger logger, GroupsContext context)
+    {
+        (_instance, _logger, _context) = (instance, logger, context);
+        _timer = context.TimeProvider.CreateTimer(
+            static state => ((OfflineWarnings)state!).OnTimer(), this, WarningDelay, Timeout.InfiniteTimeSpan); // the state is this instance
+    }
+
+    /// <summary>Called for a read without a state: either the read is too early, or nothing was written yet.</summary>
+    public void OnEmptyRead()
+    {
+        if (Volatile.Read(ref _hasWarnedOfRead) == 0 && !_instance.Group.HasBeenOnline && Interlocked.Exchange(ref _hasWarnedOfRead, 1) == 0)
+            CollectionsLog.ReadTooEarly(_logger, _instance.StoreId);
+    }
+
+    public void Dispose() => _timer.Dispose();
+
+    private void OnTimer()
+    {
+        var group = _instance.Group;
+        if (group.HasBeenOnline || !group.When.Authorized().IsMet || group.When.Status.Current.Suspension is not null)
+            return; // it came online, has stopped, or logs the cause itself
+        if (!_isExtended && _context.Definitions.Count is > DefinitionRegistry.MaxUnbatchedGroups and var count)
+        {
+            _isExtended = true;
+            if (_context.LogLimiter.TryPass(nameof(CollectionsLog.ManyStarting), out _))
+                CollectionsLog.ManyStarting(_logger, _instance.StoreId, count, _context.Data?.Workers.Backlog ?? 0);
+            _timer.Change(count * DelayPerGroup, Timeout.InfiniteTimeSpan);
+        }
+        else if (group.Bonds.Count == 0)
+        {
+            CollectionsLog.OfflineWithoutPeers(_logger, _instance.StoreId, group.Id);
+        }
+        else if (group.Leader is null)
+        {
+            CollectionsLog.NoLeader(_logger, _instance.StoreId, group.Bonds.Count + 1);
+        }
+    }
+}

@@ -1,0 +1,64 @@
+namespace Mosaik.Diagnostics;
+
+/// <summary>
+/// The kind of a <see cref="NodeEvent"/>. The values are part of the wire format (docs/protocol/figures.md#events), and the names appear in
+/// the output of <c>mosaik events --json</c>.
+/// </summary>
+internal enum NodeEventKind : byte
+{
+    /// <summary>The peer has started and was discovered.</summary>
+    Joined = 1,
+
+    /// <summary>The peer left gracefully. <c>Number</c> is 1 if it had only just joined.</summary>
+    Left = 2,
+
+    /// <summary>The peer's entry expired and was removed from the catalog.</summary>
+    Forgotten = 3,
+
+    /// <summary>The peer stopped responding. <c>Number</c> is the reason.</summary>
+    Silent = 4,
+
+    /// <summary>The peer responds again.</summary>
+    Back = 5,
+
+    /// <summary>The peer is reached through the relay in <c>Text</c>.</summary>
+    Relayed = 6,
+
+    /// <summary>The peer is reached directly, at the address in <c>Text</c>.</summary>
+    Direct = 7,
+
+    /// <summary>The peer became the group's leader. <c>Other</c> is the previous leader.</summary>
+    NewLeader = 8,
+
+    /// <summary>The group lost its quorum. <c>Text</c> has the voter counts.</summary>
+    NoQuorum = 9,
+
+    /// <summary><c>Number</c> committed entries were rolled back, because they conflict with the log of the peer, which is the leader.</summary>
+    TakenBack = 10,
+
+    /// <summary>The peer is no longer a voter of the group.</summary>
+    VoterRemoved = 11,
+
+    /// <summary>
+    /// The group stopped on this node. <c>Number</c> is 0 for an application failure, and otherwise the <c>StorageProblem</c> plus 1.
+    /// </summary>
+    GroupEnded = 12,
+
+    /// <summary>The peer is too slow and misses messages of the stream.</summary>
+    TooSlow = 13,
+
+    /// <summary>This node cannot deserialize the peer's messages on the stream.</summary>
+    Undecodable = 14,
+
+    /// <summary>The peer's clock is skewed by the amount in <c>Text</c>.</summary>
+    ClocksDiffer = 15,
+
+    /// <summary>The peer, which is a configured seed node, belongs to another network.</summary>
+    OtherNetwork = 16,
+
+    /// <summary>Another process, at the address in <c>Text</c>, uses this node's identity.</summary>
+    IdentityShared = 17,
+
+    /// <summary>The other process no longer uses this node's identity.</summary>
+    IdentityFree = 18,
+}

@@ -1,0 +1,73 @@
+namespace Mosaik.Diagnostics;
+
+/// <summary>A bounded log of a node's recent events, which watchers read. Thread-safe.</summary>
+/// <remarks>Redundant events are dropped, and routine events such as joins can never evict all problem events.</remarks>
+internal sealed class NodeEventLog
+{
+    public const int Capacity = 200;
+
+    private const int MaxTransientDepartures = 32;
+
+    /// <summary>A peer that leaves within this time of joining is transient, such as a CLI command.</summary>
+    private static readonly TimeSpan TransientTime = TimeSpan.FromSeconds(15);
+
+    /// <summary>The minimum interval between events for the same ongoing problem.</summary>
+    private static readonly TimeSpan RepeatInterval = TimeSpan.FromSeconds(50);
+
+    private readonly Lock _lock = new();
+    private readonly List<NodeEvent> _events = [];
+    private ulong _serial;
+
+    /// <summary>Whether an event is routine, and is therefore evicted first.</summary>
+    public static bool IsRoutine(NodeEvent item) => item.Kind is NodeEventKind.Joined or NodeEventKind.Left or NodeEventKind.NewLeader;
+
+    public static bool IsTransientDeparture(NodeEvent item) => item is { Kind: NodeEventKind.Left, Number: 1 };
+
+    /// <summary>Records an event. The caller must have set its time.</summary>
+    public void Add(NodeEvent item)
+    {
+        lock (_lock)
+        {
+            if (item.Kind == NodeEventKind.Left && LastOf(item, IsPresence) is { Kind: NodeEventKind.Joined } joined && item.At - joined.At < TransientTime)
+            {
+                // Drop the join but keep the departure. Otherwise a watcher that missed the leave notification would report a crash.
+                _events.Remove(joined);
+                if (_events.Count(IsTransientDeparture) >= MaxTransientDepartures)
+                    _events.RemoveAt(_events.FindIndex(IsTransientDeparture));
+                item = item with { Number = 1 };
+            }
+
+            if (!ShouldRecord(item))
+                return;
+            if (_events.Count == Capacity)
+                _events.RemoveAt(_events.Count(IsRoutine) > Capacity / 2 ? _events.FindIndex(IsRoutine) : 0);
+            _events.Add(item with { Serial = ++_serial });
+        }
+    }
+
+    /// <summary>Returns the events after a sequence number, oldest first.</summary>
+    public IReadOnlyList<NodeEvent> After(ulong serial)
+    {
+        lock (_lock)
+            return serial >= _serial ? [] : [.. _events.Where(item => item.Serial > serial)];
+    }
+
+    private static bool IsPresence(NodeEventKind kind) => kind <= NodeEventKind.Back;
+
+    private static bool IsPath(NodeEventKind kind) => kind is NodeEventKind.Relayed or NodeEventKind.Direct;
+
+    private bool ShouldRecord(NodeEvent item) => item.Kind switch
+    {
+        NodeEventKind.Left or NodeEventKind.Forgotten => LastOf(item, IsPresence)?.Kind != NodeEventKind.Left,
+        NodeEventKind.Silent => LastOf(item, IsPresence)?.Kind is null or NodeEventKind.Joined or NodeEventKind.Back,
+        NodeEventKind.Back => LastOf(item, IsPresence)?.Kind is NodeEventKind.Silent or NodeEventKind.Forgotten,
+        NodeEventKind.Relayed => LastOf(item, IsPath)?.Kind != NodeEventKind.Relayed,
+        NodeEventKind.Direct => LastOf(item, IsPath)?.Kind == NodeEventKind.Relayed,
+        NodeEventKind.NoQuorum or NodeEventKind.TooSlow or NodeEventKind.Undecodable or NodeEventKind.ClocksDiffer or NodeEventKind.OtherNetwork =>
+            LastOf(item, kind => kind == item.Kind) is not { } last || item.At - last.At >= RepeatInterval,
+        _ => true,
+    };
+
+    private NodeEvent? LastOf(NodeEvent item, Func<NodeEventKind, bool> isKind) =>
+        _events.FindLast(earlier => isKind(earlier.Kind) && earlier.Peer == item.Peer && earlier.Subject == item.Subject);
+}

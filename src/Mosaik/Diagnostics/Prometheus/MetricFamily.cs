@@ -1,0 +1,117 @@
+using System.Diagnostics.Metrics;
+using System.Globalization;
+using System.Text;
+
+namespace Mosaik.Diagnostics.Prometheus;
+
+/// <summary>
+/// All series of one instrument, rendered in the Prometheus text format 0.0.4. Recording runs on the node's hot paths, so it allocates
+/// nothing for known labels.
+/// </summary>
+internal sealed class MetricFamily(Instrument instrument)
+{
+    /// <summary>The maximum number of label sets. Measurements with further label sets are dropped.</summary>
+    public const int MaxSeries = 10_000;
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<int, List<Series>> _series = [];
+    private readonly bool _isGauge = instrument is Gauge<long>;
+    private readonly double[] _buckets = instrument is Histogram<double> { Advice.HistogramBucketBoundaries: { } bounds } ? [.. bounds] : [];
+    private int _count;
+
+    /// <summary>The Prometheus name of the metric.</summary>
+    public string Name { get; } = instrument.Name.Replace('.', '_');
+
+    private string Type => instrument switch
+    {
+        Counter<long> => "counter",
+        Histogram<double> => "histogram",
+        _ => "gauge",
+    };
+
+    public void Record(double value, ReadOnlySpan<KeyValuePair<string, object?>> labels)
+    {
+        var hash = default(HashCode);
+        foreach (var (_, label) in labels)
+            hash.Add(label);
+        lock (_lock)
+        {
+            if (GetOrAdd(hash.ToHashCode(), labels) is not { } series)
+                return;
+            if (_isGauge)
+                series.Set(value);
+            else
+                series.Add(value);
+        }
+    }
+
+    public void Remove(Predicate<Series> match)
+    {
+        lock (_lock)
+        {
+            foreach (var (hash, list) in _series)
+            {
+                _count -= list.RemoveAll(match);
+                if (list.Count == 0)
+                    _series.Remove(hash);
+            }
+        }
+    }
+
+    /// <summary>Appends the series that match the filter, sorted by their labels.</summary>
+    public void WriteTo(StringBuilder text, Func<Series, bool> filter)
+    {
+        Series[] shown;
+        lock (_lock)
+            shown = [.. _series.Values.SelectMany(static s => s).Where(filter).Select(static s => s.Copy())];
+        if (shown.Length == 0)
+            return;
+        if (instrument.Description is { Length: > 0 } description)
+            text.Append(CultureInfo.InvariantCulture, $"# HELP {Name} {Escape(description)}\n");
+        text.Append(CultureInfo.InvariantCulture, $"# TYPE {Name} {Type}\n");
+        foreach (var (labels, series) in shown.Select(static s => (Text(s.Labels), s)).OrderBy(static s => s.Item1, StringComparer.Ordinal))
+            Write(text, labels, series);
+    }
+
+    private static string Text(IEnumerable<KeyValuePair<string, object?>> labels) => string.Join(',', labels.Select(static label =>
+    {
+        var value = Convert.ToString(label.Value, CultureInfo.InvariantCulture) ?? "";
+        return $"{label.Key.Replace('.', '_')}=\"{Escape(value).Replace("\"", "\\\"", StringComparison.Ordinal)}\"";
+    }));
+
+    private static string Escape(string text) =>
+        text.Replace("\\", "\\\\", StringComparison.Ordinal).Replace("\n", "\\n", StringComparison.Ordinal);
+
+    private void Write(StringBuilder text, string labels, Series series)
+    {
+        if (_buckets.Length == 0)
+        {
+            text.Append(CultureInfo.InvariantCulture, $"{Name}{{{labels}}} {series.Value}\n");
+            return;
+        }
+
+        for (var i = 0; i < _buckets.Length; i++)
+            text.Append(CultureInfo.InvariantCulture, $"{Name}_bucket{{{labels},le=\"{_buckets[i]}\"}} {series.Buckets[i]}\n");
+        text.Append(CultureInfo.InvariantCulture, $"{Name}_bucket{{{labels},le=\"+Inf\"}} {series.Count}\n");
+        text.Append(CultureInfo.InvariantCulture, $"{Name}_sum{{{labels}}} {series.Value}\n{Name}_count{{{labels}}} {series.Count}\n");
+    }
+
+    /// <summary>Gets or creates the series for these labels. Returns null if <see cref="MaxSeries"/> is reached.</summary>
+    private Series? GetOrAdd(int hash, ReadOnlySpan<KeyValuePair<string, object?>> labels)
+    {
+        if (!_series.TryGetValue(hash, out var list))
+            _series[hash] = list = [];
+        foreach (var series in list)
+        {
+            if (series.Has(labels))
+                return series;
+        }
+
+        if (_count >= MaxSeries)
+            return null;
+        _count++;
+        var created = new Series(labels.ToArray(), _buckets);
+        list.Add(created);
+        return created;
+    }
+}

@@ -1,0 +1,41 @@
+using Mosaik.Discovery;
+using Mosaik.Networking.Driver;
+using Mosaik.Waiting;
+
+namespace Mosaik.Groups.Driver.Bonds;
+
+/// <summary>
+/// Checks whether the group's validators accept this node's tickets, whenever the local peer entry changes or a ticket expires.
+/// </summary>
+/// <param name="context">The group's context.</param>
+/// <param name="tasks">The background tasks in which the validators run.</param>
+/// <param name="onValidated">Receives the result on the group's loop.</param>
+internal sealed class LocalTicketCheck(GroupContext context, TaskSet tasks, Action<bool> onValidated)
+{
+    private SignedPeerEntry? _latestEntry;
+
+    /// <summary>When the tickets must be validated again.</summary>
+    public Expiration Expires { get; private set; }
+
+    /// <summary>Starts validating the current local peer entry.</summary>
+    public void Evaluate()
+    {
+        Invariant.Holds(context.Loop.IsCurrent);
+        if (context.Options.Tickets.Count == 0)
+            return;
+        var own = context.Discovery.Me;
+        _latestEntry = own;
+        Expires = Expiration.Never;
+        tasks.Start(async () =>
+        {
+            var isValid = context.HasValidTickets(own.Entry, out var expires);
+            await context.Loop.PostAsync(() =>
+            {
+                if (!ReferenceEquals(_latestEntry, own))
+                    return; // a newer peer entry is being validated
+                Expires = isValid ? expires : Expiration.Never;
+                onValidated(isValid);
+            }).ConfigureAwait(false);
+        });
+    }
+}

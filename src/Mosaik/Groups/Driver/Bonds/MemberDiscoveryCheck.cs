@@ -1,0 +1,59 @@
+using Mosaik.Discovery.Protocol.Catalog;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver.Bonds;
+
+/// <summary>
+/// Determines whether the catalog lists all members of a group that has not bootstrapped yet (docs/protocol/groups.md#a-new-group). Only
+/// the group's loop uses it.
+/// </summary>
+internal sealed class MemberDiscoveryCheck(GroupContext context)
+{
+    private bool _isExchangeStarted;
+    private bool _isExchangeComplete;
+
+    /// <summary>When to check again if no event wakes the loop earlier.</summary>
+    public TimeSpan? NextDeadline { get; private set; }
+
+    /// <summary>Cancels the deadline until the next call of <see cref="IsComplete"/>.</summary>
+    public void Pause() => NextDeadline = null;
+
+    /// <summary>Returns whether the catalog lists all members. If not, the loop is woken when the result may have changed.</summary>
+    public bool IsComplete(CatalogState catalog)
+    {
+        var remaining = context.Discovery.Driver.Contacts.TimeLeft();
+        NextDeadline = remaining > TimeSpan.Zero ? context.Now + remaining : null;
+        if (remaining != TimeSpan.Zero || MayHaveRustMembers(catalog))
+            return false;
+        if (catalog.Signed.IsEmpty)
+            return true;
+        if (!_isExchangeStarted)
+        {
+            _isExchangeStarted = true;
+            var discovery = context.Discovery.Driver;
+            var peer = discovery.Neighbors.DefaultIfEmpty(catalog.Signed.Keys.First()).Min();
+            discovery.Start(() => ExchangeCatalogsAsync(peer));
+        }
+
+        return Volatile.Read(ref _isExchangeComplete);
+    }
+
+    private bool MayHaveRustMembers(CatalogState catalog) =>
+        context.Options.IsPlain || (!context.RequiresQuorum && catalog.Signed.Values.Any(static peer => peer.Entry.IsPlain));
+
+    // If two nodes join concurrently and exchange catalogs with the same peer or with each other, the later node learns of the earlier one,
+    // however slow gossip is.
+    private async Task ExchangeCatalogsAsync(PeerId peer)
+    {
+        try
+        {
+            await context.Discovery.MeetAsync(peer, CancellationToken.None).ConfigureAwait(false);
+            Volatile.Write(ref _isExchangeComplete, true);
+            context.Loop.Wake();
+        }
+        catch (Exception error) when (error is MosaikException or OperationCanceledException)
+        {
+            // Discovery has logged the cause. The group bootstraps after its bootstrap delay instead.
+        }
+    }
+}

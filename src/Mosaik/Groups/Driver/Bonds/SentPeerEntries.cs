@@ -1,0 +1,36 @@
+using System.Runtime.CompilerServices;
+using Mosaik.Discovery;
+using Mosaik.Networking.Driver;
+using Mosaik.Networking.Driver.Sharing;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver.Bonds;
+
+/// <summary>
+/// Tracks which large peer entries have been sent on each shared connection. A peer entry grows with the number of groups, so sending it
+/// once per group would have quadratic cost. Thread-safe.
+/// </summary>
+internal sealed class SentPeerEntries
+{
+    /// <summary>Peer entries up to this size are always sent.</summary>
+    internal const int SmallBytes = 1024;
+
+    private readonly ConditionalWeakTable<SharedConnection, Dictionary<PeerId, PeerVersion>> _sent = [];
+
+    /// <summary>Returns whether a peer entry must be sent on a link, and marks it as sent. If it is lost, gossip delivers it.</summary>
+    public bool TryMarkSent(Link link, SignedPeerEntry entry)
+    {
+        if (entry.Bytes.Length <= SmallBytes || link.Connection is not StreamConnection stream)
+            return true;
+        var versions = _sent.GetOrCreateValue(stream.Shared);
+        lock (versions)
+        {
+            if (versions.TryGetValue(entry.Id, out var sent) && !entry.Version.IsNewerThan(sent))
+                return false;
+            if (versions.Count >= BondManager.MaxHints)
+                versions.Clear();
+            versions[entry.Id] = entry.Version;
+            return true;
+        }
+    }
+}

@@ -1,0 +1,149 @@
+using Mosaik.Discovery.Protocol.Readiness;
+using Mosaik.Groups.Driver.Bonds;
+using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Groups.Protocol.Raft.Voting;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver.Definitions;
+
+/// <summary>
+/// Decides whether a voter whose log has no voter set may bootstrap the group, using a <see cref="BootstrapCheck"/>. Only the group's loop
+/// uses it.
+/// </summary>
+internal sealed class BootstrapGuard(GroupContext context)
+{
+    // Polling is needed because neither another group's status nor a timeout wakes this loop.
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100), PollIntervalPerGroup = TimeSpan.FromMilliseconds(1);
+    private static readonly TimeSpan SyncRetry = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan WarnAfter = TimeSpan.FromSeconds(30);
+
+    private readonly TimeSpan _startedAt = context.Now;
+
+    // For each voter of the anchor group (DefinitionRegistry.Anchor): when to retry the catalog exchange, or null once it has succeeded.
+    private readonly Dictionary<PeerId, TimeSpan?> _syncs = [];
+    private TimeSpan? _waitingSince;
+    private bool _hasWarnedOfSilence;
+
+    /// <summary>When the decision must be evaluated again.</summary>
+    public TimeSpan NextDeadline { get; private set; } = TimeSpan.MaxValue;
+
+    // All groups of a node together poll at most a thousand times per second.
+    private TimeSpan PollDelay => context.Node.Definitions.Count * PollIntervalPerGroup is var delay && delay > PollInterval ? delay : PollInterval;
+
+    /// <summary>Decides what the voter may do now.</summary>
+    /// <param name="group">The group that the node has joined.</param>
+    /// <param name="peers">The groups of the same name that peers announce.</param>
+    /// <param name="formerMembers">The last known members of the stored Available group whose data would seed this group.</param>
+    /// <param name="bonds">The group's bonds.</param>
+    public BootstrapDecision Evaluate(Resolution group, List<GroupSighting> peers, IReadOnlyList<PeerId> formerMembers, BondManager bonds)
+    {
+        var age = context.Now - _startedAt;
+        var bonded = bonds.All.ToArray().Where(b => b.Extension?.Role == GroupRole.Voter && context.Safety.Admits(b.PeerId)).Select(static b => b.PeerId).ToList();
+        var check = new BootstrapCheck
+        {
+            Self = context.LocalId,
+            Definition = context.Definition,
+            Group = group,
+            Peers = peers.FindAll(MayBeAlive),
+            Bonded = bonded,
+            IsClusterConfigured = context.Node.ClusterId is not null,
+            IsOutsideCluster = !context.Node.Cluster.AllowsBootstrap(requiresQuorum: true),
+            Awaited = context.Options.RejoinTimeout == Timeout.InfiniteTimeSpan || age < context.Options.RejoinTimeout ? formerMembers : [],
+        };
+        var decision = check.Evaluate();
+        if (decision.Permit is BootstrapPermit.Bounded or BootstrapPermit.Unanimous && context.Options.AllowBootstrap && FindReasonToWait(peers, bonds) is { } missing)
+            decision = new BootstrapDecision(BootstrapPermit.Wait, missing);
+        if (decision.ConvertsSeed && (!context.Options.AllowBootstrap || (age < context.Options.Consensus.BootstrapDelay && !bonds.AreAllMembersBonded())))
+            decision = decision with { ConvertsSeed = false };
+        NextDeadline = decision.Reason is null ? TimeSpan.MaxValue : context.Now + PollDelay;
+        WarnIfStuck(decision);
+        return decision;
+    }
+
+    // The catalog lists a killed node for minutes. Such a node is ignored if it stored nothing on disk and was gone before this node
+    // started.
+    private bool MayBeAlive(GroupSighting sighting) => sighting.Has(SightingFacts.Stored) || context.Node.ClusterId is not null
+        || (sighting.Peer is { } peer && context.Discovery.Driver.State.Signed.TryGetValue(peer, out var entry)
+            && (entry.Version.Update >= context.Discovery.Driver.Local.FirstStart || !sighting.Has(SightingFacts.Bootstrapped)));
+
+    /// <summary>
+    /// Returns a reason to wait if nodes that would know of an existing group have not responded, or null. These are a quorum of the anchor
+    /// group if it has other voters, and otherwise the configured peers.
+    /// </summary>
+    private string? FindReasonToWait(List<GroupSighting> peers, BondManager bonds)
+    {
+        var anchor = context.FollowsReplicas ? context.Node.Definitions.Anchor : null;
+        if (anchor is not null && !HasContactedQuorum(anchor, bonds))
+            return $"bootstrapping it needs a quorum of \"{anchor.Statistics.Name ?? $"{anchor.GroupId:S}"}\", which rules out a second group in a network partition";
+        if (context.Safety is Safety.StrictProfile || anchor?.Status.Current.Voters.Any(voter => voter.PeerId != context.LocalId) == true)
+            return null;
+        var seeds = context.Discovery.Driver.Seeds;
+        if (seeds.FindUnanswered(peer => !bonds.TryGet(peer, out _) && peers.Exists(s => s.Peer == peer && !MayBeAlive(s))) is not { } silent)
+            return null;
+        var node = seeds.Look();
+        if (node.Uptime < Surroundings.IsolationPatience)
+        {
+            context.Loop.TimeoutsStartAt = context.Now;
+        }
+        else if (!node.AwaitsFirstContact)
+        {
+            if (!_hasWarnedOfSilence)
+                DefinitionsLog.BootstrapsWithoutPeers(context.Logger, context.GroupId, silent);
+            _hasWarnedOfSilence = true;
+            return null;
+        }
+
+        return $"this node waits for an answer from {silent}, where it may exist already; restore the connection, or remove that peer from Mosaik:Peers";
+    }
+
+    /// <summary>
+    /// Whether this node has contacted a quorum of the anchor group. Quorums overlap, so if two replicas each exchange catalogs with a
+    /// quorum after opening a group, the later one learns of the earlier one. The minority side of a partition cannot bootstrap at all.
+    /// </summary>
+    private bool HasContactedQuorum(GroupDriver anchor, BondManager bonds)
+    {
+        var status = anchor.Status.Current;
+        if (!status.IsOnline)
+            return false;
+        var pending = status.Voters.Select(static voter => voter.PeerId)
+            .Where(peer => peer != context.LocalId && !bonds.TryGet(peer, out _) && _syncs.GetValueOrDefault(peer, TimeSpan.Zero) is not null)
+            .ToList();
+        if (2 * pending.Count < status.Voters.Count)
+            return true;
+        foreach (var peer in pending.Where(peer => _syncs.GetValueOrDefault(peer, TimeSpan.Zero) <= context.Now))
+        {
+            _syncs[peer] = TimeSpan.MaxValue;
+            context.Discovery.Driver.Start(() => SyncAsync(peer));
+        }
+
+        return false;
+    }
+
+    private async Task SyncAsync(PeerId peer)
+    {
+        TimeSpan? retryAt = null;
+        try
+        {
+            await context.Discovery.MeetAsync(peer, CancellationToken.None).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is MosaikException or OperationCanceledException)
+        {
+            retryAt = context.Now + SyncRetry; // discovery has logged the cause
+        }
+
+        await context.Loop.PostAsync(() => _syncs[peer] = retryAt).ConfigureAwait(false);
+    }
+
+    private void WarnIfStuck(BootstrapDecision decision)
+    {
+        if (decision is not { Permit: BootstrapPermit.Wait or BootstrapPermit.Refuse, Reason: { } reason })
+        {
+            _waitingSince = null;
+        }
+        else if (context.Now - (_waitingSince ??= context.Now) >= WarnAfter)
+        {
+            _waitingSince = context.Now;
+            DefinitionsLog.BootstrapWaits(context.Logger, context.GroupId, reason);
+        }
+    }
+}

@@ -1,0 +1,190 @@
+using Mosaik.Groups.Protocol.Raft.Leaving;
+using Mosaik.Networking.Driver;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.Groups.Driver;
+
+// Shutdown: leaving the group, and stopping after a failure.
+internal sealed partial class GroupDriver
+{
+    private static readonly TimeSpan DepartureTimeout = TimeSpan.FromMilliseconds(500);
+
+    private static readonly TimeSpan TransferTimeout = TimeSpan.FromMilliseconds(250);
+
+    private static readonly TimeSpan DrainTimeout = TimeSpan.FromMilliseconds(500);
+
+    // The last part of the vote handover timeout, during which the leader shrinks the voter set if there is no standby.
+    private static readonly TimeSpan UrgentPeriod = TimeSpan.FromSeconds(3);
+
+    private static readonly TimeSpan StepDownTimeout = TimeSpan.FromSeconds(1);
+
+    /// <summary>Leaves the group, whose id must already be withdrawn. A second call waits for the first.</summary>
+    /// <param name="isGraceful">Whether to hand over the vote and leadership, and to send a leave notification.</param>
+    public Task StopAsync(bool isGraceful)
+    {
+        var leaving = _shutdown.BeginLeaving(() => LeaveAsync(isGraceful));
+        _loop.Wake(); // the loop may be waiting for a hung disk
+        return leaving;
+    }
+
+    /// <summary>
+    /// The first step of a graceful leave: refuses new calls, completes those in flight, and waits until the group can do without this member's
+    /// vote. A second call waits for the first.
+    /// </summary>
+    /// <param name="timeout">The maximum time to wait for a standby voter.</param>
+    public Task HandOverVoteAsync(TimeSpan timeout) => _shutdown.BeginVoteHandover(() => DrainAndWaitAsync(timeout));
+
+    /// <summary>Transfers leadership and stays in the group. Returns whether this node is not the leader afterwards.</summary>
+    public async Task<bool> StepDownAsync()
+    {
+        await TransferLeadershipAsync(StepDownTimeout).ConfigureAwait(false);
+        return !await _loop.InvokeAsync(() =>
+        {
+            _core.CancelTransfer();
+            return _core.Status.IsLeader;
+        }).ConfigureAwait(false);
+    }
+
+    private async Task LeaveAsync(bool isGraceful)
+    {
+        if (isGraceful)
+            await HandOverVoteAsync(_context.Node.VoteHandoverTime).ConfigureAwait(false);
+        Calls.Close(outcome => Terminated(null, outcome));
+        if (isGraceful)
+        {
+            await TransferLeadershipAsync().ConfigureAwait(false);
+            using var deadline = new Deadline(_context.TimeProvider, DepartureTimeout, "Leaving a group");
+            Task? departed = null;
+            if (await _loop.InvokeAsync(() => (departed = _bonds.DepartAsync(deadline.Token)) is not null).ConfigureAwait(false))
+                await departed!.ConfigureAwait(false); // the function above has set it
+        }
+
+        // The loop keeps running until the last bond has reported that it is closed.
+        await _loop.PostAsync(_bonds.Close).ConfigureAwait(false);
+        await _bonds.WhenStoppedAsync().ConfigureAwait(false);
+        _shutdown.StopLoop();
+        _loop.Wake();
+        await _running.ConfigureAwait(false);
+        await _bonds.WhenStoppedAsync().ConfigureAwait(false);
+        await _publisher.WhenStoppedAsync().ConfigureAwait(false);
+    }
+
+    private async Task DrainAndWaitAsync(TimeSpan timeout)
+    {
+        if (_context.Options.QuorumHoldTime < timeout)
+            timeout = _context.Options.QuorumHoldTime.Value;
+        using var deadline = new Deadline(_context.TimeProvider, timeout, "Replacing a voter", null, null, _context.Node.Termination);
+        using var standbyDeadline = new Deadline(
+            _context.TimeProvider, timeout - TimeMath.Min(timeout / 4, UrgentPeriod), "Waiting for a standby", null, null, deadline.Token);
+        Calls.Seal(outcome => Terminated(null, outcome));
+        if (!await TryDrainAsync(deadline.Token).ConfigureAwait(false))
+            return;
+        try
+        {
+            await _loop.PostAsync(() => _core.BeginLeaving(_context.Now, _batches.Current)).ConfigureAwait(false);
+            await WaitForReleaseAsync(standbyDeadline.Token, deadline.Token).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is OperationCanceledException or MosaikException)
+        {
+            if (error is OperationCanceledException && _context.RequiresQuorum && Status.Current.IsVoter && !_context.Node.Termination.IsCancellationRequested)
+                GroupsLog.VoteNotHandedOver(_context.Logger, GroupId, timeout);
+            await _loop.PostAsync(() => _core.FinishLeaving(_context.Now, _batches.Current)).ConfigureAwait(false);
+        }
+    }
+
+    private async Task WaitForReleaseAsync(CancellationToken urgent, CancellationToken expired)
+    {
+        try
+        {
+            await Status.WaitAsync(static s => s.Core.Departure == DeparturePhase.Final, urgent).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (!expired.IsCancellationRequested)
+        {
+            await _loop.PostAsync(() => _core.MarkLeavingUrgent(_context.Now, _batches.Current)).ConfigureAwait(false);
+            await Status.WaitAsync(static s => s.Core.Departure == DeparturePhase.Final, expired).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Waits briefly for the calls in flight. Returns false if the loop has stopped or the state machine blocks it.</summary>
+    private async Task<bool> TryDrainAsync(CancellationToken cancellationToken)
+    {
+        Completion? drained = null;
+        try
+        {
+            using (var loopDeadline = new Deadline(_context.TimeProvider, _context.Node.VoteHandoverTime, "Reaching a group", null, null, cancellationToken))
+                await _loop.InvokeAsync(() => (drained = _calls.Drain()) is not null).AsTask().WaitAsync(loopDeadline.Token).ConfigureAwait(false);
+            using var deadline = new Deadline(_context.TimeProvider, DrainTimeout, "Draining calls", null, null, cancellationToken);
+            if (drained is not null)
+                await drained.WaitAsync(deadline.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException)
+        {
+            // Calls that are still in flight may complete until the group stops, and fail otherwise.
+        }
+
+        return drained is not null;
+    }
+
+    /// <summary>
+    /// Transfers leadership if this node is the leader. It then waits, because the successor may need this node's vote, which requires an
+    /// fsync in Majority.
+    /// </summary>
+    private Task TransferLeadershipAsync() => TransferLeadershipAsync(_context.RequiresQuorum ? StepDownTimeout : TransferTimeout);
+
+    private async Task TransferLeadershipAsync(TimeSpan timeout)
+    {
+        if (!await _loop.InvokeAsync(() => _core.TransferLeadership(_context.Now, _batches.Current)).ConfigureAwait(false))
+            return;
+        using var deadline = new Deadline(_context.TimeProvider, timeout, "Transferring leadership");
+        try
+        {
+            await Status.WaitAsync(static s => s is { IsLeader: false, Leader: not null } || s.Core.QuorumStatus.LacksQuorum, deadline.Token)
+                .ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is OperationCanceledException or MosaikException)
+        {
+            // No member took over in time, or the group has stopped. The others elect a leader when they detect that this one is gone.
+        }
+    }
+
+    /// <summary>Closes the queues and the bonds after the loop's last step.</summary>
+    private void Terminate(Exception? cause)
+    {
+        _loop.Enter();
+        try
+        {
+            Calls.Close(outcome => Terminated(cause, outcome));
+            _loop.Close();
+            _bonds.Close();
+
+            // The state machine may have failed during a rebuild. The rollbacks before that failure are still published.
+            _publisher.Publish(_batches.Current.Divergences);
+        }
+        finally
+        {
+            CompleteWaiters(cause);
+        }
+    }
+
+    /// <summary>Completes everything that still waits for the stopped group.</summary>
+    private void CompleteWaiters(Exception? cause)
+    {
+        var error = Terminated(cause);
+        _batches.Current.Clear();
+        _calls.Fail(outcome => Terminated(cause, outcome));
+        _context.ApplyWatchdog.Dispose();
+        Traces.Flush();
+        _publisher.Terminate(error);
+        _bonds.Terminate(error);
+        _context.Metrics.Left();
+        GroupsLog.GroupLeft(_context.Logger, GroupId);
+        _shutdown.Complete(cause is null ? null : error);
+        _loop.Leave();
+        if (cause is not null)
+            _onFailed(this);
+    }
+
+    private GroupTerminatedException Terminated(Exception? cause, OfflineOutcome? outcome = null) =>
+        new(GroupId, cause is null ? "the node left the group or is shutting down." : cause.Message, cause, outcome);
+}

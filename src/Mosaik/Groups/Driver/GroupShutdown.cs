@@ -1,0 +1,49 @@
+using Mosaik.Waiting;
+
+namespace Mosaik.Groups.Driver;
+
+/// <summary>Tracks the shutdown of a group on this node. Thread-safe.</summary>
+internal sealed class GroupShutdown(TaskScheduler scheduler)
+{
+    private readonly Lock _lock = new();
+    private readonly Completion _stopped = new(scheduler);
+    private Task? _leaving;
+    private Task? _voteHandover;
+    private bool _shouldStopLoop;
+
+    /// <summary>Completes when the group has stopped on this node, and faults with the cause if it failed.</summary>
+    public Task Completion => _stopped.WaitAsync().AsTask();
+
+    /// <summary>The cause of the group's failure, or null if it is running or was left normally.</summary>
+    public Exception? Failure => _stopped.Error;
+
+    public bool ShouldStopLoop => Volatile.Read(ref _shouldStopLoop);
+
+    public bool IsLeaving => Volatile.Read(ref _leaving) is not null;
+
+    /// <summary>Starts leaving the group. Later calls wait for the same operation.</summary>
+    public Task BeginLeaving(Func<Task> leave)
+    {
+        // Each caller gets its own task, because the runtime resumes the second awaiter of a task on the thread pool.
+        lock (_lock)
+            return Task.WhenAll(_leaving ??= scheduler.Start(leave), Task.CompletedTask);
+    }
+
+    /// <summary>Starts the vote handover, which may precede leaving. Later calls wait for the same operation.</summary>
+    public Task BeginVoteHandover(Func<Task> handOver)
+    {
+        lock (_lock)
+            return _voteHandover ??= scheduler.Start(handOver);
+    }
+
+    /// <summary>Lets the loop exit before its next step. It is called after all bonds are closed.</summary>
+    public void StopLoop() => Volatile.Write(ref _shouldStopLoop, true);
+
+    public void Complete(Exception? failure)
+    {
+        if (failure is null)
+            _stopped.TrySetResult();
+        else
+            _stopped.TrySetException(failure);
+    }
+}

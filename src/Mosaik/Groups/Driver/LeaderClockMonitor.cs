@@ -1,0 +1,39 @@
+using Mosaik.Networking.Driver;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver;
+
+/// <summary>
+/// Makes this node step down as leader if its clock is wrong. Such a node keeps its bonds but cannot create new ones, so joining nodes
+/// would stay offline indefinitely. Thread-safe.
+/// </summary>
+internal sealed class LeaderClockMonitor(GroupsContext context, NetworkGroups groups)
+{
+    // Limits how often leadership rotates if all clocks differ.
+    private readonly LogLimiter _rateLimiter = new(context.TimeProvider, TimeSpan.FromSeconds(30));
+
+    /// <summary>
+    /// Handles clock skew with a peer. The local clock is considered wrong if it differs from that of most members, and of at least two
+    /// nodes.
+    /// </summary>
+    public async Task OnClockSkewAsync(PeerId peer, CancellationToken cancellationToken)
+    {
+        var ledGroups = Array.FindAll(groups.Drivers, static group => group.Status.Current.IsLeader && group.Bonds.Count > 0);
+        if (ledGroups.Length == 0 || !_rateLimiter.TryPass(nameof(LeaderClockMonitor), out _))
+            return;
+        HashSet<PeerId> differing = [peer];
+        foreach (var member in ledGroups.SelectMany(static group => group.Bonds).Select(static bond => bond.PeerId).Except(differing).ToArray())
+        {
+            if (await context.Discovery.Driver.Clocks.MeasureAsync(member, cancellationToken).ConfigureAwait(false) is not null)
+                differing.Add(member);
+        }
+
+        if (differing.Count < 2)
+            return;
+        await Task.WhenAll(ledGroups.Where(group => 2 * group.Bonds.Count(bond => differing.Contains(bond.PeerId)) > group.Bonds.Count).Select(group =>
+        {
+            GroupsLog.LeaderClockIsWrong(context.Logger, group.GroupId);
+            return group.StepDownAsync();
+        })).ConfigureAwait(false);
+    }
+}

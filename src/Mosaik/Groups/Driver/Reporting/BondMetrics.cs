@@ -1,0 +1,51 @@
+using System.Diagnostics;
+using System.Diagnostics.Metrics;
+using Mosaik.Diagnostics;
+
+namespace Mosaik.Groups.Driver.Reporting;
+
+/// <summary>The instruments <c>mosaik.groups.bonds.*</c> of one group.</summary>
+internal sealed class BondMetrics(Meter meter, TagList labels)
+{
+    private readonly GuardedGauge _active = meter.CreateGauge<long>(
+        "mosaik.groups.bonds.active", null, "Number of group members connected to this node.");
+    private readonly GuardedCounter _bytesSent =
+        meter.CreateCounter<long>("mosaik.groups.bonds.bytes.sent", "By", "Bytes sent to group members.");
+    private readonly GuardedCounter _bytesReceived =
+        meter.CreateCounter<long>("mosaik.groups.bonds.bytes.received", "By", "Bytes received from group members.");
+    private readonly GuardedCounter _messagesSent =
+        meter.CreateCounter<long>("mosaik.groups.bonds.messages.sent", null, "Messages sent to group members.");
+    private readonly GuardedCounter _messagesReceived =
+        meter.CreateCounter<long>(
+            "mosaik.groups.bonds.messages.received", null, "Messages received from group members.");
+    private readonly GuardedCounter _skipped = meter.CreateCounter<long>(
+        "mosaik.groups.bonds.skipped", null, "Messages that were not sent because a member was behind.");
+    private readonly GuardedCounter _entriesRejected = meter.CreateCounter<long>(
+        "mosaik.groups.bonds.entries.rejected", null, "Peer entries that failed verification.");
+
+    /// <summary>Initializes all time series to zero when the group is joined.</summary>
+    public void Initialize()
+    {
+        GuardedCounter.Initialize(labels, _bytesSent, _bytesReceived, _messagesSent, _messagesReceived, _skipped, _entriesRejected);
+        SetActive(0);
+    }
+
+    public void SetActive(int bonds) => _active.Record(bonds, labels);
+
+    public void Sent(int messages, long bytes)
+    {
+        _messagesSent.Add(messages, labels);
+        _bytesSent.Add(bytes, labels);
+    }
+
+    public void Received(long bytes)
+    {
+        _messagesReceived.Add(1, labels);
+        _bytesReceived.Add(bytes, labels);
+    }
+
+    public void Skipped() => _skipped.Add(1, labels);
+
+    /// <summary>Counts received peer entries that failed verification.</summary>
+    public void EntriesRejected(int count) => _entriesRejected.Add(count, labels);
+}

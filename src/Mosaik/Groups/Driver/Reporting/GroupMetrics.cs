@@ -1,0 +1,125 @@
+using System.Diagnostics;
+using System.Diagnostics.CodeAnalysis;
+using System.Diagnostics.Metrics;
+using Mosaik.Diagnostics;
+using Mosaik.Diagnostics.Prometheus;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver.Reporting;
+
+/// <summary>The instruments <c>mosaik.groups.*</c> of one group.</summary>
+internal sealed class GroupMetrics
+{
+    private readonly GuardedCounter _active;
+    private readonly GuardedCounter _elections;
+    private readonly GuardedCounter _leaderChanges;
+    private readonly GuardedCounter _reverts;
+    private readonly GuardedCounter _catchUps;
+    private readonly GuardedCounter _traceRecordsDropped;
+    private readonly GuardedGauge _committed;
+    private readonly GuardedGauge _voters;
+    private readonly GuardedGauge _nonVoters;
+    private readonly GuardedGauge _size;
+    private readonly GuardedGauge _logBytes;
+    private readonly GuardedGauge _logEntries;
+    private readonly Meter _meter;
+    private readonly TagList _network;
+    private (string Network, string Group) _ids;
+    private TagList _labels;
+
+    public GroupMetrics(Meter meter, NetworkId network, GroupId group)
+    {
+        _meter = meter;
+        _ids.Network = network.ToString("S", null);
+        _network = new TagList { { "network", _ids.Network } };
+        Label(group);
+        _active = meter.CreateUpDownCounter<long>(
+            "mosaik.groups.active", null, "Number of groups that this node has joined.");
+        _elections = meter.CreateCounter<long>("mosaik.groups.raft.elections", null, "Elections started by this node.");
+        _leaderChanges = meter.CreateCounter<long>(
+            "mosaik.groups.raft.leader.changes", null, "Number of leader changes.");
+        _reverts = meter.CreateCounter<long>("mosaik.groups.raft.reverts", null, "Rollbacks of committed log entries.");
+        _catchUps = meter.CreateCounter<long>(
+            "mosaik.groups.raft.catchups", null, "Times this member fell behind and had to catch up.");
+        _traceRecordsDropped = meter.CreateCounter<long>(
+            "mosaik.groups.traces.dropped", null, "Trace context records dropped because a buffer was full or they "
+            + "arrived too late.");
+        _committed = meter.CreateGauge<long>(
+            "mosaik.groups.raft.committed", null, "Highest log index committed and applied on this node.");
+        _voters = meter.CreateGauge<long>(
+            "mosaik.groups.raft.committee.voters", null, "Number of voting members, reported by the leader.");
+        _nonVoters = meter.CreateGauge<long>(
+            "mosaik.groups.raft.committee.non_voters", null, "Number of non-voting members, reported by the leader.");
+        _logBytes = meter.CreateGauge<long>("mosaik.groups.log.bytes", "By", "Size of the in-memory log.");
+        _logEntries = meter.CreateGauge<long>(
+            "mosaik.groups.log.entries", null, "Number of entries in the in-memory log.");
+        _size = meter.CreateGauge<long>(
+            "mosaik.groups.raft.committee.size", null, "Total number of members, reported by the leader.");
+    }
+
+    /// <summary>The labels that all time series of the group share.</summary>
+    public TagList Labels => _labels;
+
+    public BondMetrics Bonds { get; private set; }
+
+    public void Joined()
+    {
+        _active.Add(1, _network);
+        MetricsEndpoint.OnMembership(_ids.Network, _ids.Group, isMember: true);
+        GuardedCounter.Initialize(_labels, _elections, _leaderChanges, _reverts, _catchUps, _traceRecordsDropped);
+        Bonds.Initialize();
+    }
+
+    /// <summary>Records that the node has left the group. No metric is recorded afterwards.</summary>
+    public void Left()
+    {
+        _active.Add(-1, _network);
+        MetricsEndpoint.OnMembership(_ids.Network, _ids.Group, isMember: false);
+    }
+
+    /// <summary>Relabels the metrics after the group id has changed.</summary>
+    public void MoveTo(GroupId group)
+    {
+        Left();
+        Label(group);
+        Joined();
+    }
+
+    public void ElectionStarted() => _elections.Add(1, _labels);
+
+    public void LeaderChanged() => _leaderChanges.Add(1, _labels);
+
+    public void Reverted() => _reverts.Add(1, _labels);
+
+    public void CatchUpStarted() => _catchUps.Add(1, _labels);
+
+    /// <summary>Counts trace context records that could not be sent or matched no command.</summary>
+    public void TraceRecordsDropped(long count)
+    {
+        if (count > 0)
+            _traceRecordsDropped.Add(count, _labels);
+    }
+
+    public void Committed(LogIndex index) => _committed.Record((long)index.Value, _labels);
+
+    public void Log(long bytes, ulong entries)
+    {
+        _logBytes.Record(bytes, _labels);
+        _logEntries.Record((long)entries, _labels);
+    }
+
+    public void Committee(int voters, int nonVoters)
+    {
+        _voters.Record(voters, _labels);
+        _nonVoters.Record(nonVoters, _labels);
+        _size.Record(voters + nonVoters, _labels);
+    }
+
+    [MemberNotNull(nameof(Bonds))]
+    private void Label(GroupId group)
+    {
+        _ids.Group = group.ToString("S", null);
+        _labels = new TagList { { "network", _ids.Network }, { "group", _ids.Group }, { "name", group.Name ?? "" } };
+        Bonds = new BondMetrics(_meter, _labels);
+    }
+}

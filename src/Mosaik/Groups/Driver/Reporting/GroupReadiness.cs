@@ -1,0 +1,76 @@
+using Mosaik.Discovery.Driver.Readiness;
+using Mosaik.Discovery.Protocol.Readiness;
+using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Groups.Protocol.Readiness;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver.Reporting;
+
+/// <summary>Collects the inputs of the <see cref="ReadinessRule"/> for one group, including the rule's earlier results. Thread-safe.</summary>
+internal sealed class GroupReadiness(GroupsContext context, GroupInstance group) : IReadinessPart
+{
+    private readonly Lock _lock = new();
+    private readonly TimeSpan _openedAt = context.Now;
+    private bool _wasReady;
+    private PartVerdict? _previous;
+    private TimeSpan? _bootstrappingSince;
+    private TimeSpan? _leaderlessSince;
+
+    /// <summary>The label of a collection starts with its kind, which for a priority queue is the name that Rust mosaik gives it.</summary>
+    public string Kind => group.Options is { Collection: not null, Label: { } label } ? label.Split(' ')[0].Replace("depq", "queue", StringComparison.Ordinal) : "group";
+
+    public string Name => (group.Options.Collection is { } collection ? collection.Name : group.Options.Name ?? group.Id.Name) ?? $"{group.Id:S}";
+
+    public bool AffectsReadiness => group.Options.AffectsReadiness;
+
+    public bool HasQuorum => group.Driver.Status.Current is { IsOnline: true, Core.QuorumStatus.Needed: > 1 };
+
+    /// <summary>Whether too few replicas have opened the group, so that a call would wait for a leader in vain.</summary>
+    public bool IsAwaitingReplicas => group.Driver.Status.Current is { TimesOnline: 0, Core.QuorumStatus.Needed: > 0 }
+        && Check(context.Discovery.Driver.Readiness.Survey()).State == PartState.AwaitingReplicas;
+
+    public PartVerdict Check(Surroundings node)
+    {
+        var facts = Gather();
+        lock (_lock)
+        {
+            var now = context.Now;
+            _leaderlessSince = facts.Core.Leader is null && facts.Core.QuorumStatus.Present >= facts.Core.QuorumStatus.Needed ? _leaderlessSince ?? now : null;
+            facts = facts with
+            {
+                WasReady = _wasReady,
+                Previous = _previous,
+                BootstrappingFor = now - (_bootstrappingSince ?? now),
+                LeaderlessFor = now - (_leaderlessSince ?? now),
+            };
+            var verdict = ReadinessRule.Evaluate(facts, node);
+            _wasReady |= verdict.State == PartState.Ready;
+            _previous = verdict;
+            _bootstrappingSince = verdict.State == PartState.Bootstrapping ? _bootstrappingSince ?? now : null;
+            return verdict;
+        }
+    }
+
+    private GroupFacts Gather()
+    {
+        var (driver, catalog) = (group.Driver, context.Discovery.Catalog);
+        var status = driver.Status.Current;
+        var absent = status.Voters.Select(static voter => voter.PeerId).Where(IsAbsent).ToList();
+        var announced = status.IsOnline ? [] : context.Definitions.Peers.Find(driver.Context.Definition, includeInferred: false).FindAll(s => s.Id == group.Id);
+        return new GroupFacts(status.Core, context.Now - _openedAt)
+        {
+            RequiresQuorum = group.Options.Safety.Digest is not null,
+            IsNew = status.Core is { Log.Index.IsZero: true, HasPeerWithLog: false }
+                && !announced.Exists(static s => s.Has(SightingFacts.Bootstrapped | SightingFacts.Voter))
+                && group.Options.AllowBootstrap && context.Cluster.AllowsBootstrap(requiresQuorum: true),
+            HasSettled = status.HasSettled,
+            Failure = driver.Statistics.Failure,
+            MissingVoters = MissingVotersText.Of(status.Core),
+            HasUnreachedMembers = catalog.PeersOf(group.Id).Any(peer => IsAbsent(peer.Id)),
+            IsClosedOnPeer = announced.Exists(static s => s.Has(SightingFacts.Closed)),
+            AbsentVotersAreRunning = absent.Count > 0 && absent.TrueForAll(voter => catalog.GetSigned(voter) is not null),
+        };
+
+        bool IsAbsent(PeerId peer) => peer != context.LocalId && !driver.Bonds.Contains(peer);
+    }
+}

@@ -1,0 +1,103 @@
+using Mosaik.Diagnostics;
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver.Reporting;
+
+/// <summary>Records a member's events and write latency for monitoring tools.</summary>
+/// <remarks>The group's loop writes the statistics, and any thread may read them.</remarks>
+/// <param name="node">Provides the clock and the event history.</param>
+/// <param name="group">The group.</param>
+/// <param name="name">The group name that may be shared with other nodes, or null if it is private.</param>
+internal sealed class GroupStatistics(GroupsContext node, GroupId group, string? name)
+{
+    private readonly Lock _lock = new();
+    private (long Count, TimeSpan Time) _writes;
+    private TimeSpan _leaderChangedAt = node.Now;
+    private PeerId? _lastLeader;
+    private object? _sampledCall;
+    private TimeSpan _sampleStart;
+
+    public string? Name => name;
+
+    /// <summary>Why the group has terminated. It is set before the last status is published.</summary>
+    public Exception? Failure { get; private set; }
+
+    /// <summary>The group id under which events are recorded.</summary>
+    public GroupId Group { get; set; } = group;
+
+    /// <summary>The number of sampled writes, and their total duration.</summary>
+    public (long Count, TimeSpan Time) Writes
+    {
+        get
+        {
+            lock (_lock)
+                return _writes;
+        }
+    }
+
+    /// <summary>The time since a leader was last elected or lost.</summary>
+    public TimeSpan LeaderAge
+    {
+        get
+        {
+            lock (_lock)
+                return node.Now - _leaderChangedAt;
+        }
+    }
+
+    /// <summary>Starts timing a write, unless another is being timed. Unsampled writes cost only a comparison.</summary>
+    public void OnWriteStarted(object call)
+    {
+        if (_sampledCall is null)
+            (_sampledCall, _sampleStart) = (call, node.Now);
+    }
+
+    public void OnWriteCompleted(object call, bool isDone)
+    {
+        if (!ReferenceEquals(call, _sampledCall))
+            return;
+        _sampledCall = null;
+        if (!isDone)
+            return;
+        var time = node.Now - _sampleStart;
+        lock (_lock)
+            _writes = (_writes.Count + 1, _writes.Time + time);
+    }
+
+    public void OnEvent(RaftEvent item)
+    {
+        if (item is RaftEvent.LeaderElected or RaftEvent.LeaderLost)
+        {
+            lock (_lock)
+                _leaderChangedAt = node.Now;
+        }
+
+        switch (item)
+        {
+            case RaftEvent.LeaderElected e when e.Leader != _lastLeader:
+                RecordEvent(new NodeEvent(NodeEventKind.NewLeader, e.Leader) { Other = _lastLeader });
+                _lastLeader = e.Leader;
+                break;
+            case RaftEvent.NoQuorum e when _lastLeader is not null: // a missing quorum is normal while bootstrapping
+                RecordEvent(new NodeEvent(NodeEventKind.NoQuorum) { Text = $"{e.Present} of the {e.Needed} voters that it needs" });
+                break;
+            case RaftEvent.VoterRemoved e:
+                RecordEvent(new NodeEvent(NodeEventKind.VoterRemoved, e.Member.PeerId));
+                break;
+        }
+    }
+
+    public void OnRollback(in RaftDivergence divergence) => RecordEvent(new NodeEvent(NodeEventKind.TakenBack, divergence.Leader)
+    {
+        Number = (long)(divergence.From.Index.Value - Math.Min(divergence.To.Index.Value, divergence.From.Index.Value)),
+    });
+
+    public void OnFailed(Exception cause)
+    {
+        Failure = cause;
+        RecordEvent(new NodeEvent(NodeEventKind.GroupEnded) { Number = cause is StorageException storage ? 1 + (int)storage.Problem : 0 });
+    }
+
+    private void RecordEvent(NodeEvent item) => node.Note(item with { Subject = Group, SubjectName = name ?? "" });
+}

@@ -1,0 +1,21 @@
+namespace Mosaik.Groups.Driver.Reporting;
+
+/// <summary>Provides the cancellation token of this node's current leadership.</summary>
+internal sealed class LeadershipSource
+{
+    private static readonly CancellationToken Cancelled = new(canceled: true);
+
+    private CancellationTokenSource? _current;
+
+    /// <summary>A token that is canceled unless this node is the leader.</summary>
+    public CancellationToken Token => Volatile.Read(ref _current)?.Token ?? Cancelled;
+
+    /// <summary>Creates a new token when this node becomes the leader.</summary>
+    public void Begin() => Volatile.Write(ref _current, new CancellationTokenSource());
+
+    /// <summary>
+    /// Detaches the token source for the caller to cancel, or returns null if there is none. The source has no timer, so it needs no
+    /// disposal.
+    /// </summary>
+    public CancellationTokenSource? Detach() => Interlocked.Exchange(ref _current, null);
+}

@@ -1,0 +1,96 @@
+using Mosaik.Waiting;
+
+namespace Mosaik.Groups.Driver.Reporting;
+
+/// <summary>
+/// A value with one publisher, which any thread can read or wait on. Every waiter sees every value that is published while it waits.
+/// Thread-safe.
+/// </summary>
+/// <typeparam name="T">An immutable type.</typeparam>
+internal sealed class ObservedValue<T>(T initial, TaskScheduler scheduler)
+    where T : class
+{
+    private readonly Lock _lock = new();
+    private readonly LinkedList<ValueWaiter> _waiters = [];
+    private T _current = initial;
+    private Exception? _error;
+
+    /// <summary>The clock for waits that have a timeout.</summary>
+    public TimeProvider Time { get; init; } = TimeProvider.System;
+
+    public T Current => Volatile.Read(ref _current);
+
+    /// <summary>Publishes a value. A predicate that throws fails only its own waiter.</summary>
+    public void Publish(T value)
+    {
+        lock (_lock)
+        {
+            Volatile.Write(ref _current, value);
+            for (var node = _waiters.First; node is not null;)
+            {
+                var next = node.Next;
+                if (node.Value.TryComplete(value))
+                    _waiters.Remove(node);
+                node = next;
+            }
+        }
+    }
+
+    /// <summary>Marks the value as final, and fails all current and future waiters whose predicate it does not satisfy.</summary>
+    public void Fail(Exception error)
+    {
+        lock (_lock)
+        {
+            _error ??= error;
+            foreach (var waiter in _waiters)
+                waiter.Result.TrySetException(error);
+            _waiters.Clear();
+        }
+    }
+
+    /// <summary>Returns the first value that satisfies a predicate, starting with the current value.</summary>
+    public async ValueTask<T> WaitAsync(Func<T, bool> predicate, CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        var waiter = new ValueWaiter(predicate, new Completion<T>(scheduler));
+        LinkedListNode<ValueWaiter> node;
+        lock (_lock)
+        {
+            if (predicate(_current))
+                return _current;
+            if (_error is not null)
+                throw _error;
+            node = _waiters.AddLast(waiter);
+        }
+
+        try
+        {
+            return await waiter.Result.WaitAsync(cancellationToken).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException)
+        {
+            lock (_lock)
+            {
+                if (node.List is not null)
+                    _waiters.Remove(node);
+            }
+
+            throw;
+        }
+    }
+
+    private sealed record ValueWaiter(Func<T, bool> Predicate, Completion<T> Result)
+    {
+        public bool TryComplete(T value)
+        {
+            try
+            {
+                return Predicate(value) && Result.TrySetResult(value);
+            }
+            catch (Exception error) when (error is not OutOfMemoryException)
+            {
+                return Result.TrySetException(error);
+            }
+        }
+    }
+}

@@ -1,0 +1,72 @@
+using Mosaik.Groups.Persistence.Driver;
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver.Reporting;
+
+/// <summary>Logs and counts the events of a group's core.</summary>
+internal sealed class RaftEventLog(GroupContext context)
+{
+    private PeerId? _lastLeader;
+
+    public void Write(RaftEvent item, bool isSuspended)
+    {
+        var (logger, group) = (context.Logger, context.GroupId);
+        if (isSuspended && item is RaftEvent.NoQuorum or RaftEvent.WaitsForData)
+            return; // the suspension is the cause, and has been logged
+        context.Statistics.OnEvent(item);
+        switch (item)
+        {
+            case RaftEvent.ElectionStarted e:
+                context.Metrics.ElectionStarted();
+                GroupsLog.ElectionStarted(logger, group, e.Term);
+                break;
+            case RaftEvent.LeaderElected e:
+                if (e.Leader != _lastLeader)
+                    context.Metrics.LeaderChanged();
+                _lastLeader = e.Leader;
+                GroupsLog.LeaderElected(logger, group, e.Leader, e.Term);
+                break;
+            case RaftEvent.LeaderLost e:
+                GroupsLog.LeaderLost(logger, group, e.Leader, e.Term);
+                break;
+            case RaftEvent.RivalLeader e:
+                GroupsLog.RivalLeader(logger, group, e.Rival, e.Term);
+                break;
+            case RaftEvent.RefusedLeader e:
+                GroupsLog.RefusedLeader(logger, group, e.Leader, e.Term, e.End, e.Committed);
+                break;
+            case RaftEvent.CatchUpStarted e:
+                context.Metrics.CatchUpStarted();
+                GroupsLog.CatchUpStarted(logger, group, e.Leader, e.Last, e.Target);
+                break;
+            case RaftEvent.CatchUpCompleted e:
+                GroupsLog.CatchUpCompleted(logger, group, e.Leader, e.Last);
+                break;
+            case RaftEvent.TooManyVoters e:
+                GroupsLog.TooManyVoters(logger, group, e.Seen, e.Limit);
+                break;
+            case RaftEvent.NoQuorum e:
+                GroupsLog.NoQuorum(logger, group, e.Present, e.Needed);
+                break;
+            case RaftEvent.WaitsForData:
+                StorageLog.WaitsForData(logger, group);
+                break;
+            case RaftEvent.WaitsForKnownPeers e:
+                StorageLog.WaitsForKnownPeers(logger, group, context.Options.RejoinTimeout, e.Missing.Select(static p => p.ToString("N", null)));
+                break;
+            case RaftEvent.LevelActivated e:
+                GroupsLog.LevelActivated(logger, group, e.Level, e.Index);
+                break;
+            case RaftEvent.Resized e:
+                GroupsLog.Resized(logger, group, e.Voters, e.Index);
+                break;
+            case RaftEvent.VoterAdded e:
+                GroupsLog.VoterAdded(logger, group, e.Member, e.Index, e.Members);
+                break;
+            case RaftEvent.VoterRemoved e:
+                GroupsLog.VoterRemoved(logger, group, e.Member, e.Reason?.ToString() ?? "decided by the leader", e.Index, e.Members);
+                break;
+        }
+    }
+}

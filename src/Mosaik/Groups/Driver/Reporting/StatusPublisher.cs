@@ -1,0 +1,144 @@
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Networking.Driver;
+using Mosaik.Waiting;
+
+namespace Mosaik.Groups.Driver.Reporting;
+
+/// <summary>Publishes a group's status, rollbacks and metrics, and cancels the leadership token when this node steps down.</summary>
+internal sealed class StatusPublisher
+{
+    private readonly GroupContext _context;
+    private readonly LogGauge? _logGauge;
+    private readonly LeadershipSource _leadership = new();
+    private readonly TaskSet _tasks;
+    private (int Voters, int Others) _committee;
+
+    /// <param name="context">The group's context.</param>
+    /// <param name="logGauge">Reports the size of the log; null if the log is not in memory.</param>
+    public StatusPublisher(GroupContext context, LogGauge? logGauge)
+    {
+        _context = context;
+        _logGauge = logGauge;
+        _tasks = new TaskSet(context.Scheduler);
+        Status = new ObservedValue<GroupStatus>(
+            new GroupStatus(new RaftStatus
+            {
+                IsVoter = !context.RequiresQuorum,
+                IsAuthorized = context.Options.Tickets.Count == 0,
+                Voters = [],
+            }),
+            context.Scheduler)
+        {
+            Time = context.TimeProvider,
+        };
+        Divergences = new DivergenceHub<RaftDivergence>(context.Scheduler);
+    }
+
+    public ObservedValue<GroupStatus> Status { get; }
+
+    /// <summary>Publishes the entries that were rolled back.</summary>
+    public DivergenceHub<RaftDivergence> Divergences { get; }
+
+    /// <summary>Canceled when this node loses leadership. It is already canceled if the node is not the leader.</summary>
+    public CancellationToken LeadershipToken => _leadership.Token;
+
+    /// <summary>Publishes rollbacks. Observers must see them before the commits that followed.</summary>
+    public void Publish(IReadOnlyList<RaftDivergence> divergences)
+    {
+        Invariant.Holds(_context.Loop.IsCurrent);
+        foreach (var divergence in divergences)
+        {
+            // A replaced history has its own log event, and is not reported as a fault.
+            var isReplaced = _context.RequiresQuorum && divergence.To == LogCursor.Zero;
+            if (divergence.IsRebuilt && !isReplaced)
+                GroupsLog.Diverged(_context.Logger, _context.GroupId, divergence.From, divergence.To, divergence.Leader);
+            else if (!divergence.IsRebuilt)
+                GroupsLog.MachineNotRebuildable(_context.Logger, _context.GroupId, divergence.From, divergence.To, divergence.Leader);
+            _context.Metrics.Reverted();
+            if (!isReplaced)
+                _context.Statistics.OnRollback(divergence);
+            var before = Status.Current;
+            Status.Publish(before.Next(before.Core with { Committed = divergence.To, IsOnline = false }));
+            Divergences.Post(divergence);
+        }
+    }
+
+    /// <summary>Publishes the status at the end of a step.</summary>
+    /// <param name="current">The status of the Raft core.</param>
+    /// <param name="bonds">The number of bonds.</param>
+    public void Publish(in RaftStatus current, int bonds)
+    {
+        Invariant.Holds(_context.Loop.IsCurrent);
+        RecordCommitteeSize(current.CommitteeSize, bonds);
+        var before = Status.Current;
+        var after = before.Next(current);
+        if (ReferenceEquals(after, before))
+            return;
+        if (after.IsOnline && !before.IsOnline)
+            RaftWarmupLauncher.StartOnce(_context, _tasks);
+        if (after.IsLeader != before.IsLeader)
+            ChangeLeadership(after.IsLeader);
+        if (after.Committed != before.Committed)
+            _context.Metrics.Committed(after.Committed.Index);
+        if (after.Log != before.Log)
+            _logGauge?.OnLogChanged();
+        Status.Publish(after);
+    }
+
+    /// <summary>Publishes the final status after the group has stopped.</summary>
+    public void Terminate(Exception error)
+    {
+        var last = Status.Current;
+        if (last.IsLeader)
+            ChangeLeadership(isLeader: false);
+        if (error.InnerException is { } cause)
+            _context.Statistics.OnFailed(cause);
+        Status.Publish(last.Next(last.Core with
+        {
+            State = RaftState.Terminated,
+            Leader = null,
+            IsLeader = false,
+            IsOnline = false,
+            IsVoterSetComplete = false,
+        }));
+        Status.Fail(error);
+        Divergences.End();
+    }
+
+    /// <summary>Waits for the application's cancellation callbacks.</summary>
+    public ValueTask WhenStoppedAsync() => _tasks.WhenEmptyAsync();
+
+    private void RecordCommitteeSize(int voters, int bonds)
+    {
+        var others = voters == 0 ? 0 : Math.Max(0, bonds + 1 - voters);
+        if ((voters, others) == _committee)
+            return;
+        _committee = (voters, others);
+        _context.Metrics.Committee(voters, others);
+    }
+
+    private void ChangeLeadership(bool isLeader)
+    {
+        if (isLeader)
+        {
+            _leadership.Begin();
+        }
+        else if (_leadership.Detach() is { } source)
+        {
+            // Cancellation callbacks are user code, so they must not run on the loop.
+            _tasks.Start(() => CancelAsync(source));
+        }
+    }
+
+    private async Task CancelAsync(CancellationTokenSource source)
+    {
+        try
+        {
+            await NodeWork.CancelForApplicationAsync(source).ConfigureAwait(false);
+        }
+        catch (AggregateException error)
+        {
+            GroupsLog.LeadershipCallbackFailed(_context.Logger, error, _context.GroupId);
+        }
+    }
+}

@@ -1,0 +1,33 @@
+using System.Runtime.CompilerServices;
+
+namespace Mosaik.Groups.Driver;
+
+/// <summary>
+/// Tracks a state machine instance across groups, to detect an instance that is shared or still has the state of an earlier group.
+/// </summary>
+internal sealed class StateMachineUsage
+{
+    private static readonly ConditionalWeakTable<object, StateMachineUsage> All = [];
+
+    private bool _hasState;
+
+    /// <summary>Returns the record of a state machine, which lives as long as that instance.</summary>
+    public static StateMachineUsage Of(object machine) => All.GetOrCreateValue(machine);
+
+    /// <summary>Whether the state machine may have left its initial state.</summary>
+    public bool HasState
+    {
+        get => Volatile.Read(ref _hasState);
+        set
+        {
+            if (_hasState != value) // avoids a write per batch to a field that other threads read
+                Volatile.Write(ref _hasState, value);
+        }
+    }
+
+    /// <summary>The loop of the group that last used the state machine.</summary>
+    public GroupLoop? Loop { get; set; }
+
+    /// <summary>Whether that group is still running.</summary>
+    public bool IsInGroup => Loop is { IsStopped: false };
+}

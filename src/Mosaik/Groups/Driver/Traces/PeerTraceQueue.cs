@@ -1,0 +1,121 @@
+using System.Runtime.InteropServices;
+using Mosaik.Groups.Protocol.Traces;
+using Mosaik.Networking.Driver;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.Groups.Driver.Traces;
+
+/// <summary>Queues trace context records for one peer, and sends them over a link that is closed when idle.</summary>
+internal sealed class PeerTraceQueue(PeerId peer, GroupsContext context, Func<PeerId, CancellationToken, ValueTask<Link>> openAsync)
+{
+    /// <summary>The maximum number of queued records.</summary>
+    public const int Capacity = 4096;
+
+    /// <summary>The delay between messages, during which records are batched.</summary>
+    private static readonly TimeSpan BatchDelay = TimeSpan.FromMilliseconds(50);
+
+    /// <summary>How long an idle link stays open. The receiver waits twice as long.</summary>
+    private static readonly TimeSpan IdleTimeout = TraceRecordHandler.IdleTimeout / 2;
+
+    /// <summary>How long nothing is sent after a failure. The peer may run an old version or be stopping.</summary>
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(30);
+
+    private static readonly TimeSpan OperationTimeout = TimeSpan.FromSeconds(5);
+
+    private readonly Mailbox<TraceRecord> _records = new(Capacity, context.Scheduler);
+    private readonly Signal _added = new(context.Scheduler, context.TimeProvider);
+    private readonly Signal _pause = new(context.Scheduler, context.TimeProvider);
+    private bool _isBackingOff;
+    private bool _isFinishing;
+
+    public PeerId Peer => peer;
+
+    public bool HasRecords => _records.Count > 0;
+
+    /// <summary>Queues a record. Returns false if the queue is full.</summary>
+    public bool TryAdd(in TraceRecord record)
+    {
+        if (Volatile.Read(ref _isBackingOff))
+            return true; // the peer does not accept records, so this is not counted as a drop
+        if (!_records.TryPost(record))
+            return false;
+        _added.Set();
+        return true;
+    }
+
+    /// <summary>Makes the sender flush the queue without delays, and then stop.</summary>
+    public void Finish()
+    {
+        Volatile.Write(ref _isFinishing, true);
+        _added.Set();
+        _pause.Set();
+    }
+
+    /// <summary>Sends records until the idle timeout. It does not throw.</summary>
+    public async Task RunAsync(CancellationToken stop)
+    {
+        try
+        {
+            await SendAsync(stop).ConfigureAwait(false);
+        }
+        catch (MosaikException error)
+        {
+            GroupsLog.TraceContextNotSent(context.Logger, peer, error.Message);
+            await BackOffAsync(stop).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException)
+        {
+            // The node is stopping.
+        }
+    }
+
+    private async Task SendAsync(CancellationToken stop)
+    {
+        var link = await Deadline.RunAsync(context.TimeProvider, OperationTimeout, "Connecting", peer, token => openAsync(peer, token), stop).ConfigureAwait(false);
+        await using var closing = link.ConfigureAwait(false);
+        do
+        {
+            while (HasRecords)
+            {
+                using var deadline = new Deadline(context.TimeProvider, OperationTimeout, "Sending trace context", peer, null, stop);
+                await link.SendRawAsync(DequeueMessage(), deadline).ConfigureAwait(false);
+                if (!Volatile.Read(ref _isFinishing))
+                    await _pause.WaitAsync(BatchDelay, stop).ConfigureAwait(false);
+            }
+        }
+        while (!Volatile.Read(ref _isFinishing) && await _added.WaitAsync(IdleTimeout, stop).ConfigureAwait(false));
+
+        // Closing the link would discard unacknowledged data.
+        using var flushDeadline = new Deadline(context.TimeProvider, OperationTimeout, "Sending the remaining trace context", peer, null, stop);
+        await link.WaitAllAcknowledgedAsync(flushDeadline.Token).ConfigureAwait(false);
+    }
+
+    private byte[] DequeueMessage()
+    {
+        List<TraceRecord> records = [];
+        while (records.Count < TraceRecordCodec.MaxRecords && _records.TryRead(out var record))
+            records.Add(record);
+        return TraceRecordCodec.Encode(CollectionsMarshal.AsSpan(records));
+    }
+
+    private async Task BackOffAsync(CancellationToken stop)
+    {
+        Volatile.Write(ref _isBackingOff, true);
+        try
+        {
+            await _pause.WaitAsync(RetryDelay, stop).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException)
+        {
+            // The node is stopping.
+        }
+
+        while (_records.TryRead(out _))
+        {
+            // Discard the records, which are stale by now.
+        }
+
+        Volatile.Write(ref _isBackingOff, false);
+    }
+}

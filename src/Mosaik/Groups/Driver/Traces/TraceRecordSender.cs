@@ -1,0 +1,98 @@
+using Mosaik.Groups.Protocol.Traces;
+using Mosaik.Networking;
+using Mosaik.Networking.Driver;
+using Mosaik.Networking.Protocol;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver.Traces;
+
+/// <summary>
+/// Sends the trace context of this node's commands to other members. Delivery is best effort: it uses a separate protocol, after the
+/// commands have been sent.
+/// </summary>
+/// <remarks>Thread-safe.</remarks>
+internal sealed class TraceRecordSender(LocalNode local, GroupsContext context) : IAsyncDisposable
+{
+    private static readonly TimeSpan FlushTimeout = TimeSpan.FromMilliseconds(250);
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<PeerId, PeerTraceQueue> _queues = [];
+    private readonly TaskSet _tasks = new(context.Scheduler);
+    private readonly CancellationTokenSource _stop = new(); // not disposed, because the flush deadline may cancel it late
+    private bool _isLeaving;
+
+    /// <summary>Queues a record for the other members of a group.</summary>
+    /// <returns>The number of members for which it was dropped because their queue is full.</returns>
+    public int Send(GroupBonds members, in TraceRecord record)
+    {
+        var dropped = 0;
+        foreach (var member in members)
+        {
+            if (member.IsExtended && !TryEnqueue(member.PeerId, record)) // Rust nodes do not know the protocol
+                dropped++;
+        }
+
+        return dropped;
+    }
+
+    /// <summary>Briefly tries to send the queued records before the node leaves, and ignores new records.</summary>
+    public async ValueTask LeaveAsync(CancellationToken cancellationToken)
+    {
+        lock (_lock)
+        {
+            _isLeaving = true;
+            foreach (var queue in _queues.Values)
+                queue.Finish();
+        }
+
+        // If a member does not receive the records in time, it reports the affected commands as separate traces.
+        using var deadline = new Deadline(context.TimeProvider, FlushTimeout, "Sending trace context", null, null, cancellationToken);
+        using var registration = deadline.Token.UnsafeRegister(static stop => ((CancellationTokenSource)stop!).Cancel(), _stop); // the state is _stop
+        await _tasks.WhenEmptyAsync().ConfigureAwait(false);
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        lock (_lock)
+            _isLeaving = true;
+        _stop.Cancel();
+        await _tasks.WhenEmptyAsync().ConfigureAwait(false);
+    }
+
+    private bool TryEnqueue(PeerId peer, in TraceRecord record)
+    {
+        lock (_lock)
+        {
+            if (_isLeaving)
+                return true;
+            if (!_queues.TryGetValue(peer, out var queue))
+            {
+                queue = new PeerTraceQueue(peer, context, OpenAsync);
+                _queues.Add(peer, queue);
+                _tasks.Start(() => RunAsync(queue));
+            }
+
+            return queue.TryAdd(record);
+        }
+    }
+
+    private ValueTask<Link> OpenAsync(PeerId peer, CancellationToken cancellationToken) =>
+        local.OpenLinkAsync(WireProtocol.Traces, peer, local.Termination, cancellationToken);
+
+    private async Task RunAsync(PeerTraceQueue queue)
+    {
+        bool isFinished;
+        do
+        {
+            await queue.RunAsync(_stop.Token).ConfigureAwait(false);
+            lock (_lock)
+            {
+                isFinished = _stop.IsCancellationRequested || !queue.HasRecords;
+                if (isFinished)
+                    _queues.Remove(queue.Peer);
+            }
+        }
+        while (!isFinished);
+    }
+}

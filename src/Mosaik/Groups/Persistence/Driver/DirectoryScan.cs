@@ -1,0 +1,62 @@
+using Mosaik.Groups.Driver;
+using Mosaik.Groups.Persistence.Protocol;
+using Mosaik.Groups.Protocol;
+using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Persistence.Driver;
+
+/// <summary>
+/// The result of scanning the data directory for groups with the same name as a definition (docs/protocol/definitions.md#on-the-disk).
+/// </summary>
+/// <param name="Groups">The conflicting groups and the definition's own group. It is empty if there is no conflict.</param>
+/// <param name="SeedMembers">
+/// The last known members of the seed, which is a stored Available group that can be converted to Majority. It is empty without a seed.
+/// </param>
+/// <param name="RelatedGroups">The ids of all other stored groups with the same key.</param>
+internal sealed record DirectoryScan(IReadOnlyList<GroupSighting> Groups, IReadOnlyList<PeerId> SeedMembers, IReadOnlyList<GroupId> RelatedGroups)
+{
+    /// <summary>Reads the directory. The call blocks.</summary>
+    /// <param name="data">The data directory.</param>
+    /// <param name="context">The group's context.</param>
+    /// <param name="local">The node's other groups, whose directories are in use.</param>
+    /// <exception cref="IOException">The directory cannot be read.</exception>
+    public static DirectoryScan Run(DataFolder data, GroupContext context, ILocalGroups local)
+    {
+        var (own, metadata) = (context.Definition, context.Metadata);
+        var related = data.Index.Find(file => file.Family == metadata.Family || (metadata.Identity is not null && file.Identity == metadata.Identity));
+        related.RemoveAll(r => local.IsOpen(r.Id));
+        var others = related.Where(r => r.Id != own.Id).Select(static r => r.Id).ToList();
+        var competitors = related.FindAll(r => Competes(context, r.Id, r.File));
+        if (competitors.TrueForAll(r => r.Id == own.Id))
+            return new DirectoryScan([], [], others);
+        var groups = competitors.ConvertAll(r => Inspect(data, r.Id, r.File));
+        var seed = groups.FindIndex(g => g.Id == own.BaseId && g.Has(SightingFacts.Stored));
+        if (own.Safety is not Safety.MajorityProfile || seed < 0 || groups.Exists(g => g.Id != own.BaseId && g.Has(SightingFacts.Stored) && own.IsVariant(g)))
+            return new DirectoryScan(groups, [], others);
+        var (log, restored) = SeedConversion.Read(data.Groups.Open($"{own.BaseId}"), own.BaseId, context.Random);
+        groups[seed] = groups[seed] with { Seed = log.Last };
+        return new DirectoryScan(groups, restored.HardState.KnownPeers, others);
+    }
+
+    private static bool Competes(GroupContext context, GroupId id, GroupFile file)
+    {
+        var metadata = context.Metadata;
+        if (Safety.TryParse(file.Safety) is { } safety && GroupIdentity.WithSafety(context.Definition.BaseId, safety) == id)
+            return true;
+
+        // Earlier releases recorded no definition. A collection's key is derived from its name, but a group's key does not identify the group.
+        return file.Definition is null
+            ? context.Options.Collection is not null
+            : file.Definition == metadata.Definition || (metadata.Identity is not null && file.Identity == metadata.Identity);
+    }
+
+    private static GroupSighting Inspect(DataFolder data, GroupId id, GroupFile file)
+    {
+        var (probe, safety) = (FolderProbe.Of(data.Groups.Open($"{id}"), file), Safety.TryParse(file.Safety));
+        var facts = (probe.HasEntries ? SightingFacts.Bootstrapped | SightingFacts.Stored : SightingFacts.None)
+            | (probe.HasTerm && safety == Safety.Available ? SightingFacts.Bootstrapped : SightingFacts.None)
+            | (file.ConvertedFrom is null ? SightingFacts.None : SightingFacts.Converted);
+        return new GroupSighting(id, safety, facts) { Description = GroupFile.DescriptionOf(file.Label) };
+    }
+}

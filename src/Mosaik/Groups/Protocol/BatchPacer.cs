@@ -1,0 +1,32 @@
+namespace Mosaik.Groups.Protocol;
+
+/// <summary>
+/// Paces a leader's batches, like Nagle's algorithm. The next batch starts when the previous one is committed, or after a millisecond at
+/// the latest.
+/// </summary>
+/// <remarks>
+/// A message costs as much as hundreds of the commands in it. Callers write again when their commit arrives, so without pacing, concurrent
+/// callers would keep getting one message per command. A single caller never waits, and a high-latency link still gets a batch every
+/// millisecond. Only the group's loop uses this class.
+/// </remarks>
+internal sealed class BatchPacer
+{
+    /// <summary>The longest time commands are held back.</summary>
+    public static readonly TimeSpan MaxDelay = TimeSpan.FromMilliseconds(1);
+
+    private LogIndex _last;
+    private TimeSpan _sentAt;
+
+    /// <summary>When the next batch may start even if the previous one is still in flight.</summary>
+    public TimeSpan NextBatchAt => _sentAt + MaxDelay;
+
+    /// <summary>Records that the leader has appended a batch.</summary>
+    /// <param name="end">The last index of the batch.</param>
+    /// <param name="now">The current time.</param>
+    public void OnBatch(LogIndex end, TimeSpan now) => (_last, _sentAt) = (end, now);
+
+    /// <summary>Whether the next batch may start.</summary>
+    /// <param name="committed">The commit index.</param>
+    /// <param name="now">The current time.</param>
+    public bool CanStartBatch(LogIndex committed, TimeSpan now) => committed >= _last || now >= NextBatchAt;
+}

@@ -1,0 +1,111 @@
+using Mosaik.Groups.Protocol.Raft.Voting;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Protocol.Definitions;
+
+/// <summary>
+/// The inputs and rules that decide whether a voter may bootstrap a group with a quorum (docs/protocol/definitions.md#bootstrapping). A
+/// seed is a stored Available log that can become the group's initial state.
+/// </summary>
+internal sealed record BootstrapCheck
+{
+    public required PeerId Self { get; init; }
+
+    public required GroupDefinition Definition { get; init; }
+
+    /// <summary>The group that the node has joined.</summary>
+    public required Resolution Group { get; init; }
+
+    /// <summary>The groups of the same name on peers that may still be alive.</summary>
+    public required IReadOnlyList<GroupSighting> Peers { get; init; }
+
+    /// <summary>The bonded voters.</summary>
+    public required IReadOnlyCollection<PeerId> Bonded { get; init; }
+
+    /// <summary>The peers that this node waits for, because they may have a newer seed.</summary>
+    public IReadOnlyCollection<PeerId> Awaited { get; init; } = [];
+
+    /// <summary>Whether <c>ClusterId</c> is set, so that a group that a peer has announced exists even if that peer has no disk.</summary>
+    public bool IsClusterConfigured { get; init; }
+
+    /// <summary>Whether <c>ClusterId</c> is set and the node has no data of that cluster.</summary>
+    public bool IsOutsideCluster { get; init; }
+
+    /// <summary>The number of voters that bootstrapping needs.</summary>
+    private int Needed => BootstrapQuorum.SizeFor(Group.Safety.VoterCount, (Group.Safety as Safety.MajorityProfile)?.Members ?? 0);
+
+    /// <summary>
+    /// Checks, in this order, whether the group already exists, whether enough voters are present, and whether this node must wait for a
+    /// peer.
+    /// </summary>
+    public BootstrapDecision Evaluate()
+    {
+        if (FindExisting() is { } existing)
+            return new(BootstrapPermit.Refuse, existing);
+        var members = Peers.Where(s => s.Id == Group.Id && s.Has(SightingFacts.Voter)).ToList();
+        var isSeeded = Group.Seed is not null || members.Exists(static s => s.Seed is not null);
+        if (IsOutsideCluster && !isSeeded)
+            return BootstrapDecision.OutsideCluster;
+        var waiting = isSeeded ? BootstrapPermit.Refuse : BootstrapPermit.Wait;
+        if (Bonded.Count + 1 < Needed)
+            return new(waiting, null);
+        var expected = members.Select(static s => s.Peer).OfType<PeerId>().Union(Bonded).Union(Awaited).ToList();
+        var needsAll = isSeeded || expected.Count + 1 > (2 * Needed) - 1;
+        if ((FindBusyPeer() ?? (needsAll ? FindUnbonded(expected, isSeeded) : null)) is { } awaited)
+            return new(waiting, awaited);
+        return isSeeded
+            ? new(BootstrapPermit.Refuse, "the replica with the latest data from the time without Replicas is converting it") { ConvertsSeed = HasLatestSeed(members) }
+            : new(needsAll ? BootstrapPermit.Unanimous : BootstrapPermit.Bounded, null);
+    }
+
+    private static string Names(List<PeerId> peers) =>
+        string.Join(", ", peers.Take(3).Select(static p => p.ToString("N", null))) + (peers.Count > 3 ? " and others" : "");
+
+    private string? FindExisting()
+    {
+        var holder = Peers.Where(s => s.Id == Group.Id && IsHolder(s)).MaxBy(static s => s.Has(SightingFacts.Voter));
+        if (holder?.Has(SightingFacts.Voter) == false)
+            return $"{holder.Peer:N} has its data on disk but is stopped or does not have it open; open it there, or set AllowEmptyStart to start it empty";
+        return holder is not null || (Group.Id != Definition.Id && Group.Seed is null)
+            ? $"it exists on {holder?.Peer?.ToString("N", null) ?? "other nodes"}, and this node waits for a leader that has its data"
+            : null;
+    }
+
+    private bool IsHolder(GroupSighting s) => s.Has(SightingFacts.Stored | SightingFacts.Suspended)
+        || (s.Has(SightingFacts.Voter | SightingFacts.Bootstrapped) && (IsClusterConfigured || s.Has(SightingFacts.Stored)));
+
+    private string? FindBusyPeer() =>
+        Peers.FirstOrDefault(static s => s.Has(SightingFacts.Opening)) is { } opening ? $"{opening.Peer:N} is still reading its data directory"
+        : FindSmallerVariant() is { } smaller ? $"{smaller.Peer:N} is bootstrapping it with {smaller.Safety?.Text}"
+        : null;
+
+    /// <summary>If two voter counts both have enough replicas, those with the smaller count bootstrap, and the others join them.</summary>
+    private GroupSighting? FindSmallerVariant() => Peers
+        .Where(s => s.Has(SightingFacts.Voter) && s.Safety is { VoterCount: > 0 and var size } && size < Group.Safety.VoterCount
+            && Definition.IsVariant(s) && !s.Has(SightingFacts.Bootstrapped))
+        .GroupBy(static s => s.Id)
+        .FirstOrDefault(static g => g.Count() >= g.First().Safety?.VoterCount)?.First();
+
+    private string? FindUnbonded(List<PeerId> expected, bool isSeeded) => expected.Except(Bonded).ToList() is not [_, ..] missing ? null
+        : isSeeded ? $"this node waits for {Names(missing)}, which may have later data from the time without Replicas"
+        : $"{expected.Count + 1} replicas have it open, so bootstrapping needs all of them, and {Names(missing)} cannot be reached; restore "
+            + $"the connection, or set Safety to Majority:{Group.Safety.VoterCount}:{expected.Count + 1} so that more than half are enough";
+
+    private bool HasLatestSeed(List<GroupSighting> members) =>
+        Group.Seed?.Seed is { } own && members.TrueForAll(s => s.Seed is not { } seed || seed < own || (seed == own && s.Peer > Self));
+}
+
+/// <summary>The decision on whether a voter may bootstrap a group.</summary>
+/// <param name="Permit">The permission that is passed to the Raft core.</param>
+/// <param name="Reason">The reason for waiting, as a clause; null if there is none other than missing voters.</param>
+internal sealed record BootstrapDecision(BootstrapPermit Permit, string? Reason)
+{
+    /// <summary>The decision for a node that has a configured cluster id, but no data of that cluster.</summary>
+    public static BootstrapDecision OutsideCluster { get; } = new(
+        BootstrapPermit.Refuse,
+        "Mosaik:ClusterId is set, and this node has no data of that cluster yet, so it waits for the replicas that do; "
+        + "remove the setting only for the first deployment of a service, or to start empty");
+
+    /// <summary>Whether this node converts its seed and becomes the first voter.</summary>
+    public bool ConvertsSeed { get; init; }
+}

@@ -1,0 +1,126 @@
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Primitives;
+using Mosaik.Quic;
+
+namespace Mosaik.Groups.Protocol;
+
+/// <summary>Runs an election and a leadership transfer on a group in memory, with one write after each.</summary>
+/// <remarks>
+/// This makes the JIT compiler compile about two hundred methods in advance. Otherwise it would do so during the first leadership
+/// transfer, while all writes of the group wait.
+/// </remarks>
+internal sealed class RaftWarmup
+{
+    private readonly WarmupNode[] _nodes;
+    private TimeSpan _now;
+
+    private RaftWarmup(bool isMajority, RandomSource random) =>
+        _nodes = [new(1, isMajority, random), new(2, isMajority, random), new(3, isMajority, random)];
+
+    /// <summary>Runs the warm-up in Majority or Available. Returns whether the leader has changed and all members have both writes.</summary>
+    public static bool Run(bool isMajority, RandomSource random) => new RaftWarmup(isMajority, random).Run();
+
+    private bool Run()
+    {
+        (var leader, var caller) = (_nodes[0], _nodes[2]);
+        foreach (var node in _nodes)
+        {
+            node.Core.Start(_now, node.Effects);
+            foreach (var other in _nodes)
+            {
+                if (other != node)
+                    node.Core.BondUp(other.Number, other.Settings.Member, isExtended: true, isVoter: true, _now, node.Effects);
+            }
+        }
+
+        _now = leader.Core.ElectionDeadline;
+        leader.Core.Advance(_now, leader.Effects);
+        Deliver();
+        Call(caller);
+        leader.Core.TransferLeadership(_now, leader.Effects);
+        Deliver();
+        Call(caller);
+        return leader.Core.Role == RaftRole.Follower && Array.TrueForAll(_nodes, static a => a.Applied == 2);
+    }
+
+    private void Call(WarmupNode caller)
+    {
+        caller.Core.Submit(caller, [new byte[1]], SubmitMode.Execute, _now, caller.Effects);
+        Deliver();
+    }
+
+    /// <summary>Delivers messages until none are left.</summary>
+    private void Deliver()
+    {
+        bool isQuiet;
+        do
+        {
+            isQuiet = true;
+            foreach (var node in _nodes)
+            {
+                node.Core.Flush(_now, node.Effects);
+                foreach (var outgoing in node.Effects.Frames)
+                {
+                    isQuiet = false;
+                    Deliver(node, outgoing);
+                }
+
+                node.Effects.Clear();
+            }
+        }
+        while (!isQuiet);
+    }
+
+    private void Deliver(WarmupNode from, in OutgoingFrame outgoing)
+    {
+        foreach (var to in _nodes)
+        {
+            // The copy omits the tag. The receiver keeps slices of it.
+            if (to != from && outgoing.IsFor(to.Number))
+                to.Core.Receive(from.Settings.Self, outgoing.Frame.Payload[1..].ToArray(), _now, to.Effects);
+        }
+    }
+
+    private sealed class WarmupNode : IRaftMachine
+    {
+        public WarmupNode(byte number, bool isMajority, RandomSource random)
+        {
+            Number = number;
+            Span<byte> id = stackalloc byte[PeerId.Length];
+            id.Fill(number);
+            Settings = new RaftSettings
+            {
+                Self = PeerId.FromRawUnchecked(id),
+                Incarnation = Incarnation.Random(random),
+                Voters = isMajority ? 3 : 0,
+            };
+            Core = new RaftCore(Settings, new InMemoryLogStore(), this, random);
+        }
+
+        /// <summary>The node's number, which other nodes also use for their bond with it.</summary>
+        public byte Number { get; }
+
+        public RaftSettings Settings { get; }
+
+        public RaftCore Core { get; }
+
+        public RaftEffects Effects { get; } = new();
+
+        public int Applied { get; private set; }
+
+        public LeadershipPreference Preference => LeadershipPreference.Normal;
+
+        public void ApplyBatch(ReadOnlySpan<ReadOnlyMemory<byte>> commands, in RaftApplyContext context) => Applied += commands.Length;
+
+        public bool TryReset() => false;
+
+        public bool TryQuery(ReadOnlyMemory<byte> query, out ReadOnlyMemory<byte> result, out Exception? error)
+        {
+            (result, error) = (default, null);
+            return true;
+        }
+
+        public bool IsWellFormed(ReadOnlySpan<byte> command) => true;
+    }
+}

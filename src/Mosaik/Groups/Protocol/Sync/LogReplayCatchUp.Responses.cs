@@ -1,0 +1,127 @@
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Sync.Fetching;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Protocol.Sync;
+
+// Handles responses.
+internal sealed partial class LogReplayCatchUp
+{
+    private bool OnFetched(BondView sender, ReplayMessage.FetchResponse response)
+    {
+        if (!Host.IsWellFormed(response.Entries))
+            return false;
+
+        // Two requests can start at the same index because of the overlap. The response belongs to one that covers it.
+        var range = _ranges.FindOpen(
+            sender.Peer, p => FirstRequested(p.Start) == response.Range.Start.Value && response.Range.End.Value < p.End);
+        if (!sender.IsExtended)
+            Host.LegacyBatchLimit.OnResponse(sender.Peer, response.Entries.Count, response.Entries.Size);
+        if (response.Entries.Count == 0)
+        {
+            OnEmptyResponse(sender);
+            return true;
+        }
+
+        // Unsolicited and inconsistent responses are ignored.
+        if (range is null || response.Range.Count != (ulong)response.Entries.Count)
+            return true;
+        if (IsOfLaterTerm(response.Entries))
+        {
+            _ranges.Drop(range);
+            BackOff(sender);
+            return true;
+        }
+
+        var isFromLeader = sender.Peer == Leader.Peer;
+        if (!isFromLeader)
+        {
+            _ranges.SourceOf(sender.Peer).Succeed(
+                (int)(range.End - range.Start), response.Entries.Count, response.Entries.Size, Host.Now - range.RequestedAt, Host.Now);
+        }
+
+        if (response.Entries.LeastTerm == Term.One && !SharesBootstrap(sender, response.Lineage))
+        {
+            _ranges.Drop(range);
+            if (isFromLeader)
+                BackOff(sender);
+            else
+                _distrusted.Add(sender.Peer);
+            return true;
+        }
+
+        if (_probe > 0)
+            return OnProbed(range, response.Entries);
+        if (response.Range.End.Value < range.Start)
+        {
+            OnOnlyOverlap(sender, range, response.Entries);
+            return true;
+        }
+
+        range.Arrive(response.Entries, response.Range.End.Value + 1);
+        return Consume();
+    }
+
+    private void OnEmptyResponse(BondView sender)
+    {
+        if (_ranges.DropOpen(sender.Peer) > 0)
+            BackOff(sender);
+    }
+
+    // The overlapping entry filled the whole response. After it is compared, the range is requested without it.
+    private void OnOnlyOverlap(BondView sender, RequestedRange<EntryBlock> range, EntryBlock entries)
+    {
+        _ranges.Drop(range);
+        if (range.Start != _ranges.Next || sender.Peer != Leader.Peer)
+        {
+            BackOff(sender);
+            return;
+        }
+
+        foreach (var entry in entries)
+        {
+            if (MatchesLocal(range.Start - 1, entry))
+                _comparedAt = range.Start;
+            else
+                _ = Refuse(range.Source);
+        }
+    }
+
+    private void BackOff(BondView sender)
+    {
+        if (sender.Peer == Leader.Peer)
+            _leaderBackoffUntil = Host.Now + AskInterval;
+        else
+            _offers.Remove(sender.Peer);
+    }
+
+    // An entry with a later term than the target comes from a leader that this node does not know yet.
+    private bool IsOfLaterTerm(EntryBlock entries) => entries.GreatestTerm > Buffered.Target.Term;
+
+    // The leader itself may have stepped down and adopted another bootstrap since its last message.
+    private bool SharesBootstrap(BondView sender, UniqueId? lineage)
+    {
+        if (Host.Settings.IsMajority)
+            return true;
+        if (sender.Peer == Leader.Peer)
+            return !sender.IsExtended || lineage == LeaderLineage;
+        return sender.IsExtended && Leader.IsExtended && lineage is not null && lineage == LeaderLineage;
+    }
+
+    private bool OnProbed(RequestedRange<EntryBlock> range, EntryBlock entries)
+    {
+        _ranges.Drop(range);
+        foreach (var entry in entries)
+        {
+            if (MatchesLocal(_probe, entry))
+            {
+                _ranges.Advance(_probe + 1);
+                _probe = 0;
+                return TryFinish();
+            }
+        }
+
+        _probe = _probe / 2 <= 1 ? 0 : _probe / 2;
+        return true;
+    }
+}

@@ -1,0 +1,177 @@
+using System.Runtime.InteropServices;
+
+namespace Mosaik.Groups.Protocol.Traces;
+
+/// <summary>
+/// Matches applied batches with the traces of their callers. Log entries carry no trace context, so the callers' nodes send it in separate
+/// records, which usually arrive shortly after the commands were applied.
+/// </summary>
+/// <remarks>
+/// <para>Batches and records are kept for <see cref="Retention"/>. Each overlap of a batch and a record yields a child span of the call. A
+/// batch that expires or is evicted without a match yields a root span, so no batch is omitted or reported twice.</para> <para>Only the
+/// group's loop uses this class. The owner emits the <see cref="Spans"/> and clears the list.</para>
+/// </remarks>
+internal sealed class TraceCorrelator
+{
+    /// <summary>The maximum number of retained batches.</summary>
+    public const int MaxBatches = 4096;
+
+    /// <summary>The maximum number of records that wait for their commands.</summary>
+    public const int MaxRecords = 1024;
+
+    public static readonly TimeSpan Retention = TimeSpan.FromSeconds(10);
+
+    // Ordered by log position and time. The items before the head have been released.
+    private readonly List<RetainedBatch> _batches = [];
+    private int _head;
+
+    // Ordered by time.
+    private readonly List<(TraceRecord Note, TimeSpan Until)> _records = [];
+
+    /// <summary>The spans that are ready to be emitted.</summary>
+    public List<ApplySpan> Spans { get; } = [];
+
+    /// <summary>The number of records that expired, were evicted or arrived too late to match.</summary>
+    public long Dropped { get; private set; }
+
+    public bool IsEmpty => _head == _batches.Count && _records.Count == 0;
+
+    /// <summary>When the next batch or record expires.</summary>
+    public TimeSpan NextDeadline
+    {
+        get
+        {
+            var batch = _head < _batches.Count ? _batches[_head].Until : TimeSpan.MaxValue;
+            return _records is [var (_, record), ..] && record < batch ? record : batch;
+        }
+    }
+
+    /// <summary>Adds an applied batch, and matches it with the waiting records.</summary>
+    public void OnApplied(in AppliedBatch batch, TimeSpan now)
+    {
+        if (_head < _batches.Count && batch.Range.Start <= _batches[^1].Batch.Range.End)
+            Release(_batches.Count - _head); // the state machine was rebuilt, so positions repeat
+        else if (_batches.Count - _head == MaxBatches)
+            Release(1);
+        var isMatched = false;
+        for (var i = 0; i < _records.Count; i++)
+        {
+            var record = _records[i].Note;
+            var isMatch = TryMatch(record, batch);
+            isMatched |= isMatch;
+            if (record.Range.End > batch.Range.End)
+                continue;
+            _records.RemoveAt(i--);
+            if (!isMatch)
+                Dropped++; // the record belongs to another history
+        }
+
+        _batches.Add(new RetainedBatch(batch, now + Retention) { IsMatched = isMatched });
+    }
+
+    /// <summary>Adds a local or remote record, and matches it with the retained batches.</summary>
+    public void Add(in TraceRecord record, TimeSpan now)
+    {
+        var batches = CollectionsMarshal.AsSpan(_batches);
+        var isFound = false;
+        for (var i = LowerBound(record.Range.Start); i < batches.Length && batches[i].Batch.Range.Start <= record.Range.End; i++)
+        {
+            if (!TryMatch(record, batches[i].Batch))
+                continue;
+            batches[i].IsMatched = true;
+            isFound = true;
+        }
+
+        if (_head < batches.Length && record.Range.End <= batches[^1].Batch.Range.End)
+        {
+            if (!isFound)
+                Dropped++;
+            return;
+        }
+
+        // Some of the commands have not been applied yet.
+        if (_records.Count == MaxRecords)
+        {
+            _records.RemoveAt(0);
+            Dropped++;
+        }
+
+        _records.Add((record, now + Retention));
+    }
+
+    /// <summary>Returns the retained batch that contains an index, or null.</summary>
+    public AppliedBatch? Find(LogIndex index)
+    {
+        var i = LowerBound(index);
+        return i < _batches.Count && _batches[i].Batch.Range.Contains(index) ? _batches[i].Batch : null;
+    }
+
+    /// <summary>Removes the expired batches and records.</summary>
+    public void Advance(TimeSpan now)
+    {
+        var due = _head;
+        while (due < _batches.Count && _batches[due].Until <= now)
+            due++;
+        Release(due - _head);
+        var late = 0;
+        while (late < _records.Count && _records[late].Until <= now)
+            late++;
+        _records.RemoveRange(0, late);
+        Dropped += late;
+    }
+
+    /// <summary>Releases all batches and records when the group stops.</summary>
+    public void Flush()
+    {
+        Release(_batches.Count - _head);
+        _records.Clear();
+    }
+
+    /// <summary>The first retained batch that ends at or after an index.</summary>
+    private int LowerBound(LogIndex index)
+    {
+        var (low, high) = (_head, _batches.Count);
+        while (low < high)
+        {
+            var middle = (low + high) / 2;
+            if (_batches[middle].Batch.Range.End < index)
+                low = middle + 1;
+            else
+                high = middle;
+        }
+
+        return low;
+    }
+
+    private bool TryMatch(in TraceRecord record, in AppliedBatch batch)
+    {
+        var start = Math.Max(record.Range.Start.Value, batch.Range.Start.Value);
+        var end = Math.Min(record.Range.End.Value, batch.Range.End.Value);
+        if (start > end || record.Term != batch.Term)
+            return false;
+        Spans.Add(new ApplySpan(record.Call, batch with { Range = LogRange.Of(start, end) }));
+        return true;
+    }
+
+    /// <summary>Removes the oldest batches, and adds root spans for those without a match.</summary>
+    private void Release(int count)
+    {
+        for (; count > 0; count--)
+        {
+            var oldest = _batches[_head++];
+            if (!oldest.IsMatched)
+                Spans.Add(new ApplySpan(default, oldest.Batch));
+        }
+
+        if (_head < _batches.Count && _head < MaxBatches)
+            return;
+        _batches.RemoveRange(0, _head);
+        _head = 0;
+    }
+
+    [StructLayout(LayoutKind.Auto)]
+    private record struct RetainedBatch(AppliedBatch Batch, TimeSpan Until)
+    {
+        public bool IsMatched { get; set; }
+    }
+}

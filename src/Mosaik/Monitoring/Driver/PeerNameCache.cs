@@ -1,0 +1,74 @@
+using Mosaik.Monitoring.Protocol.Details;
+using Mosaik.Networking;
+using Mosaik.Primitives;
+
+namespace Mosaik.Monitoring.Driver;
+
+/// <summary>
+/// Caches the display names of peers, for this node's log and for watchers, which cannot query a node that has crashed. Thread-safe.
+/// </summary>
+internal sealed class PeerNameCache(LocalNode node)
+{
+    private const int Capacity = 4096;
+
+    /// <summary>After this time, a new connection may belong to a restarted process, so the name is requested again.</summary>
+    private static readonly TimeSpan RefreshAfter = TimeSpan.FromMinutes(10);
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<PeerId, (string Name, TimeSpan At)> _known = [];
+
+    /// <summary>Returns a peer's name, or an empty string if it is unknown.</summary>
+    public string NameOf(PeerId peer)
+    {
+        if (peer == node.Id)
+            return node.Name;
+        lock (_lock)
+            return _known.TryGetValue(peer, out var known) ? known.Name : "";
+    }
+
+    /// <summary>Stores the name from a status report.</summary>
+    public void Update(NodeFigures report)
+    {
+        if (report.Name.Length == 0)
+            return;
+        lock (_lock)
+            Put(report.Peer, report.Name);
+        report.Peer.Call(report.Name);
+    }
+
+    /// <summary>Requests a peer's name in the background, unless it was requested recently.</summary>
+    public void RequestName(PeerId peer)
+    {
+        lock (_lock)
+        {
+            var isKnown = _known.TryGetValue(peer, out var known);
+            if (peer == node.Id || (isKnown && node.Now - known.At < RefreshAfter))
+                return;
+            Put(peer, isKnown ? known.Name : "");
+        }
+
+        node.Own(() => FetchAsync(peer));
+    }
+
+    private async Task FetchAsync(PeerId peer)
+    {
+        try
+        {
+            var client = new StatusClient(node);
+            var link = await client.OpenAsync(peer, node.Termination).ConfigureAwait(false);
+            await using (link.ConfigureAwait(false))
+                Update(await client.RequestAsync(link, new StatusRequest(StatusDepth.Name), node.Termination).ConfigureAwait(false));
+        }
+        catch (Exception e) when (e is MosaikException or OperationCanceledException)
+        {
+            // The peer does not share its status or has left, so the log shows only its id.
+        }
+    }
+
+    private void Put(PeerId peer, string name)
+    {
+        if (_known.Count >= Capacity && !_known.ContainsKey(peer))
+            _known.Remove(_known.MinBy(static known => (known.Value.At, known.Key)).Key);
+        _known[peer] = (name, node.Now);
+    }
+}

@@ -1,0 +1,127 @@
+using Mosaik.Discovery;
+using Mosaik.Monitoring.Protocol.Details;
+using Mosaik.Networking;
+using Mosaik.Primitives;
+using Mosaik.Streams;
+using Mosaik.Waiting;
+
+namespace Mosaik.Monitoring.Driver;
+
+/// <summary>
+/// While a watcher requests it, probes whether this node can reach the peers that it works with. Connections also detect an outage, but
+/// take up to 30 s. Thread-safe.
+/// </summary>
+internal sealed class PeerProber(NetworkDiscovery discovery, NetworkStreams streams, PeerNameCache peerNames)
+{
+    private const int MaxProbedPeers = 32;
+
+    private static readonly TimeSpan SelectionInterval = TimeSpan.FromSeconds(2);
+
+    private static readonly PollTiming Timing = new(
+        Interval: TimeSpan.FromMilliseconds(500), ReconnectInterval: TimeSpan.FromSeconds(30), Timeout: TimeSpan.FromSeconds(2));
+
+    private readonly Lock _lock = new();
+    private readonly LocalNode _node = discovery.Driver.Node;
+    private readonly SortedDictionary<PeerId, (StatusPoller Poller, DateTimeOffset StartedAt)> _probed = [];
+    private TimeSpan? _until; // null while no watcher requests probing
+
+    /// <summary>Keeps probing for at least <paramref name="time"/>, and returns the current results.</summary>
+    public IReadOnlyList<PeerProbeResult> KeepProbing(TimeSpan time)
+    {
+        lock (_lock)
+        {
+            var now = _node.Now;
+            if (_until is null && time > TimeSpan.Zero)
+            {
+                _until = now;
+                SelectPeers();
+                _node.Own(RunAsync);
+            }
+
+            if (_until < now + time)
+                _until = now + time;
+            return [.. _probed.Select(probed => ResultOf(probed.Key, probed.Value.Poller, now))];
+        }
+    }
+
+    private PeerProbeResult ResultOf(PeerId peer, StatusPoller poller, TimeSpan now)
+    {
+        var (reach, (path, rtt)) = (poller.GetReachability(), poller.LastPath);
+        if (reach.OutageAt(now) is { } why)
+            return new PeerProbeResult(peer, PeerProbeState.Unresponsive, now - reach.PendingSince ?? default) { Reason = why, Name = peerNames.NameOf(peer) };
+        return reach.RespondedAt is { } respondedAt
+            ? new PeerProbeResult(peer, path is TransportAddress.Relay ? PeerProbeState.Relayed : PeerProbeState.Direct, now - respondedAt) { Rtt = rtt ?? default }
+            : new PeerProbeResult(peer, PeerProbeState.Pending, now - reach.PendingSince ?? default) { Name = peerNames.NameOf(peer) };
+    }
+
+    private async Task RunAsync()
+    {
+        var pause = new Signal(_node.Links.Scheduler, _node.Links.TimeProvider);
+        try
+        {
+            do
+                await pause.WaitAsync(SelectionInterval, _node.Termination).ConfigureAwait(false);
+            while (RefreshOrStop(isStopping: false));
+        }
+        catch (OperationCanceledException)
+        {
+            RefreshOrStop(isStopping: true);
+        }
+    }
+
+    private bool RefreshOrStop(bool isStopping)
+    {
+        lock (_lock)
+        {
+            if (!isStopping && _node.Now < _until)
+            {
+                SelectPeers();
+                return true;
+            }
+
+            foreach (var (poller, _) in _probed.Values)
+                poller.Dispose();
+            _probed.Clear();
+            _until = isStopping ? TimeSpan.MaxValue : null; // MaxValue prevents a restart
+            return false;
+        }
+    }
+
+    /// <summary>
+    /// Selects group members first, then connected peers, then producers that a consumer is waiting for. An unresponsive peer stays
+    /// selected, although the outage closes its connection.
+    /// </summary>
+    private void SelectPeers()
+    {
+        var (catalog, own, now) = (discovery.Catalog, discovery.Driver.Local.Entry, _node.Now);
+        var members = own.Groups.IsEmpty ? [] : catalog.Peers.Where(peer => peer.Groups.Any(own.Groups.Contains)).Select(static peer => peer.Id).Order().ToList();
+        var awaited = streams.Tallies().Where(static end => end is { IsProducer: false, Connected: 0 })
+            .SelectMany(end => catalog.PeersOf(end.Stream)).Select(static peer => peer.Id).Order();
+        var silent = _probed.Where(probed => probed.Value.Poller.GetReachability().OutageAt(now) is not null).Select(static probed => probed.Key);
+        var chosen = members.Concat(silent).Concat(_node.Partners()).Concat(awaited).Distinct().Where(peer => peer != _node.Id)
+            .Select(catalog.Get).OfType<PeerInfo>().Take(MaxProbedPeers).ToList();
+        foreach (var (peer, (poller, startedAt)) in _probed.ToList())
+        {
+            if (chosen.Exists(one => one.Id == peer && one.StartedAt == startedAt))
+                continue;
+            poller.Dispose();
+            _probed.Remove(peer);
+        }
+
+        foreach (var peer in chosen.Where(peer => !_probed.ContainsKey(peer.Id)))
+        {
+            var poller = new StatusPoller(_node, peer.Id, Timing, static () => new StatusRequest(StatusDepth.Name), OnReport);
+            _probed[peer.Id] = (poller, peer.StartedAt);
+            poller.Start();
+        }
+    }
+
+    /// <summary>
+    /// Returns false for a node without a name. It runs an earlier version with few status connection slots, which are left to watchers.
+    /// </summary>
+    private bool OnReport(NodeFigures report)
+    {
+        peerNames.Update(report);
+        return report.Name.Length > 0;
+    }
+}

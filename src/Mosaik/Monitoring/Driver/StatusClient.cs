@@ -1,0 +1,37 @@
+using Mosaik.Monitoring.Protocol;
+using Mosaik.Monitoring.Protocol.Details;
+using Mosaik.Networking;
+using Mosaik.Networking.Driver;
+using Mosaik.Networking.Protocol;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.Monitoring.Driver;
+
+/// <summary>Requests status reports from other nodes.</summary>
+internal sealed class StatusClient(LocalNode node)
+{
+    /// <summary>The longest that a link may be idle between requests. The remote node closes it after a minute.</summary>
+    public static readonly TimeSpan MaxIdleTime = TimeSpan.FromSeconds(30);
+
+    private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(5);
+
+    /// <summary>Connects; the caller disposes the link.</summary>
+    public ValueTask<Link> OpenAsync(EndpointAddress peer, CancellationToken cancellationToken) => Deadline.RunAsync(
+        node.Links.TimeProvider, RequestTimeout, "Connecting", peer.Id,
+        token => node.OpenLinkAsync(WireProtocol.Figures, peer, node.Termination, token), cancellationToken);
+
+    public async ValueTask<NodeFigures> RequestAsync(Link link, StatusRequest request, CancellationToken cancellationToken)
+    {
+        using var deadline = new Deadline(node.Links.TimeProvider, RequestTimeout, "The status exchange", link.RemoteId, null, cancellationToken);
+        await link.SendRawAsync(request.Encode(node.NetworkId), deadline).ConfigureAwait(false);
+        var response = await link.ReceiveAsync(deadline).ConfigureAwait(false);
+        return StatusCodec.TryDecode(response.Span, link.RemoteId, out var report)
+            ? report
+            : throw link.Receiver.Undecodable(new DecodeError("invalid status report", 0));
+    }
+
+    /// <summary>Waits between two requests, on the node's clock.</summary>
+    public async ValueTask PauseAsync(TimeSpan interval, CancellationToken cancellationToken) =>
+        await new Signal(node.Links.Scheduler, node.Links.TimeProvider).WaitAsync(interval, cancellationToken).ConfigureAwait(false);
+}

@@ -1,0 +1,86 @@
+using Mosaik.Monitoring.Protocol;
+using Mosaik.Monitoring.Protocol.Details;
+using Mosaik.Networking;
+using Mosaik.Networking.Driver;
+using Mosaik.Networking.Protocol;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.Monitoring.Driver;
+
+/// <summary>Serves status reports: one response per request, until the client stops sending requests.</summary>
+internal sealed class StatusHandler(NetworkId network, StatusSource source, LinkContext context) : IProtocolHandler
+{
+    /// <summary>The minimum time between two responses on a connection.</summary>
+    public static readonly TimeSpan MinInterval = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>How long a basic report is reused, so that additional watchers cost little.</summary>
+    private static readonly TimeSpan CacheDuration = TimeSpan.FromMilliseconds(50);
+
+    private static readonly TimeSpan IdleTimeout = TimeSpan.FromMinutes(1);
+
+    private CachedResponse? _last;
+
+    /// <inheritdoc/>
+    public async ValueTask ServeAsync(InboundConnection inbound, CancellationToken termination)
+    {
+        using var first = inbound.StartDeadline(termination);
+        var link = await inbound.AcceptLinkAsync(first, termination).ConfigureAwait(false);
+        await using var closing = link.ConfigureAwait(false);
+
+        // The watcher may miss the gossiped leave notification and report a crash. Callbacks run in reverse order, so this runs before the
+        // link closes.
+        await using var departure = termination.UnsafeRegister(_ => NotifyDeparture(link), null).ConfigureAwait(false);
+        link.Receiver.MaxPayload = 2 * UniqueId.Length; // one id, and a few bytes
+        var request = await link.ReceiveAsync(first).ConfigureAwait(false);
+        var pause = new Signal(context.Scheduler, context.TimeProvider);
+        while (true)
+        {
+            if (request.Length < UniqueId.Length || NetworkId.FromRaw(request.Span[..UniqueId.Length]) != network)
+            {
+                await link.CloseAsync(CloseCode.DifferentNetwork).ConfigureAwait(false);
+                return;
+            }
+
+            using var deadline = new Deadline(context.TimeProvider, IdleTimeout, "The status exchange", link.RemoteId, null, termination);
+            await link.SendRawAsync(ResponseTo(StatusRequest.Read(request.Span[UniqueId.Length..])), deadline).ConfigureAwait(false);
+            await pause.WaitAsync(MinInterval, termination).ConfigureAwait(false);
+            request = await link.ReceiveAsync(deadline).ConfigureAwait(false);
+        }
+    }
+
+    private void NotifyDeparture(Link link)
+    {
+        if (source.IsGracefulShutdown)
+            link.Connection.Abort(CloseCode.GracefulShutdown, "");
+    }
+
+    private byte[] ResponseTo(StatusRequest request) => request.Depth switch
+    {
+        StatusDepth.Name => StatusCodec.Encode(source.ReadName()),
+        StatusDepth.Details => EncodeWithinLimit(source.ReadDetails(request)),
+        _ => CurrentResponse(),
+    };
+
+    /// <summary>
+    /// Encodes a report within the size limit. If necessary, it omits the stream and group details first, and then all details.
+    /// </summary>
+    private static byte[] EncodeWithinLimit(NodeFigures report)
+    {
+        var bytes = StatusCodec.Encode(report);
+        if (bytes.Length > WireProtocol.Figures.MaxInboundPayload && report.Details is { } details)
+            bytes = StatusCodec.Encode(report with { Details = details with { Streams = [], Groups = [], Configuration = details.Configuration is { } all ? all with { Groups = [] } : null } });
+        return bytes.Length > WireProtocol.Figures.MaxInboundPayload ? StatusCodec.Encode(report with { Details = null }) : bytes;
+    }
+
+    private byte[] CurrentResponse()
+    {
+        if (Volatile.Read(ref _last) is { } last && context.TimeProvider.GetElapsedTime(last.At) < CacheDuration)
+            return last.Bytes;
+        var response = new CachedResponse(StatusCodec.Encode(source.Read()), context.TimeProvider.GetTimestamp());
+        Volatile.Write(ref _last, response);
+        return response.Bytes;
+    }
+
+    private sealed record CachedResponse(byte[] Bytes, long At);
+}

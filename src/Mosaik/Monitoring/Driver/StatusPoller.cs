@@ -1,0 +1,169 @@
+using Mosaik.Diagnostics;
+using Mosaik.Monitoring.Protocol.Details;
+using Mosaik.Monitoring.Protocol.Watching;
+using Mosaik.Networking;
+using Mosaik.Networking.Transport;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.Monitoring.Driver;
+
+/// <summary>Polls one peer for status reports, and tracks whether it responds and why not.</summary>
+/// <param name="node">The local node.</param>
+/// <param name="peer">The peer to poll.</param>
+/// <param name="timing">The intervals and the timeout.</param>
+/// <param name="request">Creates the next request.</param>
+/// <param name="onReport">Receives each report, and returns whether to keep the connection open.</param>
+internal sealed class StatusPoller(LocalNode node, PeerId peer, PollTiming timing, Func<StatusRequest> request, Func<NodeFigures, bool> onReport) : IDisposable
+{
+    // QUIC error codes. The last two are TLS alerts.
+    private const ulong ConnectionRefused = 0x02, BadCertificate = 0x12a, NoApplicationProtocol = 0x178;
+
+    private static readonly TimeSpan ShortPause = TimeSpan.FromMilliseconds(500), LongPause = TimeSpan.FromSeconds(5);
+
+    /// <summary>A peer that has been unresponsive for this long is retried less often.</summary>
+    private static readonly TimeSpan BackoffAfter = TimeSpan.FromMinutes(1);
+
+    private readonly Lock _lock = new();
+    private readonly StatusClient _client = new(node);
+    private readonly CancellationTokenSource _stop = CancellationTokenSource.CreateLinkedTokenSource(node.Termination);
+    private readonly Signal _wake = new(node.Links.Scheduler, node.Links.TimeProvider);
+    private PollReachability _reachability = new(timing.Timeout);
+    private TransportAddress? _path;
+    private TimeSpan? _rtt;
+    private bool _isOutageRecorded;
+
+    /// <summary>The path and its round-trip time at the last response.</summary>
+    public (TransportAddress? Path, TimeSpan? Rtt) LastPath
+    {
+        get
+        {
+            lock (_lock)
+                return (_path, _rtt);
+        }
+    }
+
+    public void Start()
+    {
+        var token = _stop.Token;
+        Update(reach => reach.WithRequest(node.Now));
+        node.Own(() => RunAsync(token));
+    }
+
+    /// <summary>Returns the current reachability, and records an event if the peer has just become unresponsive.</summary>
+    public PollReachability GetReachability()
+    {
+        lock (_lock)
+        {
+            if (!_isOutageRecorded && _reachability.RespondedAt is not null && _reachability.OutageAt(node.Now) is { } reason)
+            {
+                _isOutageRecorded = true;
+                node.Note(new NodeEvent(NodeEventKind.Silent, peer) { Number = (long)reason });
+            }
+
+            return _reachability;
+        }
+    }
+
+    /// <summary>Records why the peer does not respond.</summary>
+    public void RecordFailure(OutageReason reason) => Update(reach => reach.WithFailure(reason));
+
+    /// <summary>Retries an unresponsive peer immediately, after other evidence that it is running.</summary>
+    public void RetryNow() => _wake.Set();
+
+    public void Dispose()
+    {
+        _stop.Cancel();
+        _stop.Dispose();
+    }
+
+    private static TransportCloseInfo? RefusalOf(MosaikException error) =>
+        (error.InnerException as TransportException)?.CloseInfo is { Kind: TransportCloseKind.Protocol } info ? info : null;
+
+    private static OutageReason ReasonOf(MosaikException error) => (error, RefusalOf(error)?.Code.Value) switch
+    {
+        (_, BadCertificate) => OutageReason.OtherIdentity,
+        (_, ConnectionRefused) => OutageReason.Refused,
+        (LinkException e, _) when e.RemoteCode == CloseCode.DifferentNetwork => OutageReason.OtherNetwork,
+        (LinkException { Phase: LinkPhase.Open, InnerException: null or TransportException { CloseInfo: null } }, _) => OutageReason.NoAddress,
+        _ => OutageReason.NoAnswer,
+    };
+
+    private async Task RunAsync(CancellationToken token)
+    {
+        try
+        {
+            while (true)
+            {
+                var pause = await PollAsync(token).ConfigureAwait(false);
+                if (GetReachability().PendingSince is null)
+                    await _client.PauseAsync(pause, token).ConfigureAwait(false);
+                else
+                    await _wake.WaitAsync(pause, token).ConfigureAwait(false);
+            }
+        }
+        catch (Exception e) when (e is OperationCanceledException or NetworkClosedException)
+        {
+            // The poller was disposed, or the node is stopping.
+        }
+    }
+
+    /// <summary>Polls over one connection until it closes, and returns the delay before the next connection.</summary>
+    private async Task<TimeSpan> PollAsync(CancellationToken token)
+    {
+        try
+        {
+            Update(reach => reach.WithRequest(node.Now));
+            var link = await _client.OpenAsync(peer, token).ConfigureAwait(false);
+            await using (link.ConfigureAwait(false))
+            {
+                while (true)
+                {
+                    var report = await _client.RequestAsync(link, request(), token).ConfigureAwait(false);
+                    var keepOpen = onReport(report);
+                    OnResponse(hasNoStatus: false, link.Connection.RemoteAddress, link.Rtt);
+                    if (!keepOpen || timing.Interval >= StatusClient.MaxIdleTime)
+                        return keepOpen ? timing.Interval : timing.ReconnectInterval;
+                    await _client.PauseAsync(timing.Interval, token).ConfigureAwait(false);
+                    Update(reach => reach.WithRequest(node.Now));
+                }
+            }
+        }
+        catch (MosaikException error) when (RefusalOf(error)?.Code.Value == NoApplicationProtocol || error is LinkException { Kind: LinkErrorKind.Decode })
+        {
+            OnResponse(hasNoStatus: true, node.PathTo(peer), node.TryGetRtt(peer));
+            return timing.ReconnectInterval;
+        }
+        catch (MosaikException error) when (error is not NetworkClosedException)
+        {
+            if ((error as LinkException)?.RemoteCode == CloseCode.GracefulShutdown)
+                node.Note(new NodeEvent(NodeEventKind.Left, peer));
+            RecordFailure(ReasonOf(error));
+            return node.Now - GetReachability().PendingSince > BackoffAfter ? LongPause : ShortPause;
+        }
+    }
+
+    private void OnResponse(bool hasNoStatus, TransportAddress? path, TimeSpan? rtt)
+    {
+        lock (_lock)
+        {
+            if (_isOutageRecorded)
+                node.Note(new NodeEvent(NodeEventKind.Back, peer));
+            if (path is not null && path != _path)
+                node.NotePath(peer, path);
+            (_reachability, _path, _rtt, _isOutageRecorded) = (_reachability.WithResponse(node.Now, hasNoStatus), path, rtt, false);
+        }
+    }
+
+    private void Update(Func<PollReachability, PollReachability> change)
+    {
+        lock (_lock)
+            _reachability = change(_reachability);
+    }
+}
+
+/// <summary>The timing of a <see cref="StatusPoller"/>.</summary>
+/// <param name="Interval">The delay between a response and the next request.</param>
+/// <param name="ReconnectInterval">The delay for peers that need a new connection for each request.</param>
+/// <param name="Timeout">The response time after which a peer is considered unresponsive.</param>
+internal sealed record PollTiming(TimeSpan Interval, TimeSpan ReconnectInterval, TimeSpan Timeout);

@@ -1,0 +1,182 @@
+using System.Reflection;
+using Mosaik.Collections;
+using Mosaik.Diagnostics;
+using Mosaik.Discovery;
+using Mosaik.Groups;
+using Mosaik.Groups.Driver;
+using Mosaik.Groups.Driver.Reporting;
+using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Jobs;
+using Mosaik.Monitoring.Driver.Operations;
+using Mosaik.Monitoring.Protocol;
+using Mosaik.Monitoring.Protocol.Details;
+using Mosaik.Networking;
+using Mosaik.Primitives;
+using Mosaik.Streams;
+
+namespace Mosaik.Monitoring.Driver;
+
+/// <summary>Builds this node's status report from state and counters that the node maintains anyway.</summary>
+/// <remarks><c>seeds</c> is the value of <see cref="NodeConfiguration.Seeds"/>.</remarks>
+internal sealed class StatusSource(
+    NetworkDiscovery discovery, NetworkStreams streams, NetworkGroups groups, NetworkCollections collections, NetworkJobs jobs, PeerNameCache peerNames, int seeds)
+{
+    private static readonly string Version =
+        typeof(StatusSource).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion.Split('+')[0] ?? "";
+
+    private readonly LocalNode _node = discovery.Driver.Node;
+    private readonly PeerProber _prober = new(discovery, streams, peerNames);
+
+    /// <inheritdoc cref="LocalNode.SaysGoodbye"/>
+    public bool IsGracefulShutdown => _node.SaysGoodbye;
+
+    /// <summary>Returns a minimal report with only the node's name, uptime and version.</summary>
+    public NodeFigures ReadName() => new() { Peer = _node.Id, Name = _node.Name, Uptime = _node.Now, Version = Version };
+
+    /// <summary>Returns the current report, without details.</summary>
+    public NodeFigures Read() => ReadName() with
+    {
+        Streams =
+        [
+            .. streams.Tallies().Select(static t => new StreamFigures
+            {
+                Id = t.Stream,
+                Datum = NameOf(t.Datum),
+                IsProducer = t.IsProducer,
+                Connected = t.Connected,
+                Datums = t.Datums,
+                Bytes = t.Bytes,
+                Missed = t.Missed,
+            }),
+        ],
+        Groups = [.. discovery.Driver.Local.Entry.Groups.Select(Describe).OfType<GroupFigures>()],
+        Bonds = discovery.Driver.Local.Entry.Groups.ToDictionary(static id => id, BondsOf),
+    };
+
+    /// <summary>Returns the current report with the details that a watcher needs.</summary>
+    public NodeFigures ReadDetails(StatusRequest request)
+    {
+        var report = Read();
+        var isReal = ReferenceEquals(_node.Links.TimeProvider, TimeProvider.System); // a simulated node has no process of its own
+        return report with
+        {
+            Details = new NodeDetails
+            {
+                CpuTime = isReal ? Environment.CpuUsage.TotalTime / Environment.ProcessorCount : default,
+                Memory = isReal ? Environment.WorkingSet : 0,
+                Tags = [.. discovery.Driver.Local.Entry.Tags.Select(static tag => (tag, Name: tag.Name ?? "")).Where(static tag => tag.Name.Length > 0)],
+                Streams = [.. report.Streams.Take(StatusCodec.MaxListed).Select(DetailsOf)],
+                Groups = [.. report.Groups.Take(StatusCodec.MaxListed).Select(DetailsOf)],
+                AbsentVoters =
+                [
+                    .. from figure in report.Groups
+                       from voter in groups.Find(figure.Id)?.Status.Current.Core.VoterRecords ?? []
+                       where !voter.IsPresent
+                       select (figure.Id, voter),
+                ],
+                Probes = _prober.KeepProbing(request.ProbeFor),
+                Conflicts = [.. groups.Drivers.Where(static one => one.Status.Current.Core.Conflict is not null).OrderBy(static one => one.GroupId).Select(one => MemberReports.Of(one, collections))],
+                Events = EventsAfter(request.EventsAfter),
+                Configuration = ReadConfiguration() with { Groups = [.. report.Groups.Take(StatusCodec.MaxListed).Select(ConfigurationOf)] },
+                Queues = [.. jobs.Opened.Where(static queue => queue.Options.Secret is null).Select(static queue => (queue.Group.Id, queue.GetStatistics()))],
+            },
+        };
+    }
+
+    /// <summary>The configuration of this node, without that of its groups.</summary>
+    public NodeConfiguration ReadConfiguration() => new()
+    {
+        Zone = groups.Context.Zone ?? "",
+        Seeds = seeds,
+        Faults = _node.Faults.Current,
+        Suspended = [.. groups.Drivers.Select(SuspensionOf).OfType<SuspendedGroup>().OrderBy(static group => group.Id)],
+    };
+
+    /// <summary>Returns this node's events after a sequence number, with the currently known peer names.</summary>
+    public IReadOnlyList<NodeEvent> EventsAfter(ulong serial) =>
+        [.. _node.Chronicle.After(serial).Select(item => item.Peer is { } peer ? item with { PeerName = peerNames.NameOf(peer) } : item)];
+
+    /// <summary>The other nodes whose entries list a group.</summary>
+    public IEnumerable<PeerId> MembersOf(GroupId id) => discovery.Catalog.PeersOf(id).Select(static peer => peer.Id);
+
+    private IReadOnlyList<PeerId> BondsOf(GroupId id) => [.. groups.Find(id)?.Bonds.Select(static bond => bond.PeerId) ?? []];
+
+    private StreamDetails DetailsOf(StreamFigures stream) => new(
+        stream.Id.Name ?? "",
+        stream.IsProducer
+            ? [.. streams.LagsOf(stream.Id).Select(static lag => new ConsumerDetails(lag.Peer, lag.Behind, lag.Missed, lag.MissingFor, lag.MissedAgo))]
+            : []);
+
+    private GroupDetails DetailsOf(GroupFigures report)
+    {
+        if (groups.Find(report.Id) is not { } group)
+            return new GroupDetails("", 0, 0, 0, default, 0, default, 0); // the node has just left the group
+        var (quorum, account) = (group.Status.Current.Core.QuorumStatus, group.Statistics);
+        var (writes, time) = account.Writes;
+        return new GroupDetails(
+            account.Name ?? "", quorum.Needed, quorum.Present, quorum.WithoutState, account.LeaderAge, writes, time, group.LogBytes);
+    }
+
+    private GroupConfiguration ConfigurationOf(GroupFigures report)
+    {
+        if (groups.Find(report.Id) is not { } group)
+            return new GroupConfiguration(0, 0, MayBootstrap: false); // the node has just left the group
+        var (configured, status) = (group.Options.Safety.VoterCount, group.Status.Current.Core);
+        return new GroupConfiguration(configured, status.Voters.Count > 0 ? status.TargetVoters : configured, status.QuorumStatus.AllowBootstrap);
+    }
+
+    private SuspendedGroup? SuspensionOf(GroupDriver group)
+    {
+        if (group.Status.Current.Suspension is not { Kind: var kind, Reason: var reason } || Describe(group.GroupId) is not { } report)
+            return null;
+        var cause = kind switch
+        {
+            SuspensionKind.Rejoining => SuspensionCause.Rejoining,
+            SuspensionKind.HistoryConflict => SuspensionCause.HistoryConflict,
+            _ => SuspensionCause.DefinitionConflict,
+        };
+        return new SuspendedGroup(group.GroupId, cause, reason)
+        {
+            Name = group.Statistics.Name ?? "",
+            Type = report.Machine,
+            Store = report.Store,
+            ConfiguredVoters = group.Options.Safety.VoterCount,
+        };
+    }
+
+    private GroupFigures? Describe(GroupId id)
+    {
+        if (groups.Find(id) is not { } group)
+            return null; // the node is leaving the group
+        var status = group.Status.Current;
+        var collection = collections.Describe(id);
+        return new GroupFigures
+        {
+            Id = id,
+            Machine = collection is { } c ? $"{c.Kind}<{string.Join(", ", c.Types.Select(NameOf))}>" : NameOf(group.MachineType),
+            Role = status.IsVoter ? GroupRole.Voter : GroupRole.Learner,
+            IsOnline = status.IsOnline,
+            Leader = status.Leader,
+            Committed = status.Committed.Index,
+            LogEnd = status.Log.Index,
+            Bonds = group.Bonds.Count,
+            Store = collection?.Store,
+            Items = collection?.Items,
+            MissingVoters = MissingVotersText.Of(status.Core),
+            Persistence = status.Voters.Count > 0 || group.Disk is not null
+                ? new PersistenceStatus([.. status.Voters.Select(static voter => voter.PeerId)], group.Disk)
+                : null,
+        };
+    }
+
+    /// <summary>Formats a type in C# syntax, without its namespace.</summary>
+    private static string NameOf(Type? type)
+    {
+        if (type is null)
+            return "";
+        if (type.GetElementType() is { } element)
+            return $"{NameOf(element)}[{new string(',', type.GetArrayRank() - 1)}]";
+        var name = type.Name.Split('`')[0];
+        return type.IsGenericType ? $"{name}<{string.Join(", ", type.GenericTypeArguments.Select(NameOf))}>" : name;
+    }
+}

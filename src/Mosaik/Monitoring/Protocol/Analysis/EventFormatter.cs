@@ -1,0 +1,71 @@
+using Mosaik.Diagnostics;
+using Mosaik.Monitoring.Protocol.Details;
+using Mosaik.Monitoring.Protocol.Watching;
+using Mosaik.Primitives;
+
+namespace Mosaik.Monitoring.Protocol.Analysis;
+
+/// <summary>Formats events as text, with their causes.</summary>
+/// <param name="overview">Provides the names.</param>
+/// <param name="events">All events, because one event can explain another.</param>
+/// <param name="watcher">The local node.</param>
+internal sealed class EventFormatter(NetworkOverview overview, IReadOnlyList<EventView> events, PeerId watcher)
+{
+    /// <summary>An election within this time of the previous leader's departure or failure is attributed to it.</summary>
+    private static readonly TimeSpan ElectionWindow = TimeSpan.FromSeconds(45);
+
+    /// <summary>Returns the name of an event's group or stream.</summary>
+    public static string SubjectOf(NetworkOverview overview, NodeEvent data) =>
+        overview.Groups.FirstOrDefault(group => (UniqueId)group.Id == data.Subject)?.Name
+        ?? overview.Streams.FirstOrDefault(stream => (UniqueId)stream.Id == data.Subject)?.Name
+        ?? (data.SubjectName.Length > 0 ? data.SubjectName : $"{data.Subject:S}");
+
+    /// <summary>Describes one event, or the same event for several groups or streams. The result has the number and time of the first.</summary>
+    public EventView Format(IReadOnlyList<EventView> similar)
+    {
+        var item = similar[0];
+        var (data, reporters) = (item.Data, Phrases.List(similar.SelectMany(static one => one.Reporters).Select(overview.NameOf)));
+        var (peer, subject) = (data.Peer is { } id ? overview.NameOf(id) : "a node", data.Subject is null ? "" : Phrases.List(similar.Select(one => SubjectOf(overview, one.Data))));
+        var isSeenHere = item.Reporters.Contains(watcher);
+        var (level, text, cause) = data.Kind switch
+        {
+            NodeEventKind.Joined => (Level.Healthy, $"{peer} joined", ""),
+            NodeEventKind.Left => (Level.Healthy, $"{peer} left", "It shut down gracefully."),
+            NodeEventKind.Forgotten => (Level.Healthy, $"{peer} was removed from the catalog", "Its peer entry expired."),
+            NodeEventKind.Silent => (Level.Degraded, $"{peer} stopped answering{(isSeenHere ? "" : $" {reporters}")}", Phrases.Sentence(Phrases.Reason((OutageReason)(byte)data.Number))),
+            NodeEventKind.Back => (Level.Healthy, $"{peer} answers {(isSeenHere ? "" : $"{reporters} ")}again", ""),
+            NodeEventKind.Relayed => (Level.Healthy, $"{peer} is reached through a relay", $"The path from {reporters} goes through {data.Text}, because no direct path has been found."),
+            NodeEventKind.Direct => (Level.Healthy, $"{peer} is reached directly", $"The path from {reporters} now goes to {data.Text} instead of through a relay."),
+            NodeEventKind.NewLeader => (Level.Healthy, $"{peer} became the leader of {subject}", ExplainElection(item)),
+            NodeEventKind.NoQuorum => (Level.Degraded, $"{reporters} lost the quorum of {subject}", $"The group has {data.Text}."),
+            NodeEventKind.TakenBack when overview.Groups.Any(group => (UniqueId)group.Id == data.Subject && group.Store is not null) =>
+                (Level.Healthy, $"a partition of {subject} healed", $"The history of {peer} continues, and the writes of {reporters} are merged into it."),
+            NodeEventKind.TakenBack => (
+                Level.Degraded, $"{Phrases.Count(data.Number, "write")} to {subject} {Phrases.Plural(data.Number, "was", "were")} rolled back",
+                $"After a partition, the log of {reporters} conflicted with that of the leader {peer}."),
+            NodeEventKind.VoterRemoved => (Level.Healthy, $"{peer} is no longer a voter of {subject}", "It handed over its vote, left, or restarted without its state."),
+            NodeEventKind.GroupEnded => (Level.Unhealthy, $"{subject} stopped on {peer}", Phrases.Sentence(Phrases.GroupFailure(data.Number, peer).Reason)),
+            NodeEventKind.TooSlow => (Level.Degraded, $"{peer} missed messages of {subject}", $"It is too far behind {reporters}."),
+            NodeEventKind.Undecodable => (Level.Degraded, $"{reporters} cannot deserialize messages of {subject}", $"The messages from {peer} do not match the consumer's type."),
+            NodeEventKind.ClocksDiffer => (Level.Degraded, $"{peer} and {reporters} reject each other because of clock skew", $"The clock of {peer} is {data.Text} that of {reporters}."),
+            NodeEventKind.OtherNetwork => (Level.Degraded, $"{peer} uses a different network name", $"It is a configured peer of {reporters}."),
+            NodeEventKind.IdentityShared => (Level.Degraded, $"two processes use the identity of {peer}", $"The other process is at {data.Text}."),
+            _ => (Level.Healthy, $"only one process uses the identity of {peer} again", ""),
+        };
+        return item with { Level = level, Text = text, Reason = cause };
+    }
+
+    private string ExplainElection(EventView item)
+    {
+        if (item.Data.Other is not { } before)
+            return "";
+        var departure = events.FirstOrDefault(other =>
+            other.Data.Peer == before && other.Data.Kind is NodeEventKind.Left or NodeEventKind.Silent && (item.At - other.At).Duration() < ElectionWindow);
+        return $"The previous leader, {overview.NameOf(before)}, " + departure?.Data.Kind switch
+        {
+            NodeEventKind.Left => "left.",
+            NodeEventKind.Silent => "stopped answering.",
+            _ => "stepped down or missed its heartbeats.",
+        };
+    }
+}

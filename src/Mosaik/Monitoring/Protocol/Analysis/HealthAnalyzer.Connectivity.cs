@@ -1,0 +1,203 @@
+using Mosaik.Diagnostics;
+using Mosaik.Monitoring.Protocol.Watching;
+using Mosaik.Primitives;
+
+namespace Mosaik.Monitoring.Protocol.Analysis;
+
+// Rules for settings that prevent nodes from connecting: network keys, identities, peer names, clocks and network names.
+internal sealed partial class HealthAnalyzer
+{
+    private const string SeeDiscoveryLog = "The log of each node says why it finds no peer (events 2022, 2040, 2041).";
+
+    /// <summary>A client that retries for this long is probably a node. A CLI command with the wrong key gives up sooner.</summary>
+    private static readonly TimeSpan PersistentClientTime = TimeSpan.FromSeconds(20);
+
+    /// <summary>Replicas that start together may precede their DNS records by a few seconds.</summary>
+    private static readonly TimeSpan DnsGracePeriod = TimeSpan.FromSeconds(8);
+
+    private IEnumerable<PeerId> Running => _overview.Nodes.Where(static node => node.State != NodeState.Unresponsive).Select(static node => node.Id);
+
+    /// <summary>
+    /// Anyone who can reach the port can be refused, so a refused client is a problem only if there is evidence that it should be a member.
+    /// </summary>
+    private void FindKeyMismatches()
+    {
+        var refusals = _overview.Faults.Where(fault => fault.Data.IsKeyFault && !(IsCaller(fault) && IsUp(fault.Data.Peer.GetValueOrDefault()))).ToList();
+        var unknown = refusals.FindAll(fault => IsCaller(fault) && !IsNamed(fault) && refusals.TrueForAll(other => IsCaller(other) || other.Data.Target != fault.Data.Target));
+        var persistent = unknown.FindAll(static fault => fault.Data.LastAt - fault.Data.FirstAt >= PersistentClientTime);
+        var members = refusals.Except(unknown).Concat(ShortOfVoters(CountOf(persistent)).Count > 0 ? persistent : []).ToList();
+        if (members.Count > 0)
+            ReportKeyMismatch(members);
+        if (persistent.Except(members).ToList() is { Count: > 0 } clients)
+        {
+            _problems.Add(new Problem(
+                Level.Healthy,
+                $"{LabelsOf(clients)} {Phrases.Plural(CountOf(clients), "keeps", "keep")} connecting with the wrong network key.",
+                $"{NamesOf(clients.Select(static fault => fault.Node))} refused the connections.",
+                "A client without the network key has no access to the network.",
+                "If it is one of your nodes, correct its Mosaik:Key. Otherwise no action is needed.")
+            { Since = clients.Min(static fault => fault.Since) });
+        }
+
+        static bool IsCaller(FaultView fault) => fault.Data.Kind == ContactFaultKind.CallerRefused;
+    }
+
+    private void ReportKeyMismatch(List<FaultView> refusals)
+    {
+        var (others, count, reporters) = (LabelsOf(refusals), CountOf(refusals), refusals.Select(static fault => fault.Node).Distinct().ToList());
+        var listed = refusals.Select(static fault => fault.Data.Peer).OfType<PeerId>().Where(_nodes.ContainsKey).Distinct().ToList();
+        _explainedNodes.UnionWith(_overview.Nodes.Where(node => refusals.Exists(fault => fault.Data.Peer == node.Id || fault.Data.Target == node.Address)).Select(static node => node.Id));
+        var hasNone = refusals.Exists(static fault => fault.Data.Kind == ContactFaultKind.PeerHasNoKey) && !refusals.Exists(static fault => fault.Data.Kind == ContactFaultKind.DifferentKey);
+        var keyless = refusals.Where(static fault => fault.Data.Kind == ContactFaultKind.KeyRequired).Select(static fault => fault.Node).Distinct().ToList();
+
+        // A node that sees only itself cannot know which side has the wrong key.
+        var isAlone = Running.ToList() is [var only] && reporters.Contains(only);
+        var isMutual = listed.Exists(IsUp);
+        var summary = keyless.Count > 0 ? $"{NamesOf(keyless)} {Phrases.Plural(keyless.Count, "has", "have")} no network key, but {others} {Phrases.Plural(count, "requires", "require")} one."
+            : hasNone ? $"{others} {Phrases.Plural(count, "has", "have")} no network key."
+            : isAlone ? $"{NamesOf(Running)} does not have the same network key as {others}."
+            : isMutual ? $"{NamesOf(reporters.Concat(listed).Where(_nodes.ContainsKey))} do not have the same network key."
+            : $"{others} {Phrases.Plural(count, "has", "have")} a different network key.";
+        var fix = isAlone || isMutual || keyless.Count > 0
+            ? "Set the same Mosaik:Key (NetworkOptions.Key) on all nodes, and restart those that you change."
+            : $"Set Mosaik:Key (NetworkOptions.Key) on {others} to the key of the other nodes, then restart {Phrases.Plural(count, "it", "them")}.";
+        AddCause(
+            new Problem(
+                Level.Degraded,
+                summary,
+                $"Connections between {NamesOf(reporters)} and the {Phrases.Plural(count, "node", "nodes")} at {Phrases.List(refusals.Select(static fault => fault.Data.Target))} fail the key check.",
+                "Nodes with different network keys cannot work together.",
+                fix)
+            { Since = refusals.Min(static fault => fault.Since), Nodes = isAlone ? [.. Running] : [.. _explainedNodes.Order()] },
+            ShortOfVoters(isAlone ? int.MaxValue : count));
+    }
+
+    /// <summary>Nodes of earlier versions report no faults, so their events are used instead.</summary>
+    private void FindSharedIdentities()
+    {
+        var current = _overview.Faults.Where(static fault => fault.Data.IsIdentityFault)
+            .Select(static fault => (fault.Node, At: fault.Data.Target, fault.Since, IsLater: (bool?)(fault.Data.Kind == ContactFaultKind.IdentityTaken)));
+        var earlier =
+            from item in _overview.Events.Where(static item => item.Data.Kind is NodeEventKind.IdentityShared or NodeEventKind.IdentityFree).DistinctBy(static item => item.Data.Peer)
+            let node = item.Data.Peer.GetValueOrDefault()
+            where item.Data.Kind == NodeEventKind.IdentityShared && HasRunSince(node, item) && _nodes[node].Configuration is null
+            select (Node: node, At: item.Data.Text, Since: item.At, IsLater: (bool?)null);
+        foreach (var (node, at, since, isLater) in current.Concat(earlier).DistinctBy(static shared => shared.Node).ToList())
+        {
+            var (name, later) = (_overview.NameOf(node), isLater switch { true => _overview.NameOf(node), false => $"the process at {at}", null => "the process that started later" });
+            _explainedNodes.UnionWith(_overview.Nodes.Where(other => other.Address == at).Select(static other => other.Id));
+            AddCause(
+                new Problem(
+                    Level.Degraded,
+                    $"{name} and the process at {at} have the same identity.",
+                    "Both use the same identity key. Either a data directory was copied (a cloned volume), or both have the same Mosaik:Secret.",
+                    $"The network excludes {later} from all groups.",
+                    $"Stop {later}, then start it with an empty data directory or its own Mosaik:Secret. It fetches the data from the other nodes.")
+                { Since = since, Nodes = [node] },
+                [.. ShortOfVoters(1).Union(isLater == true ? UnexplainedGroups.Where(group => group.Leader is null && IsMember(group, node)) : [])]);
+        }
+    }
+
+    private void FindSeparateClusters()
+    {
+        if (_overview.Clusters is not { Count: > 1 } clusters)
+            return;
+        var nodes = clusters.SelectMany(static cluster => cluster).ToList();
+        var named = clusters.Select(NamesOf).Order(Phrases.NaturalOrder).ToList();
+        var (cause, fix) = ExplainSeparation(nodes);
+        var splitBrain = UnexplainedGroups.Where(group => group is { Size: 0 } && clusters.Count(cluster => cluster.Any(node => IsMember(group, node))) > 1).ToList();
+        AddCause(
+            new Problem(
+                Level.Unhealthy,
+                nodes.Count == clusters.Count
+                    ? $"{NamesOf(nodes)} do not know each other."
+                    : $"The nodes form {clusters.Count} clusters that do not know each other: {Phrases.JoinLists(named)}.",
+                cause,
+                Phrases.Join("The clusters share no data and no messages.", SentenceAbout(splitBrain, "has separate data in each cluster.", "have separate data in each cluster.")),
+                fix)
+            {
+                Since = _overview.Faults.Where(static fault => fault.Data.IsSeedFault).Min(static fault => (DateTimeOffset?)fault.Since),
+                Nodes = clusters[0].Count > clusters[1].Count ? [.. nodes.Except(clusters[0])] : nodes,
+                Subjects = Subjects(splitBrain, Level.Unhealthy),
+            },
+            [.. UnexplainedGroups.Where(group => MissingVoterCount(group) > 0 || (group.Size > 0 && group.Leader is null))]);
+    }
+
+    private (string Cause, string Fix) ExplainSeparation(List<PeerId> nodes)
+    {
+        var faults = _overview.Faults.Where(fault => fault.Data.IsSeedFault && nodes.Contains(fault.Node)).ToList();
+        if (RecentEvents(NodeEventKind.ClocksDiffer, OngoingEventAge).FirstOrDefault(item => nodes.Contains(item.Data.Peer.GetValueOrDefault()) && item.Reporters.Any(nodes.Contains)) is { } skew)
+            return ($"The clock of {_overview.NameOf(skew.Data.Peer.GetValueOrDefault())} is {skew.Data.Text} that of {NamesOf(skew.Reporters)}.", ClockSkewFix);
+        if (faults.Count > 0)
+            return DescribePeerFaults(faults);
+        var unconfigured = nodes.FindAll(node => _nodes[node].Configuration is { Seeds: 0 });
+        const string fix = "Set Mosaik:Peers (NetworkOptions.Peers) on every node to a name that resolves to all nodes, and allow UDP between them.";
+        return unconfigured.Count > 0
+            ? ($"{NamesOf(unconfigured)} {Phrases.Plural(unconfigured.Count, "has", "have")} no configured peers.", fix)
+            : ($"No catalog lists nodes of two clusters, so the configured peers are wrong or unreachable. {SeeDiscoveryLog}", fix);
+    }
+
+    /// <summary>Finds nodes for which no configured peer resolves. If only some names fail, those replicas may simply not be running.</summary>
+    private void FindUnresolvedPeers()
+    {
+        var lost = _overview.Faults
+            .Where(fault => fault.Data.Kind == ContactFaultKind.NameNotResolved && _overview.At - fault.Since >= DnsGracePeriod && _overview.Clusters.Count == 0)
+            .GroupBy(static fault => fault.Node)
+            .Where(faults => _nodes.GetValueOrDefault(faults.Key)?.Configuration is { } configuration && faults.Count() >= Math.Min(configuration.Seeds, ContactFaults.MaxPerKind))
+            .ToList();
+        if (lost.Count == 0)
+            return;
+        var (faults, nodes, isAlone) = (lost.SelectMany(static faults => faults).ToList(), lost.ConvertAll(static faults => faults.Key), Running.Count() == 1);
+        var (cause, fix) = DescribePeerFaults(faults);
+        AddCause(
+            new Problem(
+                Level.Degraded,
+                $"{NamesOf(nodes)} cannot resolve {Phrases.Plural(nodes.Count, "its", "their")} configured peers.",
+                cause,
+                isAlone ? $"{NamesOf(nodes)} has found no other node." : "The nodes are connected now, but a node with this setting may not find the others after a restart.",
+                fix)
+            { Since = faults.Min(static fault => fault.Since), Nodes = nodes },
+            isAlone ? ShortOfVoters(int.MaxValue) : []);
+    }
+
+    /// <summary>A name that does not resolve is the more specific cause, so it is described first.</summary>
+    private (string Cause, string Fix) DescribePeerFaults(List<FaultView> faults)
+    {
+        var unresolved = faults.FindAll(static fault => fault.Data.Kind == ContactFaultKind.NameNotResolved);
+        var shown = unresolved.Count > 0 ? unresolved : faults;
+        var (targets, nodes) = (shown.Select(static fault => fault.Data.Target).Distinct(StringComparer.Ordinal).ToList(), NamesOf(shown.Select(static fault => fault.Node)));
+        var detail = shown[0].Data.Detail is { Length: > 0 } text ? $" ({text})" : "";
+        return unresolved.Count > 0
+            ? ($"The peer {Phrases.Plural(targets.Count, "name", "names")} {Phrases.List(targets)} {Phrases.Plural(targets.Count, "does", "do")} not resolve on {nodes}{detail}.",
+                $"Correct Mosaik:Peers (NetworkOptions.Peers) on {nodes} and restart, or create the DNS record.")
+            : ($"{nodes} got no answer from the configured {Phrases.Plural(targets.Count, "peer", "peers")} {Phrases.List(targets)}{detail}.",
+                $"Check the address and port in Mosaik:Peers (NetworkOptions.Peers) on {nodes}, and allow UDP to that port.");
+    }
+
+    /// <summary>
+    /// Finds nodes that are rejected for clock skew or a different network name. They appear only in the events of other nodes.
+    /// </summary>
+    private void FindRejectedNodes()
+    {
+        foreach (var item in RecentEvents(NodeEventKind.ClocksDiffer, OngoingEventAge).Concat(RecentEvents(NodeEventKind.OtherNetwork, OngoingEventAge)).DistinctBy(static item => item.Data.Peer))
+        {
+            if (item.Data.Peer is not { } peer || IsUp(peer) || !item.Reporters.Any(node => HasRunSince(node, item)))
+                continue;
+            var (name, reporters) = (_overview.NameOf(peer), NamesOf(item.Reporters));
+            var (summary, cause, fix) = item.Data.Kind == NodeEventKind.ClocksDiffer
+                ? ($"{name} cannot join because of clock skew.", $"Its clock is {item.Data.Text} that of {reporters}.", ClockSkewFix)
+                : ($"{name} uses a different network name.", $"It is a configured peer of {reporters}, but belongs to another network.",
+                    "Use the same network name on both nodes (it is case-sensitive), or correct the peer's address.");
+            _problems.Add(new Problem(Level.Degraded, summary, cause, $"{name} takes no part in this network.", fix) { Since = item.At });
+        }
+    }
+
+    private static int CountOf(List<FaultView> faults) => faults.DistinctBy(static fault => fault.Data.Target, StringComparer.Ordinal).Count();
+
+    /// <summary>Whether the peer's name is known. That shows it was once a member, because a refused node cannot report its name.</summary>
+    private bool IsNamed(FaultView fault) => fault.Data.Peer is { } peer && _overview.NameOf(peer) != peer.ToString("S", null);
+
+    /// <summary>Lists the peers of the faults, by name or else by address.</summary>
+    private string LabelsOf(List<FaultView> faults) => Phrases.List(faults.GroupBy(static fault => fault.Data.Target, StringComparer.Ordinal)
+        .Select(similar => similar.FirstOrDefault(IsNamed)?.Data.Peer is { } peer ? _overview.NameOf(peer) : similar.Key));
+}

@@ -1,0 +1,182 @@
+using Mosaik.Monitoring.Protocol.Details;
+using Mosaik.Monitoring.Protocol.Watching;
+using Mosaik.Primitives;
+
+namespace Mosaik.Monitoring.Protocol.Analysis;
+
+// Rules for nodes that define a group differently, and for badly placed voters.
+internal sealed partial class HealthAnalyzer
+{
+    private const string SafetyOptionHint = "If the code sets a Safety option for the group, correct that instead.";
+
+    /// <summary>With fewer zones, one of them holds a quorum however the voters are placed.</summary>
+    private const int ZonesForSpreading = 3;
+
+    private static string DescribeSafety(int voters) => voters == 0 ? "no Replicas setting (Safety.Available)" : $"Replicas={voters}";
+
+    /// <summary>
+    /// Finds names that have different definitions on different nodes. A node of this version suspends its conflicting group and reports that.
+    /// A node of an earlier version, or one that started at the same time as the others, runs a second group with the same name.
+    /// </summary>
+    private void FindDefinitionConflicts()
+    {
+        var conflicts = Definitions().GroupBy(static definition => definition.Family).SelectMany(static family => ConflictsOf([.. family])).ToList();
+        foreach (var similar in conflicts.GroupBy(conflict => (NamesOf(conflict.Outlier.Nodes), conflict.Difference)))
+            ReportConflicts([.. similar.OrderBy(static conflict => conflict.Outlier.Name, Phrases.NaturalOrder)]);
+    }
+
+    private IEnumerable<Definition> Definitions()
+    {
+        var running =
+            from @group in _overview.Groups
+            let members = @group.Members.Where(static member => member.Status is not null).ToList()
+            where members.Count > 0 && (@group.Store is not null || @group.GivenName.Length > 0)
+            select new Definition(@group.GivenName.Length > 0 ? @group.GivenName : @group.Name, @group.Type, @group.Store, @group.Size, members.ConvertAll(static member => member.Node))
+            {
+                Group = @group,
+            };
+        var suspended =
+            from suspension in _overview.Suspensions
+            where suspension.Data.Cause == SuspensionCause.DefinitionConflict
+            group suspension by suspension.Data.Id into similar
+            let first = similar.First()
+            select new Definition(first.Name, first.Data.Type, first.Data.Store, first.Data.ConfiguredVoters, [.. similar.Select(static suspension => suspension.Node)])
+            {
+                Reason = first.Data.Reason,
+            };
+        return running.Concat(suspended);
+    }
+
+    /// <summary>Compares the definitions of one name with the one that is most likely to hold the data.</summary>
+    private static IEnumerable<Conflict> ConflictsOf(List<Definition> family)
+    {
+        var running = family.FindAll(static definition => definition.Group is not null);
+        var established = running.MaxBy(static definition => (definition.Group?.Voters.Count > 0, definition.Group?.Committed > 0, definition.Nodes.Count, definition.Group?.Committed));
+        var isDeliberate = running.SelectMany(static definition => definition.Nodes).CountBy(static node => node).Any(static node => node.Value > 1);
+        foreach (var outlier in family.Where(definition => !ReferenceEquals(definition, established)))
+        {
+            var difference = established is null ? Difference.Unknown
+                : outlier.Type != established.Type ? Difference.Type
+                : outlier.Voters != established.Voters ? Difference.Voters
+                : Difference.Unknown;
+
+            // Hosted groups with another Signature, and collections with another secret, are meant to be separate.
+            var mayBeSeparate = difference == Difference.Unknown && (outlier.Store is null || outlier.Group?.GivenName.Length == 0 || established?.Group?.GivenName.Length == 0);
+            if (outlier.Group is null || !(isDeliberate || mayBeSeparate))
+                yield return new Conflict(outlier, established, difference);
+        }
+    }
+
+    private void ReportConflicts(List<Conflict> conflicts)
+    {
+        var (outlier, established, difference) = conflicts[0];
+        var (nodes, names, peers) = (NamesOf(outlier.Nodes), Phrases.List(conflicts.Select(static conflict => conflict.Outlier.Name)), NamesOf(established?.Nodes ?? []));
+        var (has, them, peersHave) = (Phrases.Plural(outlier.Nodes.Count, "has", "have"), Phrases.Plural(outlier.Nodes.Count, "it", "them"), Phrases.Plural(established?.Nodes.Count ?? 0, "has", "have"));
+        var (summary, cause, fix) = (difference, established) switch
+        {
+            (Difference.Type, { } other) => (
+                $"{nodes} {has} opened {names} with a different type.",
+                $"{outlier.Name} is {outlier.Type} on {nodes}, and {other.Type} on {peers}.",
+                $"Deploy a version that opens {outlier.Name} as {other.Type} to {nodes}. To change the type, open a collection with a new name and migrate the data."),
+            (Difference.Voters, { } other) => (
+                $"{nodes} {has} opened {names} with a different Replicas setting.",
+                $"{nodes} {has} {DescribeSafety(outlier.Voters)}; {peers} {peersHave} {DescribeSafety(other.Voters)}.",
+                $"{(other.Voters == 0 ? "Remove Mosaik:Replicas" : $"Set Mosaik:Replicas={other.Voters}")} on {nodes}, then restart {them}. {SafetyOptionHint}"),
+            _ when outlier.Reason is { } reason => (
+                $"{nodes} {has} opened {names} with a conflicting definition.",
+                $"{_overview.NameOf(outlier.Nodes[0])} reports: {reason}.",
+                $"Correct the setting or the type that the message names, then restart {nodes}."),
+            _ => (
+                $"{nodes} {has} opened {names} with a conflicting definition.",
+                $"The group has another id on {nodes} than on {peers}, so the wire names of its types or its options differ.",
+                $"Deploy the same types and collection options to {nodes} as to {peers}."),
+        };
+        var separate = conflicts.Select(static conflict => conflict.Outlier.Group).OfType<GroupView>().ToList();
+        var writing = conflicts.FindAll(static conflict => conflict.Outlier.Group?.Leader is not null);
+        var failing = conflicts.Except(writing).ToList();
+        var impact = Phrases.Join(
+            writing.Count == 0 ? "" : $"{nodes} {Phrases.Plural(outlier.Nodes.Count, "serves", "serve")} a separate copy of {Phrases.List(writing.Select(static conflict => conflict.Outlier.Name))}: "
+                + "writes there do not reach the other nodes, and are not merged later.",
+            failing.Count == 0 ? "" : $"Calls to {Phrases.List(failing.Select(static conflict => conflict.Outlier.Name))} fail on {nodes}.");
+        var weakened = conflicts.Select(static conflict => conflict.Established?.Group).OfType<GroupView>()
+            .Where(group => !IsExplained(group.Id) && MissingVoterCount(group) is > 0 and var missing && missing <= outlier.Nodes.Count && !HasUnexplainedOutage(group));
+        AddCause(
+            new Problem(writing.Count > 0 || established is null ? Level.Unhealthy : Level.Degraded, summary, cause, impact, fix) { Nodes = outlier.Nodes, Subjects = Subjects(separate, Level.Unhealthy) },
+            [.. weakened]);
+    }
+
+    /// <summary>Finds voters with different Replicas settings. The group keeps its size until they agree.</summary>
+    private void FindVoterCountMismatches()
+    {
+        var mismatches =
+            from @group in _overview.Groups
+            let voters = @group.Members.Where(static member => member is { ConfiguredVoters: > 0, Status.Role: Groups.GroupRole.Voter }).ToList()
+            where @group.Voters.Count > 0 && voters.DistinctBy(static member => member.ConfiguredVoters).Skip(1).Any()
+            let counts = voters.GroupBy(static member => member.ConfiguredVoters.GetValueOrDefault(), static member => member.Node).OrderBy(static count => count.Key).ToList()
+            let outlier = counts.Where(count => count.Key != @group.Size).SelectMany(static count => count).Order().ToList()
+            group (Group: @group, Outliers: outlier) by (Why: string.Join("; ", counts.Select(count => $"Replicas={count.Key} on {NamesOf(count)}")), @group.Size);
+        foreach (var similar in mismatches.ToList())
+        {
+            var (groups, outlier, size) = (similar.Select(static mismatch => mismatch.Group).ToList(), similar.First().Outliers, similar.Key.Size);
+            _problems.Add(new Problem(
+                Level.Degraded,
+                $"{NamesOf(outlier)} {Phrases.Plural(outlier.Count, "has", "have")} a different Replicas setting.",
+                $"The members are configured with {similar.Key.Why}.",
+                SentenceAbout(groups, $"keeps its data and {Phrases.Count(size, "voter")} until the replicas agree.", $"keep their data and {Phrases.Count(size, "voter")} until the replicas agree."),
+                $"If a rolling change of Mosaik:Replicas is in progress, let it finish. Otherwise set Mosaik:Replicas={size} on {NamesOf(outlier)}, then restart {Phrases.Plural(outlier.Count, "it", "them")}.")
+            { Nodes = outlier });
+        }
+    }
+
+    private void FindQuorumsInOneZone()
+    {
+        var zones = Running.Select(node => _nodes[node].Zone).OfType<string>().Distinct(StringComparer.Ordinal).Count();
+        var concentrated =
+            from @group in UnexplainedGroups
+            where @group.Voters.Count > 1
+            from zone in @group.Voters.GroupBy(voter => _nodes.GetValueOrDefault(voter)?.Zone, StringComparer.Ordinal)
+            where zone.Key is not null && zone.Count() >= @group.Quorum
+            select (Zone: zone.Key, Group: @group, Voters: zone.ToList());
+        foreach (var zone in concentrated.GroupBy(static one => one.Zone, static one => (one.Group, one.Voters), StringComparer.Ordinal).ToList())
+        {
+            var (groups, (first, voters)) = (zone.Select(static one => one.Group).ToList(), zone.MinBy(static one => one.Group.Name, Phrases.NaturalOrder));
+            var level = zones >= ZonesForSpreading ? Level.Degraded : Level.Healthy;
+            _problems.Add(new Problem(
+                level,
+                $"Zone {zone.Key} holds a quorum of the voters of {NamesOf(groups)}.",
+                $"{voters.Count} of the {first.Voters.Count} voters of {first.Name} run in {zone.Key}: {NamesOf(voters)}.",
+                $"If zone {zone.Key} fails, {SentenceAbout(groups, "cannot accept writes.", "cannot accept writes.")}",
+                zones >= ZonesForSpreading
+                    ? "Run a member of the group in at least three zones, and check Mosaik:Zone on each. The leader then spreads the voters."
+                    : $"The nodes run in {Phrases.Count(zones, "zone")}. To survive the loss of a zone, run replicas in at least three and set Mosaik:Zone on each.")
+            { Subjects = Subjects(groups, level) });
+        }
+    }
+
+    /// <summary>One definition with which some nodes have opened a named group.</summary>
+    /// <param name="Name">The name, or the id of a collection that keeps its name secret.</param>
+    /// <param name="Type">The type of the state machine, or the kind of collection with its types.</param>
+    /// <param name="Store">The id of a collection's name; null for other groups.</param>
+    /// <param name="Voters">The voter count; 0 for <c>Safety.Available</c>.</param>
+    /// <param name="Nodes">The nodes that use this definition.</param>
+    private sealed record Definition(string Name, string Type, StoreId? Store, int Voters, List<PeerId> Nodes)
+    {
+        /// <summary>The group; null if it is suspended.</summary>
+        public GroupView? Group { get; init; }
+
+        /// <summary>Why it is suspended; null if it is not.</summary>
+        public string? Reason { get; init; }
+
+        /// <summary>The key that competing definitions share. It includes the type of a hosted group, whose name is only a label.</summary>
+        public (StoreId?, string, string) Family => Store is null ? (null, Name, Type) : (Store, "", "");
+    }
+
+    private sealed record Conflict(Definition Outlier, Definition? Established, Difference Difference);
+
+    private enum Difference
+    {
+        Unknown,
+        Type,
+        Voters,
+    }
+}

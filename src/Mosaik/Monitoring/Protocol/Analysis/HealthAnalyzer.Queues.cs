@@ -1,0 +1,59 @@
+using Mosaik.Jobs;
+
+namespace Mosaik.Monitoring.Protocol.Analysis;
+
+// Rules for work queues whose jobs are not being processed.
+internal sealed partial class HealthAnalyzer
+{
+    private const double NearlyFull = 0.9;
+
+    // A restart of the workers and a burst of jobs are not problems.
+    private static readonly TimeSpan WorkerAbsence = TimeSpan.FromSeconds(10), BacklogAge = TimeSpan.FromMinutes(1);
+
+    private static IEnumerable<Problem> ProblemsOf(string name, WorkQueueStatistics queue)
+    {
+        if (queue.Bytes >= NearlyFull * queue.MaxBytes)
+        {
+            yield return new Problem(
+                Level.Degraded, $"The work queue {name} is full or nearly full.", $"It uses {Phrases.Count(queue.Bytes)} of {Phrases.Count(queue.MaxBytes)} bytes.",
+                "Enqueuing waits and then fails when there is no room.", "Add workers, remove dead letters and unused consumer groups, or raise MaxBytes.");
+        }
+
+        foreach (var group in queue.ConsumerGroups)
+        {
+            var subject = group.Name.Length == 0 ? $"The work queue {name}" : $"The consumer group {group.Name} of the work queue {name}";
+            var backlog = $"{Phrases.Count(group.Waiting, "job")} {Phrases.Plural(group.Waiting, "is", "are")} waiting, the oldest for {Phrases.Rounded(group.OldestAge.TotalSeconds)} s.";
+            if (group.Workers == 0)
+            {
+                yield return new Problem(
+                    group.OldestAge >= WorkerAbsence ? Level.Degraded : Level.Healthy, $"{subject} has no worker.",
+                    group.Waiting > 0 ? backlog : "No running node processes its jobs.",
+                    "Its jobs are kept until the queue is full.", "Start its service, or run 'mosaik jobs remove-group' if the service is retired.");
+            }
+            else if (group.OldestAge >= BacklogAge && group.EnqueuedPerSecond > group.CompletedPerSecond)
+            {
+                yield return new Problem(
+                    Level.Degraded, $"{subject} has a growing backlog.",
+                    $"{Phrases.Rounded(60 * group.EnqueuedPerSecond)} jobs arrive per minute, and {Phrases.Rounded(60 * group.CompletedPerSecond)} are completed.", backlog,
+                    "Raise the concurrency or add replicas. Look for stuck jobs with 'mosaik jobs running', and for failing jobs in the log.");
+            }
+
+            if (group.DeadLetters > 0)
+            {
+                yield return new Problem(
+                    Level.Healthy, $"{subject} has dead letters.", $"{Phrases.Count(group.DeadLetters, "job")} failed permanently.",
+                    "Dead letters do not run again, and count against MaxBytes.", "Inspect them with 'mosaik jobs dead', then requeue or remove them.");
+            }
+        }
+    }
+
+    private void FindBacklogs()
+    {
+        foreach (var group in _overview.Groups)
+        {
+            // Without a leader, the missing quorum is the cause.
+            if (group is { Leader: not null, Queue: { } queue })
+                _problems.AddRange(ProblemsOf(group.Name, queue).Select(problem => problem with { Subjects = Subjects([group], problem.Level) }));
+        }
+    }
+}

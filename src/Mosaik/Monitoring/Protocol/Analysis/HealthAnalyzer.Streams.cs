@@ -1,0 +1,74 @@
+using Mosaik.Diagnostics;
+using Mosaik.Monitoring.Protocol.Watching;
+using Mosaik.Primitives;
+
+namespace Mosaik.Monitoring.Protocol.Analysis;
+
+// Rules for consumers that lose messages.
+internal sealed partial class HealthAnalyzer
+{
+    /// <summary>A consumer that reads less than this fraction of a stream's rate is falling behind.</summary>
+    private const double MinReadRatio = 0.8;
+
+    private const double BusyCpuPercent = 90;
+
+    private static readonly TimeSpan RecentWindow = TimeSpan.FromSeconds(3), MaxMissInterval = TimeSpan.FromMinutes(1);
+
+    /// <summary>The age up to which an event indicates an ongoing problem. Nodes repeat such events about once a minute.</summary>
+    private static readonly TimeSpan OngoingEventAge = TimeSpan.FromSeconds(150);
+
+    /// <summary>
+    /// Also checks the read rate, because a consumer that was disconnected for lagging misses nothing until its buffers fill up again.
+    /// </summary>
+    private void FindSlowConsumers()
+    {
+        var slow =
+            from stream in _overview.Streams
+            from consumer in stream.Consumers
+            let ago = _overview.At - consumer.Misses?.Last
+            where ago < RecentWindow || (ago < MaxMissInterval && consumer.ReadRate < MinReadRatio * stream.Rate)
+            where _nodes.ContainsKey(consumer.Node) && !IsUnresponsive(consumer.Node) && !stream.Producers.Any(producer => _broken.Between(producer, consumer.Node))
+            group (Stream: stream, Consumer: consumer) by consumer.Node;
+        foreach (var node in slow)
+        {
+            var (name, (stream, consumer)) = (_overview.NameOf(node.Key), node.First());
+            var cause = consumer.ReadRate is { } readRate && stream.Rate > readRate
+                ? $"{name} reads about {Phrases.Rounded(readRate)} of {Phrases.Rounded(stream.Rate.Value)} messages per second."
+                : $"{name} is further behind than its producer allows.";
+            _problems.Add(new Problem(
+                Level.Degraded,
+                $"{name} is too slow for {Phrases.List(node.Select(static one => one.Stream.Name))} and misses messages.",
+                Phrases.Join(cause, _nodes[node.Key].CpuPercent > BusyCpuPercent ? "Its CPU is saturated." : ""),
+                "Missed messages are not redelivered. Other consumers are not affected.",
+                $"Speed up the consumer on {name}, or filter the stream with Criteria. If no message may be missed, use LagPolicy.SlowProducer.")
+            {
+                Since = node.Min(static one => one.Consumer.Misses?.First),
+                Nodes = [node.Key],
+                Subjects = [.. node.Select(static one => ((UniqueId)one.Stream.Id, Level.Degraded))],
+            });
+        }
+    }
+
+    private void FindUndecodable()
+    {
+        foreach (var item in RecentEvents(NodeEventKind.Undecodable, OngoingEventAge).DistinctBy(static item => item.Data.Subject))
+        {
+            var readers = item.Reporters.Where(node => HasRunSince(node, item)).ToList();
+            if (readers.Count == 0 || item.Data is not { Peer: { } producer, Subject: { } stream } || !HasRunSince(producer, item))
+                continue;
+            _problems.Add(new Problem(
+                Level.Unhealthy,
+                $"{NamesOf(readers)} cannot deserialize messages of {EventFormatter.SubjectOf(_overview, item.Data)}.",
+                $"The messages from {_overview.NameOf(producer)} do not match the consumer's type.",
+                "The consumer drops these messages.",
+                "Use the same version of the type in the producer and the consumers. The consumer's log shows the mismatch (events 3013, 3016).")
+            { Since = item.At, Nodes = readers, Subjects = [(stream, Level.Unhealthy)] });
+        }
+    }
+
+    private IEnumerable<EventView> RecentEvents(NodeEventKind kind, TimeSpan time) =>
+        _overview.Events.Where(item => item.Data.Kind == kind && _overview.At - item.At < time);
+
+    /// <summary>Whether a node has been running without a restart since an event.</summary>
+    private bool HasRunSince(PeerId node, EventView item) => _overview.At - item.At <= _nodes.GetValueOrDefault(node)?.Uptime + RecentWindow;
+}

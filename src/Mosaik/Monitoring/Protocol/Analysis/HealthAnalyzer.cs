@@ -1,0 +1,130 @@
+using Mosaik.Monitoring.Protocol.Watching;
+using Mosaik.Primitives;
+
+namespace Mosaik.Monitoring.Protocol.Analysis;
+
+/// <summary>
+/// Finds the problems of a network, each with its cause, its impact and a fix (docs/observe.md#findings). The rules run from causes to
+/// symptoms, and each skips what an earlier one has explained: a crashed node is one problem, not also three groups that lack a voter.
+/// </summary>
+internal sealed partial class HealthAnalyzer
+{
+    private const string ClockSkewFix = "Synchronize the clocks of all hosts with NTP.";
+
+    private readonly NetworkOverview _overview;
+    private readonly Dictionary<PeerId, NodeView> _nodes;
+    private readonly BrokenPaths _broken;
+    private readonly List<Problem> _problems = [];
+
+    /// <summary>Nodes whose absence an earlier rule has explained.</summary>
+    private readonly HashSet<PeerId> _explainedNodes = [];
+
+    private HealthAnalyzer(NetworkOverview overview) =>
+        (_overview, _nodes, _broken) = (overview, overview.Nodes.ToDictionary(static node => node.Id), new BrokenPaths(overview.Nodes, overview.Paths));
+
+    private IEnumerable<GroupView> UnexplainedGroups => _overview.Groups.Where(group => !IsExplained(group.Id));
+
+    public static HealthAssessment Analyze(NetworkOverview overview)
+    {
+        var analyzer = new HealthAnalyzer(overview);
+        analyzer.FindKeyMismatches();
+        if (!analyzer.FindIsolatedWatcher())
+        {
+            analyzer.FindHistoryConflicts();
+            analyzer.FindSharedIdentities();
+            analyzer.FindSeparateClusters();
+            analyzer.FindUnresolvedPeers();
+            analyzer.FindDefinitionConflicts();
+            analyzer.FindPartition();
+            analyzer.FindRejoiningGroups();
+            analyzer.FindFailedGroups();
+            analyzer.FindUnresponsiveNodes();
+            analyzer.FindVoterCountMismatches();
+            analyzer.FindMissingVoters();
+            analyzer.FindPendingBootstraps();
+            analyzer.FindLeaderless();
+            analyzer.FindStuckMembers();
+            analyzer.FindSlowConsumers();
+            analyzer.FindUndecodable();
+            analyzer.FindRenamedStreams();
+            analyzer.FindRollbacks();
+            analyzer.FindFlappingLeaders();
+            analyzer.FindRejectedNodes();
+            analyzer.FindQuorumsInOneZone();
+            analyzer.FindBacklogs();
+            analyzer.FindUnreachableFromWatcher();
+        }
+
+        return new HealthAssessment([.. analyzer._problems.Where(static problem => problem.Level > Level.Healthy).OrderByDescending(static problem => problem.Level)])
+        {
+            Notices = analyzer._problems.FindAll(static problem => problem.Level == Level.Healthy),
+        };
+    }
+
+    private static bool LacksQuorum(GroupView group) => group.Present < group.Quorum;
+
+    private static bool IsDegraded(GroupView group) => group.Quorum > 0 && !LacksQuorum(group) && group.Present < group.Size;
+
+    private static bool IsMember(GroupView group, PeerId node) => group.Members.Any(member => member.Node == node);
+
+    /// <summary>How many voters a group lacks for its full size, or to be bootstrapped.</summary>
+    private static int MissingVoterCount(GroupView group) => group.AwaitsBootstrap is var (present, needed) ? needed - present
+        : LacksQuorum(group) ? group.Voters.Count - group.Present
+        : IsDegraded(group) ? group.Size - group.Present : 0;
+
+    private static string NamesOf(IEnumerable<GroupView> groups) => Phrases.List(groups.Select(static group => group.Name));
+
+    private static (UniqueId, Level)[] Subjects(IEnumerable<GroupView> groups, Level level) => [.. groups.Select(group => ((UniqueId)group.Id, level))];
+
+    /// <summary>Returns a sentence with the group names as its subject, or an empty string if there are no groups.</summary>
+    private static string SentenceAbout(List<GroupView> groups, string singular, string plural) =>
+        groups.Count == 0 ? "" : $"{NamesOf(groups)} {Phrases.Plural(groups.Count, singular, plural)}";
+
+    /// <summary>Describes the degraded groups that are closest to losing their quorum.</summary>
+    private static string RiskOf(List<GroupView> degraded)
+    {
+        if (degraded.MinBy(static group => group.Present - group.Quorum) is not { } worst)
+            return "";
+        var similar = degraded.FindAll(group => (group.Present, group.Quorum, group.Size) == (worst.Present, worst.Quorum, worst.Size));
+        var voters = $"{worst.Present} of {worst.Size} voters";
+        return worst.Present == worst.Quorum
+            ? SentenceAbout(similar, $"still accepts writes with {voters}, but cannot lose another one.", $"still accept writes with {voters}, but cannot lose another one.")
+            : SentenceAbout(similar, $"still accepts writes with {voters}; the quorum is {worst.Quorum}.", $"still accept writes with {voters}; the quorum is {worst.Quorum}.");
+    }
+
+    private string NamesOf(IEnumerable<PeerId> nodes) => Phrases.List(nodes.Select(_overview.NameOf));
+
+    /// <summary>The groups whose lack of voters could be caused by the absence of this many nodes.</summary>
+    private List<GroupView> ShortOfVoters(int nodes) =>
+        [.. UnexplainedGroups.Where(group => MissingVoterCount(group) is > 0 and var missing && missing <= nodes && !HasUnexplainedOutage(group))];
+
+    private bool HasUnexplainedOutage(GroupView group) => group.Voters.Any(voter => IsUnresponsive(voter) && !_explainedNodes.Contains(voter));
+
+    /// <summary>Adds a problem together with its effect on the groups that lack voters because of it.</summary>
+    private void AddCause(Problem cause, List<GroupView> affected)
+    {
+        var (waiting, degraded) = (affected.FindAll(static group => group.AwaitsBootstrap is not null), affected.FindAll(IsDegraded));
+        var stopped = affected.Except(waiting).Except(degraded).ToList();
+        _problems.Add(cause with
+        {
+            Level = stopped.Count + waiting.Count > 0 ? Level.Unhealthy : cause.Level,
+            Impact = Phrases.Join(
+                cause.Impact,
+                SentenceAbout(stopped, "has no quorum and cannot accept writes.", "have no quorum and cannot accept writes."),
+                SentenceAbout(waiting, "cannot be bootstrapped.", "cannot be bootstrapped."),
+                RiskOf(degraded)),
+            Subjects = [.. cause.Subjects, .. Subjects(stopped.Concat(waiting), Level.Unhealthy), .. Subjects(degraded, Level.Degraded)],
+        });
+    }
+
+    private bool IsExplained(UniqueId subject) => _problems.Exists(problem => problem.Subjects.Any(one => one.Id == subject));
+
+    private bool IsUnresponsive(PeerId node) => _nodes.GetValueOrDefault(node)?.State == NodeState.Unresponsive;
+
+    private bool IsUp(PeerId node) => _nodes.GetValueOrDefault(node)?.State == NodeState.Up;
+
+    /// <summary>Returns a tag that all <paramref name="inside"/> nodes have and no <paramref name="outside"/> node has, or null.</summary>
+    private string? DistinguishingTag(List<PeerId> inside, IEnumerable<PeerId> outside) => _nodes[inside[0]].Tags
+        .Where(tag => inside.All(node => _nodes[node].Tags.Contains(tag)) && !outside.Any(node => _nodes[node].Tags.Contains(tag)))
+        .Select(static tag => tag.Name).FirstOrDefault();
+}

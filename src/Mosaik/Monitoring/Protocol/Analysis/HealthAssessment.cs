@@ -1,0 +1,60 @@
+using Mosaik.Primitives;
+
+namespace Mosaik.Monitoring.Protocol.Analysis;
+
+/// <summary>The severity of a problem or an event.</summary>
+internal enum Level
+{
+    /// <summary>No problem. A finding of this level is a notice.</summary>
+    Healthy,
+
+    /// <summary>The network works, with less redundancy or capacity.</summary>
+    Degraded,
+
+    /// <summary>A part of the network does not work.</summary>
+    Unhealthy,
+}
+
+/// <summary>One root cause and its consequences.</summary>
+/// <param name="Level">The severity.</param>
+/// <param name="Summary">One sentence that states the problem.</param>
+/// <param name="Cause">The evidence and the cause.</param>
+/// <param name="Impact">The consequences.</param>
+/// <param name="Fix">The recommended action.</param>
+internal sealed record Problem(Level Level, string Summary, string Cause, string Impact, string Fix)
+{
+    /// <summary>When the problem started, or null if unknown.</summary>
+    public DateTimeOffset? Since { get; init; }
+
+    /// <summary>The affected nodes.</summary>
+    public IReadOnlyList<PeerId> Nodes { get; init; } = [];
+
+    /// <summary>The affected groups and streams, each with its own severity.</summary>
+    public IReadOnlyList<(UniqueId Id, Level Level)> Subjects { get; init; } = [];
+}
+
+/// <summary>The health of a network.</summary>
+/// <param name="Problems">The problems, most severe first.</param>
+internal sealed record HealthAssessment(IReadOnlyList<Problem> Problems)
+{
+    /// <summary>Conditions that an operator should know about, but that do not lower the level.</summary>
+    public IReadOnlyList<Problem> Notices { get; init; } = [];
+
+    public Level Level => Problems is [var worst, ..] ? worst.Level : Level.Healthy;
+
+    /// <summary>The first line of the dashboard, the CLI output and the health check.</summary>
+    public string Headline => Problems is [var worst, ..] ? worst.Summary : "The network is healthy.";
+
+    public Level LevelOf(PeerId node) => Problems.Where(problem => problem.Nodes.Contains(node)).Select(static problem => problem.Level).FirstOrDefault();
+
+    public Level LevelOf(UniqueId subject) =>
+        Problems.SelectMany(static problem => problem.Subjects).Where(one => one.Id == subject).Select(static one => one.Level).DefaultIfEmpty().Max();
+
+    /// <summary>
+    /// Returns a copy in which ongoing problems keep their previous start times, because times that are computed from reported ages jitter.
+    /// </summary>
+    public HealthAssessment WithStartTimesFrom(HealthAssessment? before) => new(KeepSince(Problems, before?.Problems ?? [])) { Notices = KeepSince(Notices, before?.Notices ?? []) };
+
+    private static Problem[] KeepSince(IReadOnlyList<Problem> now, IReadOnlyList<Problem> before) =>
+        [.. now.Select(problem => problem with { Since = before.FirstOrDefault(old => old.Summary == problem.Summary)?.Since ?? problem.Since })];
+}

@@ -1,0 +1,54 @@
+using System.Runtime.InteropServices;
+using Mosaik.Postcard;
+using Mosaik.Primitives;
+
+namespace Mosaik.Monitoring.Protocol.Details;
+
+/// <summary>
+/// A request for a status report (docs/protocol/figures.md#the-request). Earlier versions read only the network id and return the basic
+/// report.
+/// </summary>
+/// <param name="Depth">The level of detail.</param>
+/// <param name="ProbeFor">How long the node should keep probing its peers.</param>
+/// <param name="EventsAfter">The sequence number of the last event that the client has.</param>
+[StructLayout(LayoutKind.Auto)]
+internal readonly record struct StatusRequest(StatusDepth Depth, TimeSpan ProbeFor = default, ulong EventsAfter = 0)
+{
+    private const byte Mark = 0xd0;
+    private const uint MaxProbeSeconds = 120;
+
+    /// <summary>Decodes the bytes after the network id. Anything unrecognized requests the basic report.</summary>
+    public static StatusRequest Read(ReadOnlySpan<byte> rest)
+    {
+        var reader = new PostcardReader(rest);
+        return reader.TryReadByte(out var mark) && mark == Mark && reader.TryReadByte(out var depth)
+            && reader.TryReadUInt32(out var seconds) && reader.TryReadUInt64(out var after)
+            ? new StatusRequest(
+                (StatusDepth)Math.Min(depth, (byte)StatusDepth.Details), TimeSpan.FromSeconds(Math.Min(seconds, MaxProbeSeconds)), after)
+            : default;
+    }
+
+    public byte[] Encode(NetworkId network)
+    {
+        if (Depth == StatusDepth.Basic)
+            return network.ToByteArray();
+        var writer = new PostcardWriter([]);
+        writer.WriteRaw(network.AsSpan());
+        writer.WriteByte(Mark);
+        writer.WriteByte((byte)Depth);
+        writer.WriteUInt32((uint)Math.Min(ProbeFor.TotalSeconds, MaxProbeSeconds));
+        writer.WriteUInt64(EventsAfter);
+        return writer.Finish();
+    }
+}
+
+internal enum StatusDepth : byte
+{
+    Basic,
+
+    /// <summary>Only the node's name, uptime and version.</summary>
+    Name,
+
+    /// <summary>The basic report plus details and events.</summary>
+    Details,
+}

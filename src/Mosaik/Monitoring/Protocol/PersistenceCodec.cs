@@ -1,0 +1,59 @@
+using Mosaik.Groups;
+using Mosaik.Monitoring.Protocol.Details;
+using Mosaik.Postcard;
+using Mosaik.Primitives;
+
+namespace Mosaik.Monitoring.Protocol;
+
+/// <summary>
+/// Encodes the voters and disks section of a status report (docs/protocol/figures.md#voters-and-disks). Groups without such data are
+/// omitted.
+/// </summary>
+internal static class PersistenceCodec
+{
+    private const byte Mark = 0xb1;
+    private const int MaxClause = 160, MaxVoters = 32, MinItemBytes = 4;
+
+    public static void Write(ref PostcardWriter writer, NodeFigures report)
+    {
+        var items = report.Groups.Take(StatusCodec.MaxListed)
+            .Select((group, at) => (At: at, Clause: group.MissingVoters ?? "", Persistence: group.Persistence))
+            .Where(static item => item.Clause.Length > 0 || item.Persistence is not null).ToList();
+        if (items.Count == 0)
+            return;
+        writer.WriteByte(Mark);
+        writer.WriteCount(items.Count);
+        foreach (var (at, clause, persistence) in items)
+        {
+            writer.WriteCount(at);
+            writer.WriteString(clause.AsSpan(0, Math.Min(clause.Length, MaxClause)));
+            var voters = persistence?.Voters is { Count: <= MaxVoters } few ? few : [];
+            writer.WriteCount(voters.Count);
+            foreach (var voter in voters)
+                writer.WriteRaw(voter.AsSpan());
+            writer.WriteBool(persistence?.Disk is not null);
+            if (persistence?.Disk is not { } disk)
+                continue;
+            writer.WriteUInt64((ulong)disk.Bytes);
+            writer.WriteUInt64((ulong)disk.Flushes);
+            writer.WriteUInt64((ulong)disk.FlushTime.TotalMicroseconds);
+        }
+    }
+
+    /// <summary>Reads the section, if it is present, and adds its fields to the groups.</summary>
+    public static void ReadInto(ref PostcardReader reader, GroupFigures[] groups)
+    {
+        var count = reader.TryReadMark(Mark) ? reader.ReadCount(groups.Length, MinItemBytes) : 0;
+        for (var i = 0; i < count && reader.TryReadVariant((uint)groups.Length, out var at); i++)
+        {
+            var clause = StatusCodec.ReadName(ref reader, MaxClause);
+            var voters = reader.ReadList(MaxVoters, PostcardFields.ReadPeerUnchecked, PeerId.Length);
+            DiskTotals? disk = reader.ReadBool() ? new(reader.ReadNumber(), reader.ReadNumber(), reader.ReadTime()) : null;
+            groups[at] = groups[at] with
+            {
+                MissingVoters = clause.Length > 0 ? clause : null,
+                Persistence = voters.Length > 0 || disk is not null ? new PersistenceStatus(voters, disk) : null,
+            };
+        }
+    }
+}

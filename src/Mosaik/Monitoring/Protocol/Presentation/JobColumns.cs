@@ -1,0 +1,22 @@
+using System.Globalization;
+using Mosaik.Jobs;
+
+namespace Mosaik.Monitoring.Protocol.Presentation;
+
+/// <summary>The table of consumer groups in <c>mosaik jobs list</c> and on the jobs page.</summary>
+internal static class JobColumns
+{
+    public static IReadOnlyList<string> Titles { get; } = ["Group", "Workers", "Waiting", "Delayed", "Running", "Dead", "In/s", "Done/s", "Failed/s", "Oldest"];
+
+    public static string[] CellsOf(ConsumerGroupStatistics group)
+    {
+        double[] numbers =
+            [group.Workers, group.Waiting, group.Delayed, group.Running, group.DeadLetters, group.EnqueuedPerSecond, group.CompletedPerSecond, group.FailedPerSecond];
+        return
+        [
+            group.Name.Length > 0 ? group.Name : "-",
+            .. numbers.Select(static number => number.ToString(number < 100 ? "0.##" : "0", CultureInfo.InvariantCulture)),
+            group.Waiting > 0 ? TimeSpan.FromSeconds((long)group.OldestAge.TotalSeconds).ToString("c", CultureInfo.InvariantCulture) : "-",
+        ];
+    }
+}

@@ -1,0 +1,187 @@
+using System.Globalization;
+using System.Text;
+using System.Text.Json;
+using Mosaik.Monitoring.Protocol.Analysis;
+using Mosaik.Monitoring.Protocol.Watching;
+using Mosaik.Primitives;
+
+namespace Mosaik.Monitoring.Protocol.Presentation;
+
+/// <summary>Formats a network overview as one line of JSON, with full ids. Unknown values are omitted.</summary>
+internal static class OverviewJson
+{
+    public static string Of(NetworkOverview overview, bool isHealthOnly = false, Guid? cluster = null)
+    {
+        using var buffer = new MemoryStream();
+        using (var writer = new Utf8JsonWriter(buffer))
+        {
+            writer.WriteStartObject();
+            writer.WriteString("network", overview.Network.ToString(null, null));
+            if (cluster is { } id)
+                writer.WriteString("clusterId", id);
+            writer.WriteString("level", NameOf(overview.Health.Level));
+            writer.WriteString("health", HealthOf(overview.Health.Level));
+            writer.WriteString("sentence", overview.Health.Headline);
+            WriteAll(writer, "problems", overview.Health.Problems, Write);
+            WriteAll(writer, "notices", overview.Health.Notices, Write);
+            if (!isHealthOnly)
+            {
+                WriteAll(writer, "nodes", overview.Nodes, (writer, node) => Write(writer, node, overview));
+                WriteAll(writer, "streams", overview.Streams, (writer, stream) => Write(writer, stream, overview));
+                WriteAll(writer, "groups", overview.Groups.Where(static g => g.Items is null), (writer, group) => Write(writer, group, overview));
+                WriteAll(writer, "collections", overview.Groups.Where(static g => g.Items is not null), (writer, group) => Write(writer, group, overview));
+            }
+
+            writer.WriteEndObject();
+        }
+
+        return Encoding.UTF8.GetString(buffer.GetBuffer(), 0, (int)buffer.Length);
+    }
+
+    /// <summary>Returns a group's JSON <c>name</c>: its type, prefixed with its name if the user has supplied that.</summary>
+    public static string NameOf(GroupView group, NetworkOverview overview) =>
+        group.Store is { } store && overview.GivenNames.TryGetValue(store, out var name) ? $"{name}: {group.Type}" : group.Type;
+
+    public static string HealthOf(Level level) =>
+        level switch { Level.Healthy => "healthy", Level.Degraded => "degraded", _ => "unhealthy" };
+
+    /// <summary>Returns the value of the legacy field <c>level</c>, which <see cref="HealthOf"/> supersedes.</summary>
+    public static string NameOf(Level level) => level switch { Level.Healthy => "well", Level.Degraded => "impaired", _ => "broken" };
+
+    public static string NameOf(NodeState state) => state switch
+    {
+        NodeState.Up => "up",
+        NodeState.UpWithoutStatus => "mute",
+        NodeState.UnreachableFromWatcher => "unseen",
+        NodeState.Unresponsive => "silent",
+        _ => "unknown",
+    };
+
+    /// <summary>Whether datagrams go directly or through a relay.</summary>
+    public static string? NameOf(TransportAddress? path) => path switch
+    {
+        null => null,
+        TransportAddress.Relay => "relayed",
+        _ => "direct",
+    };
+
+    public static string? TextOf(DateTimeOffset? time) => time?.ToUniversalTime().ToString("yyyy-MM-ddTHH:mm:ss.fffZ", CultureInfo.InvariantCulture);
+
+    private static void WriteAll<T>(Utf8JsonWriter writer, string name, IEnumerable<T> items, Action<Utf8JsonWriter, T> write)
+    {
+        writer.WriteStartArray(name);
+        foreach (var item in items)
+        {
+            writer.WriteStartObject();
+            write(writer, item);
+            writer.WriteEndObject();
+        }
+
+        writer.WriteEndArray();
+    }
+
+    private static void Write(Utf8JsonWriter writer, Problem problem)
+    {
+        writer.WriteString("level", NameOf(problem.Level));
+        writer.WriteString("health", HealthOf(problem.Level));
+        writer.WriteString("what", problem.Summary);
+        Write(writer, "since", TextOf(problem.Since));
+        writer.WriteString("why", problem.Cause);
+        writer.WriteString("means", problem.Impact);
+        writer.WriteString("fix", problem.Fix);
+        writer.WriteString("cure", problem.Fix); // the former name of "fix"
+    }
+
+    private static void Write(Utf8JsonWriter writer, NodeView node, NetworkOverview overview)
+    {
+        writer.WriteString("id", node.Id.ToString(null, null));
+        writer.WriteString("label", node.Name);
+        writer.WriteString("state", NameOf(node.State));
+        Write(writer, "silentSince", TextOf(node.Outage?.Since));
+        Write(writer, "why", node.Outage is { } outage ? Phrases.Reason(outage.Why) : null);
+        Write(writer, "address", node.Address);
+        Write(writer, "zone", node.Zone);
+        Write(writer, "path", NameOf(node.Path));
+        Write(writer, "rttMs", node.Rtt?.TotalMilliseconds);
+        if (node.Uptime is { } uptime)
+            writer.WriteNumber("uptimeSeconds", (long)uptime.TotalSeconds);
+        Write(writer, "version", node.Version);
+        Write(writer, "processorPercent", node.CpuPercent);
+        Write(writer, "memoryBytes", node.Memory);
+        Write(writer, "tags", node.Tags.OrderBy(static tag => tag.Id).Select(tag => overview.GivenNames.GetValueOrDefault(tag.Id) ?? tag.Id.ToString("S", null)));
+        Write(writer, "tagLabels", node.Tags.OrderBy(static tag => tag.Id).Select(static tag => tag.Name));
+    }
+
+    private static void Write(Utf8JsonWriter writer, StreamView stream, NetworkOverview overview)
+    {
+        writer.WriteString("id", stream.Id.ToString(null, null));
+        writer.WriteString("label", stream.Name);
+        writer.WriteString("name", overview.GivenNames.GetValueOrDefault(stream.Id) ?? stream.Type);
+        writer.WriteNumber("producers", stream.Producers.Count);
+        writer.WriteNumber("consumers", stream.Subscriptions);
+        Write(writer, "sentPerSecond", stream.Sent);
+        Write(writer, "takenPerSecond", stream.ReadRate);
+        Write(writer, "bytesPerSecond", stream.Bytes);
+        writer.WriteNumber("missed", stream.Missed);
+        WriteAll(writer, "readers", stream.Consumers, static (writer, consumer) =>
+        {
+            writer.WriteString("node", consumer.Node.ToString(null, null));
+            Write(writer, "takenPerSecond", consumer.ReadRate);
+            writer.WriteNumber("behind", consumer.Behind);
+            writer.WriteNumber("missed", consumer.Missed);
+        });
+    }
+
+    private static void Write(Utf8JsonWriter writer, GroupView group, NetworkOverview overview)
+    {
+        writer.WriteString("id", group.Id.ToString(null, null));
+        writer.WriteString("label", group.Name);
+        writer.WriteString("name", NameOf(group, overview));
+        if (group.Items is { } items)
+            writer.WriteNumber("items", items);
+        Write(writer, "leader", group.Leader?.ToString(null, null));
+        if (group.Committed is { } committed)
+            writer.WriteNumber("committed", committed);
+        Write(writer, "cannotWrite", group.MissingVoters);
+        if (group.Quorum > 0)
+        {
+            writer.WriteNumber("voters", group.Size);
+            writer.WriteNumber("votersPresent", group.Present);
+            writer.WriteNumber("votersNeeded", group.Quorum);
+        }
+
+        Write(writer, "commandsPerSecond", group.Rate);
+        Write(writer, "writeMs", group.WriteTime?.TotalMilliseconds);
+        WriteAll(writer, "members", group.Members, Write);
+    }
+
+    private static void Write(Utf8JsonWriter writer, MemberView member)
+    {
+        writer.WriteString("node", member.Node.ToString(null, null));
+        writer.WriteString("role", member.Role);
+        if (member.Status is { } report)
+            writer.WriteNumber("committed", report.Committed.Value);
+        if (member.Lag is { } lag)
+            writer.WriteNumber("lag", lag);
+    }
+
+    private static void Write(Utf8JsonWriter writer, string name, IEnumerable<string> texts)
+    {
+        writer.WriteStartArray(name);
+        foreach (var text in texts)
+            writer.WriteStringValue(text);
+        writer.WriteEndArray();
+    }
+
+    private static void Write(Utf8JsonWriter writer, string name, string? value)
+    {
+        if (value is not null)
+            writer.WriteString(name, value);
+    }
+
+    private static void Write(Utf8JsonWriter writer, string name, double? value)
+    {
+        if (value is { } number)
+            writer.WriteNumber(name, Math.Round(number, 3));
+    }
+}

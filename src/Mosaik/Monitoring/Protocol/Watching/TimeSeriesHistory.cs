@@ -1,0 +1,46 @@
+namespace Mosaik.Monitoring.Protocol.Watching;
+
+/// <summary>The last ten minutes of the dashboard's time series, with one point every 5 s.</summary>
+internal sealed class TimeSeriesHistory
+{
+    public const int Points = 120;
+
+    public static readonly TimeSpan Step = TimeSpan.FromSeconds(5);
+
+    private Dictionary<string, Queue<double?>> _series = new(StringComparer.Ordinal);
+    private TimeSpan? _lastAt;
+
+    /// <summary>Appends a point to each series if one is due. Drops the series of nodes, groups and streams that no longer exist.</summary>
+    public void Add(NetworkOverview overview, TimeSpan now)
+    {
+        if (now - _lastAt < Step || (_lastAt is null && !overview.IsSettled))
+            return;
+        _lastAt = _lastAt is { } last && now - last < 2 * Step ? last + Step : now;
+        var updated = new Dictionary<string, Queue<double?>>(StringComparer.Ordinal);
+        foreach (var (key, value) in ValuesOf(overview))
+        {
+            var series = updated[key] = _series.GetValueOrDefault(key) ?? [];
+            series.Enqueue(value);
+            if (series.Count > Points)
+                series.Dequeue();
+        }
+
+        _series = updated;
+    }
+
+    /// <summary>Returns the series that have at least one value, oldest value first.</summary>
+    public IReadOnlyList<(string Key, double?[] Values)> Read() =>
+        [.. _series.Where(static series => series.Value.Any(static value => value is not null)).Select(static series => (series.Key, series.Value.ToArray()))];
+
+    /// <summary>The dashboard's script continues these series, so it must use the same keys and values.</summary>
+    private static (string Key, double? Value)[] ValuesOf(NetworkOverview overview) =>
+    [
+        ("up", overview.Nodes.Count(static node => node.State is NodeState.Up or NodeState.UpWithoutStatus)),
+        ("writes", overview.Groups.Sum(static group => group.Rate)),
+        ("items", overview.Streams.Sum(static stream => stream.Rate)),
+        ("slow", overview.Groups.Max(static group => group.WriteTime?.TotalMilliseconds)),
+        .. overview.Nodes.Select(static node => ($"n{node.Id:S}", node.CpuPercent)),
+        .. overview.Groups.Select(static group => ($"g{group.Id:S}", group.Rate)),
+        .. overview.Streams.Select(static stream => ($"s{stream.Id:S}", stream.Rate)),
+    ];
+}

@@ -1,0 +1,227 @@
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
+using Mosaik.Collections;
+using Mosaik.Diagnostics;
+using Mosaik.Discovery;
+using Mosaik.Discovery.Driver;
+using Mosaik.Discovery.Gossip;
+using Mosaik.Discovery.Gossip.Driver;
+using Mosaik.Groups;
+using Mosaik.Groups.Driver;
+using Mosaik.Jobs;
+using Mosaik.Mainline;
+using Mosaik.Mdns.Driver;
+using Mosaik.Monitoring;
+using Mosaik.Monitoring.Driver;
+using Mosaik.Monitoring.Driver.Operations;
+using Mosaik.Networking;
+using Mosaik.Networking.Driver;
+using Mosaik.Networking.Protocol;
+using Mosaik.Networking.Transport;
+using Mosaik.Primitives;
+using Mosaik.Protocols;
+using Mosaik.Protocols.Driver;
+using Mosaik.Streams.Driver;
+
+namespace Mosaik;
+
+/// <content>Creates the node's transport and subsystems.</content>
+public sealed partial class Network
+{
+    private IEnumerable<(EndpointAddress Known, IReadOnlyList<DnsEndPoint> Hosts)> SeedsWithId =>
+        _options.Peers.Where(static p => !PeerSetting.HasPrefix(p)).Select(EndpointAddress.Split).Where(p => p.Known.Id != Local.Id);
+
+    private IEnumerable<DnsEndPoint> DnsSeeds => _options.Peers.Select(PeerSetting.HostOf).OfType<DnsEndPoint>().Distinct();
+
+    private bool HasSockets => _options is { TransportFactory: null, SocketFactory: null, RelayOnly: false };
+
+    private static ITransport Bind(NetworkOptions options, SecretKey secretKey, ILoggerFactory? loggers)
+    {
+        var transport = new TransportOptions
+        {
+            SecretKey = secretKey,
+            BindAddresses = options.BindAddresses,
+            TimeProvider = options.TimeProvider,
+            Scheduler = options.Scheduler,
+            Random = options.Random,
+            LoggerFactory = loggers,
+            SocketFactory = options.SocketFactory,
+            Relay = options.Relay,
+            RelayToken = options.RelayToken,
+            RelayOnly = options.RelayOnly,
+            PortMapping = options.PortMapping,
+            PortGuessing = options.PortGuessing,
+            RelayNetwork = options.RelayNetwork,
+            AllowKeyLogFromEnvironment = options.AllowKeyLogFromEnvironment,
+            BusyPolling = options.BusyPolling,
+            MaxDatagramSize = options.MaxDatagramSize,
+            CongestionControl = options.CongestionControl,
+        };
+        try
+        {
+            return options.TransportFactory?.Invoke(transport) ?? QuicTransport.Bind(transport);
+        }
+        catch (SocketException e) when (options.BindAddresses.Count > 0)
+        {
+            throw new NetworkBindException(options.BindAddresses[0], e);
+        }
+    }
+
+    /// <summary>Creates a node's subsystems in startup order.</summary>
+    private static IEnumerable<ISubsystem> Compose(Network network) => Compose(network, static n => n.CreateGossip());
+
+    /// <summary>Creates the subsystems with a custom gossip. If the factory returns null, catalog syncs keep peers alive instead.</summary>
+    internal static IEnumerable<ISubsystem> Compose(Network network, Func<Network, IGossip?> createGossip) =>
+    [
+        network.AddDiscovery(network._options.Discovery.IsObserver ? null : createGossip(network)), .. network.AddSearches(), network.AddStreams(),
+        network.AddGroups(), network.AddProtocols(),
+    ];
+
+    private ILogger LoggerOf(string module) =>
+        (ILogger?)_loggers?.CreateLogger("Mosaik." + module) ?? NullLogger.Instance;
+
+    internal GossipDriver CreateGossip()
+    {
+        var logger = LoggerOf("Discovery.Gossip");
+        var meter = MosaikDiagnostics.MeterOf(_options.MeterFactory);
+        var driver = new GossipDriver(GossipContext.Of(Local, _options.Discovery.Gossip, _options.Random, meter, logger));
+        Local.Router.Register(WireProtocol.Announce, driver);
+        return driver;
+    }
+
+    private DiscoveryDriver AddDiscovery(IGossip? gossip)
+    {
+        var logger = LoggerOf("Discovery");
+        var meter = MosaikDiagnostics.MeterOf(_options.MeterFactory);
+        var options = _options.Discovery with
+        {
+            BootstrapPeers = [.. _options.Discovery.BootstrapPeers, .. SeedsWithId.Select(static p => p.Known)],
+        };
+        var driver = new DiscoveryDriver(Local, options, _options.Random, meter, logger, gossip);
+        _discovery = new NetworkDiscovery(driver);
+        ExpectUnconfiguredPeers(driver.Contacts);
+        driver.Seeds.IsSearching = _options.Mdns || _options.DhtNodes.Count > 0;
+        driver.Seeds.IsPortClosed = _options.PortProbe ?? (HasSockets ? static (at, end) => ClosedPortProbe.IsClosedAsync(at, static () => true, end) : null);
+        foreach (var name in DnsSeeds)
+            driver.Seeds.Expect(name);
+        return driver;
+    }
+
+    /// <summary>Registers the ways in which peers that are not configured may appear after startup.</summary>
+    private void ExpectUnconfiguredPeers(FirstContacts contacts)
+    {
+        contacts.LooksForPeers = _options.Mdns || _options.DhtNodes.Count > 0 || DnsSeeds.Any();
+
+        // The first mDNS query is sent after 0.7 s, and may be lost.
+        if (_options.Mdns || _options.DhtNodes.Count > 0)
+            contacts.ExpectSearch(_options.DhtNodes.Count > 0 ? FirstContacts.Patience : TimeSpan.FromSeconds(2.5));
+        var hasStableId = _options.SecretKey is not null || _data is not null;
+        var hasStableAddress = _options.BindAddresses.Any(static at => at.Port != 0) || _options.Relay.Urls.Count > 0
+            || _options.TransportFactory is not null;
+        if ((hasStableId && hasStableAddress) || DnsSeeds.Any())
+            contacts.ExpectCallers();
+    }
+
+    /// <summary>Creates the configured seed searches: DNS, mDNS and the DHT.</summary>
+    private IEnumerable<ISubsystem> AddSearches()
+    {
+        (PeerId, DnsEndPoint)[] hosts = [.. SeedsWithId.SelectMany(static p => p.Hosts.Select(host => (p.Known.Id, host))).Distinct()];
+        if (hosts.Length > 0)
+            yield return new HostNameSearch(Local, Discovery, hosts, _options.HostLookup, LoggerOf("Discovery"));
+        if (DnsSeeds.Any())
+            yield return new SharedNameSearch(Discovery.Driver, [.. DnsSeeds], _options.HostLookup);
+
+        var interfaces = _options.MdnsInterfaces.Count == 0 ? null : _options.MdnsInterfaces;
+        if (_options.Mdns)
+        {
+            CheckInterfaces(_options.MdnsInterfaces);
+            var multicast = new UdpMulticast(interfaces);
+            yield return new LocalNetworkSearch(Local, Discovery.Driver, _options.Random, LoggerOf("Discovery"), multicast);
+        }
+
+        if (_options.DhtNodes.Count == 0)
+            yield break;
+        var dht = new DhtOptions
+        {
+            BootstrapNodes = _options.DhtNodes,
+            SocketFactory = _options.SocketFactory,
+            TimeProvider = _options.TimeProvider,
+            Scheduler = _options.Scheduler,
+            Random = _options.Random,
+        };
+        yield return _options.DhtScheme == DhtScheme.SlotChain
+            ? new SlotSearch(Local, Discovery.Driver, dht, LoggerOf("Discovery"))
+            : new SharedRecordSearch(Local, Discovery.Driver, dht, LoggerOf("Discovery"));
+    }
+
+    /// <summary>Only logs unknown interface names, because an interface may appear later.</summary>
+    private void CheckInterfaces(IReadOnlyList<string> wanted)
+    {
+        if (wanted.Count == 0 || LocalInterfaces.Names() is not { Count: > 0 } names)
+            return;
+        if (wanted.Except(names, StringComparer.Ordinal).ToArray() is { Length: > 0 } missing)
+            DiscoveryLog.NoSuchInterface(LoggerOf("Discovery"), string.Join(", ", missing), string.Join(", ", names));
+    }
+
+    private StreamsSubsystem AddStreams()
+    {
+        var context = new StreamContext(Discovery, LoggerOf("Streams"))
+        {
+            Options = _options.Streams,
+            DefaultFormat = _options.Format,
+            Metrics = new StreamMetrics(MosaikDiagnostics.MeterOf(_options.MeterFactory), NetworkId),
+            Failure = () => Local.Failure,
+            Stopping = _termination.Token,
+        };
+        var subsystem = new StreamsSubsystem(Local, context);
+        _streams = subsystem.Streams;
+        return subsystem;
+    }
+
+    private ProtocolsSubsystem AddProtocols()
+    {
+        var subsystem = new ProtocolsSubsystem(Local, Discovery, LoggerOf("Protocols"));
+        _protocols = new NetworkProtocols(subsystem);
+        return subsystem;
+    }
+
+    private GroupsSubsystem AddGroups()
+    {
+        var context = new GroupsContext(Discovery, LoggerOf("Groups"))
+        {
+            Options = _options.Groups,
+            DefaultFormat = _options.Format,
+            Data = _data,
+            Zone = _options.Zone,
+            ClusterId = _options.ClusterId is { } cluster ? Guid.Parse(cluster) : null,
+            SharedName = _options.SharesStatus ? Local.Name : null,
+            VoteHandoverTime = _options.ShutdownTimeout * VoteHandoverShare,
+            DefaultSafety = _options.Replicas is { } replicas ? Safety.Majority(replicas) : Safety.Available,
+            Meter = MosaikDiagnostics.MeterOf(_options.MeterFactory),
+        };
+        var subsystem = new GroupsSubsystem(Local, context);
+        _groups = subsystem.Groups;
+        _collections = new NetworkCollections(_groups, Streams, LoggerOf("Collections"));
+        _groups.BeforeLeaving = _collections.ReleaseRowsAsync;
+        _jobs = new NetworkJobs(_groups, LoggerOf("Jobs"));
+        AddMonitor();
+        return subsystem;
+    }
+
+    private void AddMonitor()
+    {
+        var peerNames = new PeerNameCache(Local);
+        var seeds = DnsSeeds.Count() + SeedsWithId.Sum(static peer => Math.Max(1, peer.Hosts.Count)) + _options.Discovery.BootstrapPeers.Length
+            + (_options.Mdns ? 1 : 0) + (_options.DhtNodes.Count > 0 ? 1 : 0);
+        var source = new StatusSource(Discovery, Streams, Groups, Collections, Jobs, peerNames, seeds);
+        _monitor = new NetworkMonitor(Local, source, settings => new Watcher(Discovery, source, settings, HasSockets ? ClosedPortProbe.IsClosedAsync : null));
+        if (_options.Name is not null)
+            Local.PartnerMet = peerNames.RequestName;
+        if (!_options.SharesStatus)
+            return;
+        Local.Router.Register(WireProtocol.Figures, new StatusHandler(NetworkId, source, Local.Links));
+        Local.Router.Register(WireProtocol.Cluster, new ClusterHandler(Groups, Collections));
+    }
+}
