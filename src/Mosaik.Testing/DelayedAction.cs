@@ -1,8 +1,8 @@
 namespace Mosaik.Testing;
 
-/// <summary>Something that happens later: one object, where a closure and a delegate would be made each time.</summary>
+/// <summary>A scheduled action. A subclass costs one allocation, whereas a lambda would allocate a closure and a delegate.</summary>
 internal abstract class DelayedAction
 {
-    /// <summary>It is time.</summary>
+    /// <summary>Called when the action is due.</summary>
     public abstract void Run();
 }

@@ -1,8 +1,8 @@
 namespace Mosaik.Testing;
 
 /// <summary>
-/// Actions that happen later, in order of time and, at one instant, of arrival; one timer for all of them. They run on
-/// the clock's callback: under a simulation that is the world's thread.
+/// Runs scheduled actions with a single timer, ordered by due time and then by insertion. The actions run in the timer's callback, which in
+/// a simulation is on the simulation thread.
 /// </summary>
 internal sealed class DelayedActions : IDisposable
 {
@@ -23,10 +23,10 @@ internal sealed class DelayedActions : IDisposable
             static self => ((DelayedActions)self!).Run(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
-    /// <summary>Time since the beginning.</summary>
+    /// <summary>The time elapsed since this instance was created.</summary>
     public TimeSpan Now => _timeProvider.GetElapsedTime(_start);
 
-    /// <summary>Does something at a time; at once if that has passed, but never inside this call.</summary>
+    /// <summary>Schedules an action. An overdue action runs as soon as possible, but never inside this call.</summary>
     public void At(TimeSpan time, Action action) => At(time, new Call(action));
 
     /// <inheritdoc cref="At(TimeSpan, Action)"/>
@@ -40,7 +40,6 @@ internal sealed class DelayedActions : IDisposable
         }
     }
 
-    /// <summary>Does something after a delay.</summary>
     public void After(TimeSpan delay, Action action) => At(Now + delay, action);
 
     public void Dispose()
@@ -57,7 +56,7 @@ internal sealed class DelayedActions : IDisposable
         lock (_lock)
         {
             if (_running)
-                return; // a timer of a real clock may fire while its predecessor still works
+                return; // a real timer can fire while its previous callback is still running
             _running = true;
         }
 
@@ -66,7 +65,7 @@ internal sealed class DelayedActions : IDisposable
             DelayedAction action;
             lock (_lock)
             {
-                if (!_queue.TryPeek(out action!, out var key) || key.Due > Now.Ticks) // set when there is one
+                if (!_queue.TryPeek(out action!, out var key) || key.Due > Now.Ticks) // action is not null if TryPeek succeeds
                 {
                     _running = false;
                     _armedFor = long.MaxValue;
@@ -88,7 +87,7 @@ internal sealed class DelayedActions : IDisposable
         _armedFor = key.Due;
         var wait = TimeSpan.FromTicks(Math.Max(0, key.Due - Now.Ticks));
 
-        // Real timers count whole milliseconds and would otherwise fire a little early, again and again.
+        // Real timers truncate to milliseconds, so without rounding up they would repeatedly fire too early.
         if (ReferenceEquals(_timeProvider, TimeProvider.System))
             wait = TimeSpan.FromMilliseconds(Math.Ceiling(wait.TotalMilliseconds));
         _timer.Change(wait, Timeout.InfiniteTimeSpan);

@@ -1,6 +1,6 @@
 namespace Mosaik.Testing;
 
-/// <summary>A clock that is another one, but for what is overridden.</summary>
+/// <summary>A base class for clocks that delegate to another clock and override some of its members.</summary>
 internal abstract class ForwardingClock(TimeProvider inner) : TimeProvider
 {
     public override long TimestampFrequency => inner.TimestampFrequency;

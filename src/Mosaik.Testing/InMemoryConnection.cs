@@ -7,12 +7,12 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Testing;
 
-/// <summary>One end of a connection in memory.</summary>
+/// <summary>One side of an in-memory connection.</summary>
 internal sealed class InMemoryConnection : ITransportConnection
 {
     private const int StreamsPerDirection = 100;
 
-    /// <summary>How long an end remembers that it has closed: about three probe timeouts (RFC 9000 §10.2).</summary>
+    /// <summary>The duration of the closing state: about three probe timeouts (RFC 9000 §10.2).</summary>
     private static readonly TimeSpan ClosingTime = TimeSpan.FromSeconds(1);
 
     private readonly InMemoryTransportNetwork _network;
@@ -76,14 +76,14 @@ internal sealed class InMemoryConnection : ITransportConnection
 
     internal InMemoryTransport Remote { get; }
 
-    /// <summary>Its place in the network's list, which is long where many nodes are.</summary>
+    /// <summary>The node in the network's connection list. It allows O(1) removal, which matters in large simulations.</summary>
     internal LinkedListNode<InMemoryConnection>? Registration { get; set; }
 
-    /// <summary>Its place in the list of its transport.</summary>
+    /// <summary>The node in the transport's connection list.</summary>
     internal LinkedListNode<InMemoryConnection>? OwnRegistration { get; set; }
 
-    /// <summary>The end at the other node.</summary>
-    internal InMemoryConnection Other { get; set; } = null!; // set by the network right after both ends are made
+    /// <summary>The peer's side of this connection.</summary>
+    internal InMemoryConnection Other { get; set; } = null!; // set by the network right after it creates both sides
 
     public async ValueTask<ITransportStream> OpenStreamAsync(
         TransportStreamDirection direction, CancellationToken cancellationToken = default)
@@ -112,7 +112,7 @@ internal sealed class InMemoryConnection : ITransportConnection
             lock (_network.Lock)
             {
                 if (_openers.RemoveAll(o => ReferenceEquals(o.Turn, turn)) == 0)
-                    GivePlaceBack(direction); // the turn had come: pass it on
+                    GivePlaceBack(direction); // a slot was already granted: pass it to the next waiter
             }
 
             throw;
@@ -154,7 +154,7 @@ internal sealed class InMemoryConnection : ITransportConnection
             {
                 _acceptors.Remove(acceptor);
                 if (acceptor.Result.TryGetResult(out var stream))
-                    Offer((InMemoryStream)stream!, first: true); // it came at the same moment: for the next one
+                    Offer((InMemoryStream)stream!, first: true); // arrived during cancellation: keep it for the next caller
             }
 
             throw;
@@ -188,7 +188,7 @@ internal sealed class InMemoryConnection : ITransportConnection
             if (CloseInfo is not null)
                 return;
 
-            // Sent once: repeated only as answer to what the peer still sends, so a cut loses it.
+            // The close is repeated only in response to further data from the peer, so a partition loses it.
             var far = Other;
             if (_network.TryPass(Transport.EndPoint.Address, Remote.EndPoint.Address, out var latency))
             {
@@ -220,7 +220,7 @@ internal sealed class InMemoryConnection : ITransportConnection
         HKDF.Expand(HashAlgorithmName.SHA256, _secret, output, info);
     }
 
-    /// <summary>Ends this end without telling the other: a crash.</summary>
+    /// <summary>Simulates a crash: closes this side without notifying the peer.</summary>
     internal void EndSilently()
     {
         lock (_network.Lock)
@@ -231,8 +231,8 @@ internal sealed class InMemoryConnection : ITransportConnection
     }
 
     /// <summary>
-    /// Starts or stops counting towards the idle timeout: nothing can be heard while the way from the peer is cut or
-    /// the peer has gone. Under the network's lock.
+    /// Starts the idle timer if the link from the peer is blocked or the peer has closed, and stops it otherwise. The caller must hold the
+    /// network's lock.
     /// </summary>
     internal void WatchSilence()
     {
@@ -260,8 +260,8 @@ internal sealed class InMemoryConnection : ITransportConnection
     }
 
     /// <summary>
-    /// Something has arrived for an end that is no more. Its node says so, if it or its successor is there: with the close
-    /// again while it remembers that, later as with a stateless reset. Under the network's lock.
+    /// Responds to data that arrives after this side has closed, provided that the node is running or has restarted. The response repeats
+    /// the close during <see cref="ClosingTime"/>, and is a stateless reset afterwards. The caller must hold the network's lock.
     /// </summary>
     internal void AnswerWithEnd()
     {
@@ -284,10 +284,10 @@ internal sealed class InMemoryConnection : ITransportConnection
         });
     }
 
-    /// <summary>The first message of a stream of the peer has arrived.</summary>
+    /// <summary>Called when the first message of a stream that the peer opened arrives.</summary>
     internal void Announce(InMemoryStream stream) => Offer(stream, first: false);
 
-    /// <summary>Both directions of a stream have ended.</summary>
+    /// <summary>Called when both directions of a stream are closed.</summary>
     internal void OnStreamEnded(InMemoryStream stream)
     {
         _streams.Remove(stream);
@@ -315,7 +315,7 @@ internal sealed class InMemoryConnection : ITransportConnection
             acceptor.Result.TrySetException(Closed());
         _acceptors.Clear();
         foreach (var (_, turn) in _openers)
-            turn.TrySetResult(false); // OpenStreamAsync looks again and throws
+            turn.TrySetResult(false); // OpenStreamAsync then sees the close and throws
         _openers.Clear();
         _closed.TrySetResult(info);
     }

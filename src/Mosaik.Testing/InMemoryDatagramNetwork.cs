@@ -130,7 +130,7 @@ public sealed class InMemoryDatagramNetwork : IDisposable
         lock (_lock)
             _sockets.TryGetValue(to, out socket);
 
-        // Cut while it was under way: what is in the air is lost too.
+        // A link that becomes blocked also loses the datagrams that are in flight.
         if (socket?.Receiver is not { } receiver || Links.IsBlocked(from.Address, to.Address))
         {
             Lost++;

@@ -3,7 +3,7 @@ using Mosaik.Quic;
 
 namespace Mosaik.Testing;
 
-/// <summary>A bound port of a host in memory.</summary>
+/// <summary>A UDP socket of a simulated host.</summary>
 internal sealed class InMemorySocket(InMemoryDatagramNetwork network, IPEndPoint endPoint) : IDatagramSocket
 {
     private const int SegmentsPerSend = 64;
@@ -19,9 +19,7 @@ internal sealed class InMemorySocket(InMemoryDatagramNetwork network, IPEndPoint
     public DatagramSendResult Send(in OutgoingDatagrams datagrams) =>
         Receiver is null ? DatagramSendResult.Unreachable : network.Send(this, datagrams);
 
-    /// <summary>
-    /// Appears under another address from now on, as behind a translator that has forgotten its mapping.
-    /// </summary>
+    /// <summary>Changes the socket's address, to simulate NAT rebinding.</summary>
     public void MoveTo(IPEndPoint endPoint)
     {
         network.Unbind(LocalEndPoint, this);

@@ -5,11 +5,11 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Testing;
 
-/// <summary>One end of a stream in memory: what is written here travels to <see cref="Other"/>.</summary>
+/// <summary>One side of an in-memory stream. Data written here is delivered to <see cref="Other"/>.</summary>
 /// <remarks>
-/// Both ends exist from the beginning; the far one is shown to its connection when the first message has arrived. A
-/// piece is entered into the far end's list when it is sent and marked when it arrives, so pieces that overtake others
-/// wait. Everything is under the network's lock.
+/// Both sides are created together, but the peer can accept the stream only after its first message arrives. A chunk is added to the
+/// receiver's queue when it is sent and marked when it arrives, so reordered chunks are still read in order. All state is guarded by the
+/// network's lock.
 /// </remarks>
 internal sealed class InMemoryStream : ITransportStream
 {
@@ -19,11 +19,11 @@ internal sealed class InMemoryStream : ITransportStream
     private readonly InMemoryConnection _connection;
     private readonly List<(long Target, Completion Done)> _acknowledgements = [];
 
-    // Made by the first wait, for there are many streams and few of them wait at both ends.
+    // Created lazily, because streams are numerous and few need both signals.
     private Signal? _readable;
     private Signal? _writable;
 
-    // Sending: bytes not yet under way, then counters of what is.
+    // Send state.
     private readonly Queue<(byte[] Buffer, int Length)> _unsent = new();
     private int _unsentOffset;
     private long _unsentBytes;
@@ -36,7 +36,7 @@ internal sealed class InMemoryStream : ITransportStream
     private bool _sendEnded;
     private TransportException? _sendError;
 
-    // Receiving.
+    // Receive state.
     private readonly Queue<Piece> _pieces = new();
     private int _headOffset;
     private int _consumed;
@@ -71,10 +71,10 @@ internal sealed class InMemoryStream : ITransportStream
 
     internal bool IsLocal { get; }
 
-    /// <summary>The end at the other node.</summary>
-    internal InMemoryStream Other { get; set; } = null!; // set by the connection right after both ends are made
+    /// <summary>The peer's side of this stream.</summary>
+    internal InMemoryStream Other { get; set; } = null!; // set by the connection right after it creates both sides
 
-    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))] // awaited once, at every message
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))] // called for every message, and awaited only once
     public async ValueTask<int> ReadAsync(Memory<byte> destination, CancellationToken cancellationToken = default)
     {
         cancellationToken.ThrowIfCancellationRequested();
@@ -99,7 +99,7 @@ internal sealed class InMemoryStream : ITransportStream
         lock (_network.Lock)
         {
             ThrowIfNotWritable();
-            // In parts as they are sent: each can go when it has been read.
+            // Copy the data in chunks, so that each buffer can be reused as soon as it has been read.
             for (var at = 0; at < data.Length; at += _network.MaxChunkBytes)
                 _unsent.Enqueue(Copy(data.Span.Slice(at, Math.Min(data.Length - at, _network.MaxChunkBytes))));
             _unsentBytes += data.Length;
@@ -237,8 +237,8 @@ internal sealed class InMemoryStream : ITransportStream
     }
 
     /// <summary>
-    /// Credit is given in portions of half a window, or of an eighth to a sender that waits for it, as by QUIC: a message
-    /// each would double the traffic.
+    /// Grants flow control credit in batches, as QUIC does: half a window, or an eighth if the sender is blocked. One grant per read would
+    /// double the traffic.
     /// </summary>
     private void GiveCredit(int consumed)
     {
@@ -251,7 +251,7 @@ internal sealed class InMemoryStream : ITransportStream
         _network.Deliver(_connection, () => Other.OnCredit(credit));
     }
 
-    /// <summary>Sends what the window allows, in pieces.</summary>
+    /// <summary>Sends as many chunks as the flow control window allows.</summary>
     private void Pump()
     {
         while (_unsent.TryPeek(out var head) && _credit > 0 && _sendError is null)
@@ -307,7 +307,7 @@ internal sealed class InMemoryStream : ITransportStream
         _acknowledged += piece.Length;
         if (_acknowledgements.Count > 0)
             EndWaits();
-        // Acknowledgements overtake each other: that of the end may come before others, which are still waited for.
+        // Acknowledgements can be reordered, so the FIN may be acknowledged before earlier data.
         _finAcknowledged |= piece.Fin;
         if (_finAcknowledged && _acknowledged >= _written)
             EndSending();
@@ -408,23 +408,23 @@ internal sealed class InMemoryStream : ITransportStream
                 "The stream was finished locally and cannot be written to.");
     }
 
-    /// <summary>Bytes that travel together, and then the word that they have arrived.</summary>
+    /// <summary>A chunk of stream data. After it arrives, the same object is sent back as its acknowledgement.</summary>
     private sealed class Piece(InMemoryStream sender, byte[] buffer, int start, int length, bool isLast, bool fin)
         : Delivery(sender._connection, length)
     {
         private byte[] _buffer = buffer;
 
-        /// <summary>The bytes, until they were read.</summary>
+        /// <summary>The chunk's bytes. They are valid until <see cref="Forget"/> is called.</summary>
         public ReadOnlySpan<byte> Data => _buffer.AsSpan(start, Length);
 
         public int Length { get; } = length;
 
         public bool Fin { get; } = fin;
 
-        /// <summary>Whether the receiver has it, so that what is under way is the acknowledgement.</summary>
+        /// <summary>Whether the receiver has the chunk. If true, this object now represents the acknowledgement.</summary>
         public bool HasArrived { get; private set; }
 
-        /// <summary>It was read. Returns the buffer if nothing that follows is in it.</summary>
+        /// <summary>Releases the buffer after the chunk was read. Returns it for reuse, or null if later chunks share it.</summary>
         public byte[]? Forget()
         {
             var read = _buffer;

@@ -6,7 +6,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Testing;
 
-/// <summary>One node's end of an <see cref="InMemoryTransportNetwork"/>.</summary>
+/// <summary>The transport of one node on an <see cref="InMemoryTransportNetwork"/>.</summary>
 internal sealed class InMemoryTransport : ITransport
 {
     private const ulong NoApplicationProtocol = 0x178;
@@ -47,9 +47,7 @@ internal sealed class InMemoryTransport : ITransport
 
     internal IPEndPoint EndPoint { get; }
 
-    /// <summary>
-    /// Its connections in the order in which they were made; of all in the network there may be very many.
-    /// </summary>
+    /// <summary>This transport's connections in creation order. The list avoids scanning all connections of the network.</summary>
     internal LinkedList<InMemoryConnection> Connections { get; } = [];
 
     public void SetAcceptedAlpn(IReadOnlyList<string> protocols)
@@ -77,7 +75,7 @@ internal sealed class InMemoryTransport : ITransport
         return connection.RemoteId;
     }
 
-    /// <summary>Without a peer anybody will do.</summary>
+    /// <summary>Connects to one of the addresses. If <paramref name="peer"/> is null, any identity is accepted.</summary>
     private async ValueTask<ITransportConnection> DialAsync(
         PeerId? peer, IReadOnlyList<TransportAddress> addresses, IReadOnlyList<string> protocols, CancellationToken cancellationToken)
     {
@@ -106,7 +104,7 @@ internal sealed class InMemoryTransport : ITransport
         {
             dial.Result.TrySetCanceled(cancellationToken);
             if (dial.Result.TryGetResult(out var late))
-                late!.Abort(CloseCode.None, ""); // a result that is there is not null
+                late!.Abort(CloseCode.None, ""); // not null if TryGetResult succeeds
             throw;
         }
     }
@@ -127,7 +125,7 @@ internal sealed class InMemoryTransport : ITransport
         return ValueTask.CompletedTask;
     }
 
-    /// <summary>One message to one address, repeated while nothing comes back.</summary>
+    /// <summary>Sends the first handshake message to one address, and retransmits it with exponential backoff.</summary>
     private void Attempt(Dial dial, IPEndPoint target, TimeSpan probe)
     {
         lock (_network.Lock)
@@ -145,7 +143,7 @@ internal sealed class InMemoryTransport : ITransport
     {
         lock (_network.Lock)
         {
-            // An address without a node answers as little as a real one; a repeated first message changes nothing.
+            // As on a real network, an unused address does not respond. Duplicates of the first message are ignored.
             if (_network.Find(target) is not { } remote || dial.Result.IsCompleted || !dial.TryReach(target))
                 return;
             if (!_network.TryPass(target.Address, EndPoint.Address, out var back))
@@ -165,7 +163,7 @@ internal sealed class InMemoryTransport : ITransport
                 return;
             }
 
-            _network.Actions.After(back, () => Complete(dial, remote, alpn!)); // refused without one
+            _network.Actions.After(back, () => Complete(dial, remote, alpn!)); // a null ALPN was refused above
         }
     }
 
@@ -179,7 +177,7 @@ internal sealed class InMemoryTransport : ITransport
             near.WatchSilence();
             far.WatchSilence();
 
-            // Our last handshake message: the peer accepts when it has arrived.
+            // The peer accepts the connection when the client's final handshake message arrives.
             _network.Deliver(near, () =>
             {
                 if (far.CloseInfo is null && !remote._accepted.TryPost(far))
@@ -224,7 +222,7 @@ internal sealed class InMemoryTransport : ITransport
     private static TransportCloseInfo Refusal(ulong code, string reason) =>
         new(TransportCloseKind.Protocol, true, new CloseCode(code), reason);
 
-    /// <summary>One call to connect, with all its attempts.</summary>
+    /// <summary>The state of one connect call, shared by its attempts on all addresses.</summary>
     private sealed class Dial(PeerId? peer, IReadOnlyList<string> protocols, int attempts, TaskScheduler scheduler)
     {
         private readonly HashSet<IPEndPoint> _reached = [];
@@ -240,7 +238,7 @@ internal sealed class InMemoryTransport : ITransport
 
         public void Unreach(IPEndPoint target) => _reached.Remove(target);
 
-        /// <summary>One address refused; the last one decides.</summary>
+        /// <summary>Records that one address refused. When all have refused, the call fails with the last error.</summary>
         public void FailOne(TransportCloseInfo info)
         {
             if (--_left == 0)

@@ -34,7 +34,7 @@ public sealed class InMemoryTransportNetwork : IDisposable
 
     private static readonly TimeSpan ShortestRetransmission = TimeSpan.FromMilliseconds(200);
 
-    // Of a connection that lives on: its peer is heard at least every idle timeout, and what follows a loss reveals it.
+    // Bounded because a live connection receives data at least once per idle timeout, and later traffic reveals a loss.
     private static readonly TimeSpan LongestRetransmission = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan LongestProbe = TimeSpan.FromSeconds(1);
 
@@ -70,7 +70,7 @@ public sealed class InMemoryTransportNetwork : IDisposable
     /// </summary>
     public int MaxChunkBytes { get; set; } = 64 * 1024;
 
-    /// <summary>Where the bytes under way are.</summary>
+    /// <summary>The buffer pool for data in flight.</summary>
     internal PieceBuffers Buffers { get; } = new();
 
     /// <summary>
@@ -95,7 +95,7 @@ public sealed class InMemoryTransportNetwork : IDisposable
     /// <summary>The total number of stream data bytes that all nodes have sent.</summary>
     public long SentBytes { get; private set; }
 
-    /// <summary>All state of the network is behind this lock.</summary>
+    /// <summary>Guards all state of the network.</summary>
     internal Lock Lock { get; } = new();
 
     internal DelayedActions Actions { get; }
@@ -149,7 +149,7 @@ public sealed class InMemoryTransportNetwork : IDisposable
             _transports.Remove(transport.EndPoint);
     }
 
-    /// <summary>Both ends of a new connection.</summary>
+    /// <summary>Creates and registers both sides of a new connection.</summary>
     internal (InMemoryConnection Dialler, InMemoryConnection Acceptor) Join(
         InMemoryTransport dialler, InMemoryTransport acceptor, string alpn)
     {
@@ -176,12 +176,12 @@ public sealed class InMemoryTransportNetwork : IDisposable
             _parked.RemoveAll(p => ReferenceEquals(p.Owner, connection));
     }
 
-    /// <summary>Does something at the other host once it has got there.</summary>
+    /// <summary>Sends a control message, and runs <paramref name="arrive"/> when it reaches the peer.</summary>
     internal void Deliver(InMemoryConnection owner, Action arrive) => Deliver(new Message(owner, arrive));
 
     /// <summary>
-    /// Brings something to the other host: after the latency, plus a retransmission for every loss; a cut keeps it back
-    /// until it heals.
+    /// Schedules a delivery after the link's latency plus one retransmission delay per loss. On a blocked link, the delivery is held until
+    /// the link heals.
     /// </summary>
     internal void Deliver(Delivery delivery)
     {
@@ -198,19 +198,18 @@ public sealed class InMemoryTransportNetwork : IDisposable
             _parked.Add(delivery);
     }
 
-    /// <summary>A delivery is about to arrive.</summary>
     internal void Arrive(Delivery delivery)
     {
         lock (Lock)
         {
             if (Links.IsBlocked(delivery.Owner.Transport.EndPoint.Address, delivery.Owner.Remote.EndPoint.Address))
-                _parked.Add(delivery); // cut while it was under way
+                _parked.Add(delivery); // the link was blocked while the message was in flight
             else
                 delivery.Arrive();
         }
     }
 
-    /// <summary>The time one message takes now, for what is sent once and not repeated.</summary>
+    /// <summary>Samples the latency of a message that is not retransmitted. Returns false if the link is blocked.</summary>
     internal bool TryPass(IPAddress from, IPAddress to, out TimeSpan latency)
     {
         latency = Links.Latency(Links.Get(from, to));
@@ -234,7 +233,7 @@ public sealed class InMemoryTransportNetwork : IDisposable
                     continue;
                 }
 
-                // The sender finds out with its next probe.
+                // The sender notices the healed link with its next probe.
                 var probe = LongestProbe * (Links.Below(1000) / 1000.0);
                 Actions.After(probe, () =>
                 {

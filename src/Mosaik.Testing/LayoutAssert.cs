@@ -58,7 +58,7 @@ public static class LayoutAssert
                 + "delete the line with the wire name from the file instead.");
         }
 
-        // The text leaves out the numbering of types, which is no reason to touch a committed file.
+        // Compare the text form, which omits type numbering: renumbering alone should not rewrite a committed file.
         if (current.Remember(recorded) is var updated && (recordedName is null || updated.ToString() != recorded.ToString()))
             Write(path, updated, name);
     }

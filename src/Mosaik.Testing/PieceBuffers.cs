@@ -3,8 +3,8 @@ using System.Numerics;
 namespace Mosaik.Testing;
 
 /// <summary>
-/// Arrays for bytes under way, used again when they were read. All that is under way between a thousand nodes would
-/// otherwise outlive a collection, only to be garbage before the next. Used under the network's lock.
+/// A buffer pool for stream data in flight. With a thousand nodes, unpooled buffers would survive one garbage collection only to become
+/// garbage before the next. Guarded by the network's lock.
 /// </summary>
 internal sealed class PieceBuffers
 {
@@ -12,7 +12,7 @@ internal sealed class PieceBuffers
 
     private readonly List<Stack<byte[]>> _free = []; // by size: 256 bytes, 512, …
 
-    /// <summary>An array of at least that length, with anything in it.</summary>
+    /// <summary>Returns an array of at least the given length. Its contents are undefined.</summary>
     public byte[] Rent(int length)
     {
         var bits = BitsOf(length);
@@ -20,7 +20,7 @@ internal sealed class PieceBuffers
         return at < _free.Count && _free[at].TryPop(out var array) ? array : new byte[1 << bits];
     }
 
-    /// <summary>Nobody will look at the array any more.</summary>
+    /// <summary>Returns an array to the pool. The caller must not use it afterwards.</summary>
     public void Return(byte[] array)
     {
         var at = BitsOf(array.Length) - SmallestBits;

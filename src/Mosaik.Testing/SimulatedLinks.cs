@@ -22,7 +22,7 @@ public sealed class SimulatedLinks
 
     internal SimulatedLinks(RandomSource random) => _random = random;
 
-    /// <summary>Called after something was cut or healed; must not change links.</summary>
+    /// <summary>Called after a link changes. The callback must not modify links.</summary>
     internal Action? Changed { get; set; }
 
     /// <summary>The conditions of all links that have no conditions of their own.</summary>
@@ -128,7 +128,10 @@ public sealed class SimulatedLinks
             return IsCut(from, to, Of(from, to));
     }
 
-    /// <summary>Cuts hosts off from others, and until all is healed from those that are yet to come.</summary>
+    /// <summary>
+    /// Partitions <paramref name="hosts"/> from <paramref name="others"/>, and from any host that is added before <see cref="Heal"/> is
+    /// called.
+    /// </summary>
     internal void Isolate(IReadOnlyCollection<IPAddress> hosts, IEnumerable<IPAddress> others)
     {
         lock (_lock)
@@ -142,7 +145,7 @@ public sealed class SimulatedLinks
             return _isolated.Contains(host);
     }
 
-    /// <summary>A host is new: those that are isolated are so from it too.</summary>
+    /// <summary>Partitions a new host from the hosts that are currently isolated.</summary>
     internal void Admit(IPAddress host)
     {
         IPAddress[] isolated;
@@ -153,8 +156,8 @@ public sealed class SimulatedLinks
     }
 
     /// <summary>
-    /// When something that is sent again until it has got there arrives: after queue and latency, and a retransmission
-    /// for every loss, each after twice the time of the one before, within the given limits. Null while nothing passes.
+    /// Returns the arrival time of a reliably sent message, or null if the link is blocked. The time includes queueing, latency and one
+    /// retransmission delay per loss. That delay doubles with each loss, within the given limits.
     /// </summary>
     internal TimeSpan? Arrival(
         IPAddress from, IPAddress to, TimeSpan now, int bytes, TimeSpan shortestRetransmission, TimeSpan longestRetransmission)
@@ -184,14 +187,13 @@ public sealed class SimulatedLinks
             return Of(from, to);
     }
 
-    /// <summary>One draw of the latency.</summary>
     internal TimeSpan Latency(LinkConditions conditions)
     {
         lock (_lock)
             return Draw(conditions);
     }
 
-    /// <summary>Whether something of this probability happens now. Draws only for real chances.</summary>
+    /// <summary>Returns true with the given probability. Probabilities of 0 and 1 consume no random number.</summary>
     internal bool Happens(double probability)
     {
         lock (_lock)
@@ -205,8 +207,8 @@ public sealed class SimulatedLinks
     }
 
     /// <summary>
-    /// The time at which a datagram has passed the queue of its connection; null if the queue is full. The queue holds
-    /// 64 full datagrams or one bandwidth-delay product, whichever is more.
+    /// Queues a datagram on a link and returns the time at which it leaves the queue, or null if the queue is full. The queue holds 64 full
+    /// datagrams or one bandwidth-delay product, whichever is more.
     /// </summary>
     internal TimeSpan? PassQueue(IPAddress from, IPAddress to, LinkConditions conditions, TimeSpan now, int bytes)
     {
@@ -226,7 +228,7 @@ public sealed class SimulatedLinks
         }
     }
 
-    /// <summary>Keeps datagrams that are not held up in order: none arrives before its predecessor.</summary>
+    /// <summary>Adjusts an arrival time so that the datagram does not overtake the previous in-order datagram.</summary>
     internal TimeSpan InOrder(IPAddress from, IPAddress to, TimeSpan arrival)
     {
         lock (_lock)

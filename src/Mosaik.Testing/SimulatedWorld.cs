@@ -21,7 +21,7 @@ public sealed class SimulatedWorld : IDisposable
     private readonly SimulationScheduler _scheduler = new();
     private readonly InMemoryTransportNetwork _transports;
     private readonly List<Network> _nodes = [];
-    private readonly HashSet<Network> _crashed = []; // a node takes a moment to notice
+    private readonly HashSet<Network> _crashed = []; // a crashed node does not signal its termination immediately
     private readonly HashSet<Network> _withOwnClock = [];
     private Task _lastStart = Task.CompletedTask;
 
@@ -66,7 +66,9 @@ public sealed class SimulatedWorld : IDisposable
         return start;
     }
 
-    /// <summary>Nodes that a test starts together start one after the other: each is a new one, and knows one that was there before.</summary>
+    /// <summary>
+    /// Starts a node after the previous start completes, so that each node gets its own random stream and an existing seed node.
+    /// </summary>
     private async Task<Network> StartAsync(
         Task predecessor, NetworkId network, NetworkOptions options, CancellationToken cancellationToken)
     {
@@ -75,7 +77,7 @@ public sealed class SimulatedWorld : IDisposable
         var clock = ClockOf(options.TimeProvider);
         var known = _nodes.Where(node => node.NetworkId == network && !_crashed.Contains(node) && !node.Local.Termination.IsCancellationRequested)
             .OrderBy(node => Links.IsIsolated(HostOf(node)))
-            .ThenBy(_withOwnClock.Contains) // one whose clock may be wrong lets nobody in
+            .ThenBy(_withOwnClock.Contains) // a seed node with a skewed clock may reject all peers
             .FirstOrDefault();
         var node = await Network.StartAsync(
             network,
@@ -90,7 +92,7 @@ public sealed class SimulatedWorld : IDisposable
                 Random = random,
                 TransportFactory = CreateTransport,
 
-                // Ways out of the world, which settings of the real program may name.
+                // The application's options may enable features that reach the real network. Disable them.
                 Peers = [],
                 Mdns = false,
                 DhtNodes = [],
@@ -112,7 +114,7 @@ public sealed class SimulatedWorld : IDisposable
     /// <summary>Waits for a period of virtual time.</summary>
     /// <param name="duration">The virtual time to wait.</param>
     /// <returns>A task that completes after that time.</returns>
-#pragma warning disable RS0030 // a delay of the world's own time
+#pragma warning disable RS0030 // the delay uses virtual time
     public Task DelayAsync(TimeSpan duration) => Task.Delay(duration, Time);
 #pragma warning restore RS0030
 

@@ -46,7 +46,7 @@ public sealed class SimulationClock : TimeProvider
 
     private TimeSpan Elapsed() => _world.GetElapsedTime(_start) * Rate;
 
-    /// <summary>Rounded up, so that a timer never fires before its time on this clock.</summary>
+    /// <summary>Converts a duration to simulation time. Rounds up, so that a timer never fires early on this clock.</summary>
     private TimeSpan InWorld(TimeSpan time) => time == Timeout.InfiniteTimeSpan || time <= TimeSpan.Zero
         ? time
         : TimeSpan.FromTicks((long)Math.Ceiling(time.Ticks / Rate));

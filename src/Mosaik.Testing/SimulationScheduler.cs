@@ -58,9 +58,7 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
     /// <summary>The number of timers that are scheduled to fire. It is 0 after everything has been disposed.</summary>
     public int PendingTimers => _time.Pending;
 
-    /// <summary>
-    /// Entries of the timer queue, those that no longer count included: bounded by a multiple of the timers.
-    /// </summary>
+    /// <summary>The size of the timer queue, including stale entries. It is bounded by a multiple of the pending timers.</summary>
     internal int QueuedTimers => _time.Queued;
 
     /// <summary>
@@ -100,7 +98,7 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
     /// <exception cref="SimulationException">The limit was reached, or the simulation is deadlocked.</exception>
     public T Run<T>(Func<Task<T>> body, TimeSpan limit, [CallerArgumentExpression(nameof(body))] string what = "")
     {
-        T result = default!; // set when the method completes, without which Run throws
+        T result = default!; // Run throws unless the body completes and assigns this
         Run(async () => { result = await body().ConfigureAwait(false); }, limit, what);
         return result;
     }
@@ -240,7 +238,7 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
         }
 
         _previousContext = SynchronizationContext.Current;
-        SynchronizationContext.SetSynchronizationContext(null); // a test runner's context would catch continuations
+        SynchronizationContext.SetSynchronizationContext(null); // a test runner's context would capture continuations
     }
 
     private void Leave()

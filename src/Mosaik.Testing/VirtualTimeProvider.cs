@@ -1,9 +1,9 @@
 namespace Mosaik.Testing;
 
-/// <summary>The clock of a simulation. Only its scheduler moves it.</summary>
+/// <summary>The virtual clock of a simulation. Only the scheduler advances it.</summary>
 internal sealed class VirtualTimeProvider(DateTimeOffset start) : TimeProvider
 {
-    // Time stamps do not begin at zero, so that code that takes 0 for "never" meets what it meets in production.
+    // As in production, timestamps are never zero, because some code uses 0 to mean "never".
     private const long FirstTimestamp = TimeSpan.TicksPerSecond;
 
     private readonly Lock _lock = new();
@@ -50,7 +50,7 @@ internal sealed class VirtualTimeProvider(DateTimeOffset start) : TimeProvider
         return timer;
     }
 
-    /// <summary>Moves the clock to the next timer that is due by then, and fires it.</summary>
+    /// <summary>Advances the clock to the next timer and fires it. Returns false if no timer is due by <paramref name="end"/>.</summary>
     public bool TryFireNext(TimeSpan end)
     {
         VirtualTimer timer;
@@ -93,7 +93,7 @@ internal sealed class VirtualTimeProvider(DateTimeOffset start) : TimeProvider
             due = key.Due;
             if (arming.Sequence == arming.Timer.Sequence)
                 return true;
-            _queue.Dequeue(); // set anew or stopped since
+            _queue.Dequeue(); // stale entry: the timer was rescheduled or stopped
         }
 
         due = 0;
@@ -135,7 +135,7 @@ internal sealed class VirtualTimeProvider(DateTimeOffset start) : TimeProvider
     {
         private bool _disposed;
 
-        /// <summary>The arming that counts; 0 = stopped.</summary>
+        /// <summary>The sequence number of the timer's current queue entry, or 0 if the timer is stopped.</summary>
         public long Sequence { get; set; }
 
         public TimeSpan Period { get; private set; }

@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Networking;
 
-/// <content>Where this node is, and how it reaches others.</content>
+/// <content>This node's addresses, and its paths to peers.</content>
 public sealed partial class LocalNode
 {
     private bool _awaitsRelay;
@@ -22,11 +22,11 @@ public sealed partial class LocalNode
             return _live.PathOf(peer) ?? _book.LastPath(peer, now);
     }
 
-    /// <summary>The node is not online before it has a relay, or <see cref="StopWaitingForRelay"/> is called.</summary>
+    /// <summary>Keeps the node offline until it has a relay or <see cref="StopWaitingForRelay"/> is called.</summary>
     internal void WaitForRelay() => _awaitsRelay = true;
 
-    /// <summary>Without a relay the node is online as well, if it has another address.</summary>
-    /// <returns>Whether it has no relay.</returns>
+    /// <summary>Lets the node come online without a relay, provided that it has another address.</summary>
+    /// <returns>True if the node was still waiting for a relay.</returns>
     internal bool StopWaitingForRelay()
     {
         lock (_lock)
@@ -61,7 +61,7 @@ public sealed partial class LocalNode
             return _live.Direct();
     }
 
-    /// <summary>Under the lock: says whether peers can reach the node. A relay is waited for once.</summary>
+    /// <summary>Updates whether the node is reachable. Only the first relay is waited for. The caller must hold the lock.</summary>
     private void SetOnline()
     {
         _awaitsRelay &= !_address.Relays.Any();
@@ -69,7 +69,7 @@ public sealed partial class LocalNode
             _online.Set(_address.Addresses.Length > 0 && !_awaitsRelay);
     }
 
-    /// <summary>A connection has found a better path: later ones begin there.</summary>
+    /// <summary>Records the path that a connection migrated to, so that later connections try it first.</summary>
     private void OnMoved(PeerId peer, TransportAddress to) => UpdateAddresses((book, now) =>
     {
         book.OnConnected(peer, to, isDialler: true, now);

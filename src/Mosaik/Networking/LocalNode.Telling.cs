@@ -5,32 +5,32 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Networking;
 
-/// <content>What this node tells those who watch the network.</content>
+/// <content>The events and state that this node reports to monitoring tools.</content>
 public sealed partial class LocalNode
 {
     /// <summary>The display name of this node: <c>NetworkOptions.Name</c> if it is set, otherwise the host name.</summary>
     public string Name { get; internal init; } = "";
 
-    /// <summary>Its last events.</summary>
+    /// <summary>The node's recent events.</summary>
     internal NodeEventLog Chronicle { get; } = new();
 
-    /// <summary>The wrong keys, peer names and identities that currently keep it from working with other nodes.</summary>
+    /// <summary>The key, peer name and identity errors that currently prevent this node from working with other nodes.</summary>
     internal ContactFaults Faults { get; }
 
-    /// <summary>Called when a connection was opened for gossip, a stream or a group. On any thread. Quick, must not throw.</summary>
+    /// <summary>Called on any thread when a connection opens for gossip, a stream or a group. Must not block or throw.</summary>
     internal Action<PeerId>? PartnerMet { get; set; }
 
-    /// <summary>Whether this node ends in good order. Set before <see cref="Termination"/> is cancelled.</summary>
+    /// <summary>Whether this node is shutting down gracefully. Set before <see cref="Termination"/> is cancelled.</summary>
     internal bool SaysGoodbye { get; set; }
 
-    /// <summary>Something has happened now.</summary>
+    /// <summary>Records an event with the current time.</summary>
     internal void Note(NodeEvent item) => Chronicle.Add(item with { At = Now });
 
-    /// <summary>A peer is reached so now; the chronicle knows whether that is news.</summary>
+    /// <summary>Records the current path to a peer. The event history ignores an unchanged path.</summary>
     internal void NotePath(PeerId peer, TransportAddress path) =>
         Note(new NodeEvent(path is TransportAddress.Relay ? NodeEventKind.Relayed : NodeEventKind.Direct, peer) { Text = path.ToString() });
 
-    /// <summary>The peers with a connection for gossip, a stream or a group; ascending.</summary>
+    /// <summary>Returns the peers that have a connection for gossip, a stream or a group, ordered by id.</summary>
     internal IReadOnlyList<PeerId> Partners()
     {
         lock (_lock)

@@ -109,32 +109,29 @@ public sealed partial class LocalNode
     /// <summary>A token that is cancelled when the node stops.</summary>
     public CancellationToken Termination => _context.Termination;
 
-    /// <summary>Where all connections of the node come from: if the network has a key, both ends have proved it.</summary>
+    /// <summary>The transport for all of the node's connections. If the network has a key, both sides have proved that they have it.</summary>
     internal ITransport Guarded { get; }
 
     /// <summary>Accepts connections for the protocols of subsystems.</summary>
     internal ProtocolRouter Router { get; }
 
-    /// <summary>What the node's links share.</summary>
+    /// <summary>The services that the node's links share.</summary>
     internal LinkContext Links => _context;
 
-    /// <summary>
-    /// Called after <see cref="Address"/> has changed, possibly on any thread. Quick, must not throw.
-    /// </summary>
+    /// <summary>Called on any thread after <see cref="Address"/> changes. Must not block or throw.</summary>
     internal Action<EndpointAddress>? AddressChanged { get; set; }
 
     /// <summary>
-    /// Called after a connection has ended without a word from either end: the peer fell silent, or has forgotten it,
-    /// as one that was started anew has. On any thread. Quick, must not throw.
+    /// Called on any thread when a connection times out or is reset, for example because the peer restarted. Must not block or throw.
     /// </summary>
     internal Action<PeerId>? ConnectionLost { get; set; }
 
     /// <summary>
-    /// When a dial of a peer is begun anew as long as nothing answers, counted from its beginning. Most are not.
+    /// Returns the delays, from the start of a connect call, at which to start additional attempts to an unresponsive peer. Usually empty.
     /// </summary>
     internal Func<PeerId, IReadOnlyList<TimeSpan>> Redials { get; set; } = static _ => [];
 
-    /// <summary>Monotonic time since the node was made: the time of the address book.</summary>
+    /// <summary>The monotonic time since the node was created. The address book uses this clock.</summary>
     internal TimeSpan Now => _context.TimeProvider.GetElapsedTime(_epoch);
 
     /// <summary>Waits until the node is online. Completes immediately if it already is.</summary>
@@ -145,14 +142,16 @@ public sealed partial class LocalNode
         _online.Condition.WaitAsync(cancellationToken);
 
     /// <summary>Opens a link for one exchange: connects and opens the stream. The caller must send first.</summary>
-    /// <param name="protocol">Dialled under its primary name.</param>
-    /// <param name="address">The peer; its addresses are tried beside the known ones.</param>
-    /// <param name="owner">Ends the link with 102.</param>
-    /// <param name="cancellationToken">Abandons the attempt.</param>
+    /// <param name="protocol">The protocol, which is offered under its primary name.</param>
+    /// <param name="address">The peer. These addresses are tried in addition to the known ones.</param>
+    /// <param name="owner">Closes the link with code 102 when cancelled.</param>
+    /// <param name="cancellationToken">Cancels the attempt.</param>
     internal ValueTask<Link> OpenLinkAsync(WireProtocol protocol, EndpointAddress address, CancellationToken owner, CancellationToken cancellationToken) =>
         OpenLinkAsync(protocol, address, null, owner, cancellationToken);
 
-    /// <summary>The same, but offers the name of a variant of the protocol first. <see cref="Link.Alpn"/> says which the peer has selected.</summary>
+    /// <summary>
+    /// Opens a link, offering a preferred variant of the protocol first. <see cref="Link.Alpn"/> is the name that the peer selected.
+    /// </summary>
     internal async ValueTask<Link> OpenLinkAsync(
         WireProtocol protocol, EndpointAddress address, WireProtocol? rather, CancellationToken owner, CancellationToken cancellationToken)
     {
@@ -164,13 +163,13 @@ public sealed partial class LocalNode
     internal ValueTask<ITransportConnection> ConnectAsync(WireProtocol protocol, EndpointAddress address, CancellationToken cancellationToken) =>
         ConnectAsync(protocol, address, null, cancellationToken);
 
-    /// <summary>Connects to a peer for a protocol, within 10 s.</summary>
-    /// <param name="protocol">Dialled under its primary name.</param>
+    /// <summary>Connects to a peer for a protocol, with a timeout of 10 s.</summary>
+    /// <param name="protocol">The protocol, which is offered under its primary name.</param>
     /// <param name="address">The peer.</param>
-    /// <param name="rather">Offered before it; the connection says which the peer has taken.</param>
-    /// <param name="cancellationToken">Abandons the attempt.</param>
+    /// <param name="rather">An optional protocol to offer first. The connection's ALPN shows the peer's choice.</param>
+    /// <param name="cancellationToken">Cancels the attempt.</param>
     /// <exception cref="LinkException">No address is known or none worked.</exception>
-    /// <exception cref="MosaikTimeoutException">It took too long.</exception>
+    /// <exception cref="MosaikTimeoutException">The attempt timed out.</exception>
     /// <exception cref="NetworkClosedException">The node is stopping.</exception>
     internal async ValueTask<ITransportConnection> ConnectAsync(
         WireProtocol protocol, EndpointAddress address, WireProtocol? rather, CancellationToken cancellationToken)
@@ -216,8 +215,8 @@ public sealed partial class LocalNode
     }
 
     /// <summary>
-    /// Opens a link to a process that has this node's own identity, at addresses which are not known as its own. Nothing
-    /// is learnt from it.
+    /// Opens a link to another process that uses this node's identity, at addresses that this node does not recognize as its own. The
+    /// address book is not updated.
     /// </summary>
     /// <exception cref="LinkException">The peer cannot be reached.</exception>
     internal async ValueTask<Link> OpenLinkToTwinAsync(
@@ -234,10 +233,10 @@ public sealed partial class LocalNode
         }
     }
 
-    /// <summary>Runs something that ends with a connection, and is waited for when the node stops.</summary>
+    /// <summary>Starts a task that completes when its connection closes. The node awaits it at shutdown.</summary>
     internal void Own(Func<Task> body) => _watches.Start(body);
 
-    /// <summary>Changes the address book. Quick; under the node's lock.</summary>
+    /// <summary>Modifies the address book. The callback runs under the node's lock and must not block.</summary>
     internal void UpdateAddresses(Action<AddressBook, TimeSpan> change)
     {
         var now = Now;
@@ -245,7 +244,7 @@ public sealed partial class LocalNode
             change(_book, now);
     }
 
-    /// <summary>The addresses the book knows.</summary>
+    /// <summary>Returns the peer's addresses from the address book.</summary>
     internal IReadOnlyList<TransportAddress> ResolveKnown(PeerId peer)
     {
         var now = Now;
@@ -253,22 +252,20 @@ public sealed partial class LocalNode
             return _book.Resolve(peer, now);
     }
 
-    /// <summary>
-    /// The round-trip time to a peer as a connection knows it that is open anyway; null if there is none.
-    /// </summary>
+    /// <summary>Returns the round-trip time of an existing connection to a peer, or null if there is none.</summary>
     internal TimeSpan? TryGetRtt(PeerId peer)
     {
         lock (_lock)
             return _live.RttOf(peer);
     }
 
-    /// <summary>Adds a way to find addresses. Before accepting starts.</summary>
+    /// <summary>Adds an address lookup. Must be called before the node accepts connections.</summary>
     internal void AddLookup(IAddressLookup lookup) => _lookups.Add(lookup);
 
-    /// <summary>A part of the node cannot go on: the whole node stops with this cause.</summary>
+    /// <summary>Stops the whole node because of a fatal error in one component.</summary>
     internal void Fail(string what, Exception cause) => _failed(what, cause);
 
-    /// <summary>All protocols are installed and accepting has started.</summary>
+    /// <summary>Called when all protocols are registered and the node accepts connections.</summary>
     internal void OnInstalled()
     {
         lock (_lock)
@@ -278,17 +275,17 @@ public sealed partial class LocalNode
         }
     }
 
-    /// <summary>Why the node has failed; null if it has not. Set before everything that it carries ends.</summary>
+    /// <summary>The error that stopped the node, or null. Set before the node's components stop.</summary>
     internal Exception? Failure { get; private set; }
 
-    /// <summary>Goodbyes are being said: public calls are refused from now on.</summary>
+    /// <summary>Starts a graceful shutdown. Public calls are rejected from now on.</summary>
     internal void BeginLeaving()
     {
         Volatile.Write(ref _leaving, true);
         _online.Set(false);
     }
 
-    /// <summary>The node stops: tells everybody, ends what waits.</summary>
+    /// <summary>Stops the node: fails pending waits and cancels <see cref="Termination"/>.</summary>
     internal void Terminate(Exception? cause)
     {
         Failure = cause;
@@ -306,7 +303,7 @@ public sealed partial class LocalNode
         }
     }
 
-    /// <summary>Waits for what the node has started. The transport is closed before.</summary>
+    /// <summary>Waits for the node's background tasks. The transport must already be closed.</summary>
     internal async ValueTask WhenEndedAsync()
     {
         await Router.DisposeAsync().ConfigureAwait(false);
@@ -323,7 +320,7 @@ public sealed partial class LocalNode
             return all;
         if (_lookups.Count == 0)
             throw OpenFailed(address.Id, "no address is known");
-        foreach (var lookup in _lookups) // the quick ones were added first: a search for somebody who is not there takes seconds
+        foreach (var lookup in _lookups) // fast lookups come first, because searching for an absent peer takes seconds
         {
             all = [.. (await AskAsync(lookup, address.Id, token).ConfigureAwait(false)).Distinct().Take(AddressBook.MaxResolved)];
             if (all.Length > 0)
@@ -333,7 +330,6 @@ public sealed partial class LocalNode
         throw OpenFailed(address.Id, "no address is known, and the lookup found none");
     }
 
-    /// <summary>The addresses the book knows by now, and others.</summary>
     private TransportAddress[] KnownBeside(PeerId peer, IEnumerable<TransportAddress> others) =>
         [.. ResolveKnown(peer).Union(others).Take(AddressBook.MaxResolved)];
 
@@ -367,7 +363,7 @@ public sealed partial class LocalNode
         }
     }
 
-    /// <summary>The book learns that this path works, and when the connection ends.</summary>
+    /// <summary>Records an outbound connection's path in the address book, and later records its close.</summary>
     private void WatchPath(ITransportConnection connection)
     {
         var at = connection.RemoteAddress;
@@ -388,14 +384,14 @@ public sealed partial class LocalNode
         });
         NoteOpened(connection);
         if (!isDialler)
-            _turns.OnSeen(connection.RemoteId); // the book knows by now where it is
+            _turns.OnSeen(connection.RemoteId); // after the update, so that woken attempts see the new address
         if (!isDialler && at is TransportAddress.Relay && Endpoint.LocalEndPoints.Count > 0)
             CallBackTo(connection.RemoteId);
     }
 
-    /// <param name="connection">What has ended.</param>
-    /// <param name="at">Where the peer was when it began.</param>
-    /// <param name="isDialler">Who began it.</param>
+    /// <param name="connection">The connection that closed.</param>
+    /// <param name="at">The peer's address when the connection opened.</param>
+    /// <param name="isDialler">Whether this node opened the connection.</param>
     private void OnClosed(ITransportConnection connection, TransportAddress at, bool isDialler)
     {
         UpdateAddresses((book, now) =>

@@ -5,10 +5,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Networking;
 
-/// <summary>Refuses settings that cannot work, naming the property, before anything is started.</summary>
+/// <summary>Validates options before anything starts. Each error names the invalid property.</summary>
 internal static class OptionCheck
 {
-    /// <summary>The general form.</summary>
+    /// <summary>Throws unless the condition is true.</summary>
     /// <exception cref="MosaikConfigurationException">The condition is not met.</exception>
     public static void Require([DoesNotReturnIf(false)] bool condition, string property, string problem)
     {
@@ -24,14 +24,14 @@ internal static class OptionCheck
         where T : class
     {
         NotNull(values, property);
-        Require(!values.Contains(null!), property, "must not contain null"); // what is looked for is a mistake of the caller
+        Require(!values.Contains(null!), property, "must not contain null"); // the caller may have ignored the non-nullable annotation
     }
 
     public static void Defined<T>(T value, [CallerArgumentExpression(nameof(value))] string property = "")
         where T : struct, Enum =>
         Require(Enum.IsDefined(value), property, $"must be a defined enum value, but is {value:D}");
 
-    /// <summary>Null is a value that was not set.</summary>
+    /// <summary>Checks a lower bound. Null means unset, and is valid.</summary>
     public static void AtLeast(long? value, long least, [CallerArgumentExpression(nameof(value))] string property = "") =>
         Require(value is null || value >= least, property, string.Create(CultureInfo.InvariantCulture, $"must be at least {least}"));
 
@@ -47,21 +47,21 @@ internal static class OptionCheck
     public static void NotNegative(TimeSpan value, [CallerArgumentExpression(nameof(value))] string property = "") =>
         Require(value >= TimeSpan.Zero, property, "must not be negative");
 
-    /// <summary>From a millisecond to some days.</summary>
+    /// <summary>Requires a duration between 1 ms and the given number of days.</summary>
     public static void PositiveUpTo(int days, TimeSpan value, [CallerArgumentExpression(nameof(value))] string property = "") =>
         Require(
             value >= TimeSpan.FromMilliseconds(1) && value <= TimeSpan.FromDays(days),
             property,
             string.Create(CultureInfo.InvariantCulture, $"must be between 1 ms and {days} {(days == 1 ? "day" : "days")}"));
 
-    /// <summary>Whole milliseconds, which is how other members read them.</summary>
+    /// <summary>Requires a multiple of one millisecond, the precision in which other group members see the value.</summary>
     public static void WholeMilliseconds(TimeSpan value, [CallerArgumentExpression(nameof(value))] string property = "") =>
         Require(
             value.Ticks % TimeSpan.TicksPerMillisecond == 0,
             property,
             "must be a multiple of one millisecond, because it is part of the group's id");
 
-    /// <summary>What people call something, or null.</summary>
+    /// <summary>Requires a valid display name or null.</summary>
     public static void Name(string? name, string property) => Require(
         name is null || RecentNames.IsName(name), property, $"must have 1 to {RecentNames.MaxLength} characters, none of them invisible");
 }

@@ -44,11 +44,11 @@ public abstract record RelayMode
         _ => Custom(urls),
     };
 
-    /// <summary>The relays; none if there shall be none.</summary>
+    /// <summary>The relay URLs. The list is empty if relays are disabled.</summary>
     internal abstract IReadOnlyList<string> Urls { get; }
 
-    /// <summary>The form in which nodes tell each other; a text that has none stays as it is, and is refused by the options.</summary>
-    private static string ToCanonical(string url) => url is null ? url! : RelayUrl.Canonical(url) ?? url; // null is refused by the options, too
+    /// <summary>Returns the canonical URL that nodes exchange. An invalid URL is returned unchanged, and fails options validation.</summary>
+    private static string ToCanonical(string url) => url is null ? url! : RelayUrl.Canonical(url) ?? url; // null also fails validation
 
     internal sealed record PublicRelays : RelayMode
     {

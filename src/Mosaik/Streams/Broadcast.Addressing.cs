@@ -4,7 +4,7 @@ using Mosaik.Streams.Protocol.Broadcasting;
 namespace Mosaik.Streams;
 
 /// <content>
-/// Messages for some of the nodes. They keep their order with the sender's other messages. Nodes of earlier releases receive all of them,
+/// Messages to selected nodes. They stay in order with the sender's other messages. Nodes of earlier releases receive all of them,
 /// so a receiver must be able to tell from a message whether it is meant for it.
 /// </content>
 public sealed partial class Broadcast<T>
@@ -13,7 +13,7 @@ public sealed partial class Broadcast<T>
     internal ValueTask SendToAsync(PeerId peer, T datum, CancellationToken cancellationToken = default) =>
         SendAsync(datum, [peer], topics: null, cancellationToken);
 
-    /// <summary>Sends a message to several peers. The fastest of them sets the pace.</summary>
+    /// <summary>Sends a message to several peers. Backpressure comes only from the fastest of them.</summary>
     internal ValueTask SendToAsync(IReadOnlyCollection<PeerId> peers, T datum, CancellationToken cancellationToken = default) =>
         SendAsync(datum, [.. peers], topics: null, cancellationToken);
 
@@ -22,8 +22,9 @@ public sealed partial class Broadcast<T>
         SendAsync(datum, peers: null, topics, cancellationToken);
 
     /// <summary>
-    /// Counts a subscription. No node omits a message that it publishes to the topic after the task has completed. That takes one round
-    /// trip, or up to <see cref="SubscriberCore.HoldTime"/> if a publisher does not respond. Requires <see cref="BroadcastOptions.HasTopics"/>.
+    /// Adds a reference-counted subscription. Once the task completes, every publisher sends this node all later messages for the topic.
+    /// That takes one round trip, or up to <see cref="SubscriberCore.HoldTime"/> if a publisher does not respond. Requires
+    /// <see cref="BroadcastOptions.HasTopics"/>.
     /// </summary>
     internal ValueTask SubscribeAsync(Topic topic) => _router.SubscribeAsync(topic);
 

@@ -4,7 +4,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Streams;
 
-/// <content>The peers that are still connecting, and the wait for them before the node leaves.</content>
+/// <content>Delays shutdown (lingers) until peers that are still connecting have received recent messages.</content>
 public sealed partial class Broadcast<T> : ILingering
 {
     private static readonly TimeSpan MaxLingerTime = TimeSpan.FromSeconds(2), PollInterval = TimeSpan.FromMilliseconds(20);
@@ -12,8 +12,8 @@ public sealed partial class Broadcast<T> : ILingering
     private int _hasEnded;
 
     /// <summary>
-    /// Whether anything was sent that other nodes must receive. An owner that also sends greetings or heartbeats sets it. Null counts
-    /// every message.
+    /// Returns whether anything was sent that other nodes must receive. Set by owners that also send greetings or heartbeats. If null,
+    /// every message counts.
     /// </summary>
     internal Func<bool>? HasDataToDeliver { get; set; }
 
@@ -38,7 +38,7 @@ public sealed partial class Broadcast<T> : ILingering
 
     private bool MustLinger => HasRecentData && AwaitsPeers;
 
-    /// <summary>Waits until the catalog names the other participants, for at most 5 s after the broadcast was opened.</summary>
+    /// <summary>Waits until the catalog lists the other participants, for at most 5 s after the broadcast was opened.</summary>
     internal ValueTask WaitForFirstContactAsync(CancellationToken cancellationToken) =>
         WaitWhileAsync(() => !HasEnded && _roster.AwaitsFirstContact, cancellationToken);
 
@@ -58,14 +58,16 @@ public sealed partial class Broadcast<T> : ILingering
         return WaitWhileAsync(() => _context.Now < until && MustLinger, CancellationToken.None);
     }
 
-    /// <summary>The condition combines the catalog, the connections and several deadlines, and holds only for moments, so it is polled.</summary>
+    /// <summary>
+    /// Polls a condition. Polling is used because the wait is short and depends on the catalog, the connections and several deadlines.
+    /// </summary>
     private async ValueTask WaitWhileAsync(Func<bool> condition, CancellationToken cancellationToken)
     {
         for (Signal? pause = null; condition();)
             await (pause ??= new Signal(_context.Scheduler, _context.TimeProvider)).WaitAsync(PollInterval, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Stops accepting listeners, and warns if recent messages have missed a peer that cannot report a gap.</summary>
+    /// <summary>Stops waiting for listeners, and warns if recent messages did not reach a peer that cannot detect the gap.</summary>
     private void End()
     {
         if (Interlocked.Exchange(ref _hasEnded, 1) != 0)

@@ -61,7 +61,7 @@ public sealed partial class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>
     /// </summary>
     public IReadOnlyList<PeerId> Listeners => [.. _speaker.Producer.Consumers.Select(static channel => channel.ConsumerId).Distinct()];
 
-    /// <summary>What the nodes that take part list in their entries.</summary>
+    /// <summary>The stream id that participating nodes list in their peer entries.</summary>
     internal StreamId StreamId => _speaker.Producer.StreamId;
 
     /// <summary>Whether a peer that lists the broadcast is not yet connected in both directions.</summary>

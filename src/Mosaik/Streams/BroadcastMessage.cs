@@ -8,7 +8,7 @@ namespace Mosaik.Streams;
 /// messages may have been lost.
 /// </summary>
 /// <typeparam name="T">The message type.</typeparam>
-[SuppressMessage("Performance", "CA1815", Justification = "two messages that say the same are two messages")]
+[SuppressMessage("Performance", "CA1815", Justification = "messages with equal content are still distinct")]
 public readonly struct BroadcastMessage<T>
 {
     internal BroadcastMessage(PeerId from, T datum, bool isGap) => (From, Datum, IsGap) = (from, datum, isGap);

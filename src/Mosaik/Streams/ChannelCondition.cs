@@ -28,7 +28,7 @@ public sealed class ChannelCondition
     private readonly bool _inverted;
     private readonly ImmutableArray<Func<PeerEntry, bool>> _predicates;
 
-    // Made at the first wait, under the set's lock: from then on the set reports every change.
+    // Created by the first wait, under the set's lock. From then on, the set reports every change.
     private ConditionSource? _source;
     private Condition? _waits;
     private int _waiting;
@@ -53,7 +53,7 @@ public sealed class ChannelCondition
     /// </summary>
     public bool IsMet => _set.Locked(Evaluate);
 
-    /// <summary>What the set keeps up to date from the first wait on; null before.</summary>
+    /// <summary>The count of matching channels, which the set keeps current. Null until the first wait.</summary>
     internal ChannelTally? Tally { get; private set; }
 
     /// <summary>
@@ -151,20 +151,20 @@ public sealed class ChannelCondition
         }
     }
 
-    /// <summary>A tally of this description that counts no channel yet.</summary>
+    /// <summary>Creates an empty tally with this condition's minimum and predicates.</summary>
     internal ChannelTally NewTally() => new(_minimum, _inverted, _predicates);
 
     /// <summary>Called by the set, under its lock, after every change that the tally has counted.</summary>
     internal void OnChanged()
     {
-        // A predicate is user code: its failure belongs to those who wait on this condition, to nobody else.
+        // A predicate is user code, so its exception fails only the waits on this condition.
         if (Tally!.Error is { } error) // only conditions with a tally are registered
-            _source!.Fail(error); // made with the tally
+            _source!.Fail(error); // created together with the tally
         else
             _source!.Set(Tally.IsMet); // as above
     }
 
-    /// <summary>Called by the set, under its lock, when nothing will change any more.</summary>
+    /// <summary>Called by the set, under its lock, when the stream closes.</summary>
     internal void OnClosed(Func<Exception> error) => _source!.Fail(error); // as above
 
     private bool Evaluate()
@@ -192,10 +192,10 @@ public sealed class ChannelCondition
                 _set.Register(this);
         }
 
-        // While somebody waits the set refers to the condition, which nobody else may do.
+        // The set holds a strong reference during a wait, because there may be no other reference to the condition.
         if (_waiting++ == 0)
             _set.Hold(this);
-        return _waits!; // made together with the source
+        return _waits!; // created together with the source
     }
 
     private bool EndWait()

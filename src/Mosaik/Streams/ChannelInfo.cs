@@ -96,10 +96,10 @@ public sealed class ChannelInfo
     /// <summary>A task that completes when the channel is terminated. The task never fails.</summary>
     public Task Disconnected => _terminated.WaitAsync().AsTask();
 
-    /// <summary>The remote node's entry as conditions see it: the newest that was told. Guarded by the set of channels.</summary>
+    /// <summary>The newest known peer entry of the remote node, which conditions evaluate. Guarded by the channel set's lock.</summary>
     internal PeerEntry CurrentPeer { get; set; }
 
-    /// <summary>Tells apart two subscriptions of the same pair.</summary>
+    /// <summary>Distinguishes successive subscriptions between the same two nodes.</summary>
     internal long Generation { get; }
 
     /// <summary>
@@ -130,26 +130,23 @@ public sealed class ChannelInfo
     /// <inheritdoc/>
     public override string ToString() => $"{StreamId:S}: {ProducerId:S} → {ConsumerId:S} ({State})";
 
-    /// <summary>Counts a batch; called by the one task that owns the connection.</summary>
+    /// <summary>Adds a batch to the counters. Only the task that owns the connection calls it.</summary>
     internal void Count(long datums, long bytes)
     {
         Volatile.Write(ref _datums, _datums + datums);
         Volatile.Write(ref _bytes, _bytes + bytes);
     }
 
-    /// <summary>What was counted as sent has not arrived.</summary>
+    /// <summary>Sets the amounts that were counted as sent but were not delivered.</summary>
     internal void TakeBack(long datums, long bytes)
     {
         Volatile.Write(ref _datumsTakenBack, datums);
         Volatile.Write(ref _bytesTakenBack, bytes);
     }
 
-    /// <summary>How many datums this consumer has missed so far.</summary>
     internal void SetDropped(long datums) => Volatile.Write(ref _dropped, datums);
 
-    /// <summary>
-    /// Moves to another state; only the set of channels calls it, so that conditions see every change.
-    /// </summary>
+    /// <summary>Changes the state. Only the channel set calls it, so that conditions see every change.</summary>
     internal void SetState(ChannelState state, CloseCode? reason)
     {
         if (state == ChannelState.Connected)

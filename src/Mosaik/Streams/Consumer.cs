@@ -73,7 +73,7 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
     public override bool TryPeek([MaybeNullWhen(false)] out T item)
     {
         var found = _driver.Queue.TryPeek(out var delivery);
-        item = delivery.Datum!; // there is one when it was found
+        item = delivery.Datum!; // not null if found is true
         return found;
     }
 

@@ -100,7 +100,7 @@ public sealed record ConsumerOptions<T>
     /// </summary>
     public DatumFormat? Format { get; init; }
 
-    /// <summary>Producers to report, because they use another format.</summary>
+    /// <summary>Identifies the producers to warn about because they use another format.</summary>
     internal FormatMismatch? Mismatch { get; init; }
 
     /// <summary>
@@ -109,7 +109,7 @@ public sealed record ConsumerOptions<T>
     /// </summary>
     public Func<IBackoff>? Backoff { get; init; }
 
-    /// <summary>Set by a broadcast.</summary>
+    /// <summary>Per-connection receive hooks, which only broadcasts set.</summary>
     internal IConnectionReading<T>? Reading { get; init; }
 
     /// <summary>Returns a copy of these options with an additional access rule that producers must satisfy.</summary>

@@ -53,7 +53,7 @@ public sealed class Criteria : IEquatable<Criteria>
     /// <summary>The conditions, in the order in which they were added.</summary>
     internal ImmutableArray<Criterion> Conditions { get; }
 
-    /// <summary>What follows the ids in the handshake; nothing for <see cref="Default"/>.</summary>
+    /// <summary>The encoded filter, which follows the ids in the handshake. It is empty for <see cref="Default"/>.</summary>
     internal ReadOnlyMemory<byte> Encoded { get; }
 
     /// <summary>Returns a filter that also requires a field or property to equal one of the given values.</summary>
@@ -135,12 +135,12 @@ public sealed class Criteria : IEquatable<Criteria>
     /// <inheritdoc/>
     public override string ToString() => MatchesAll ? "everything" : string.Join(" and ", Conditions);
 
-    /// <summary>Criteria that were received; their limits have been checked.</summary>
+    /// <summary>Creates a filter from received conditions, whose limits the caller has checked.</summary>
     internal static Criteria FromWire(ImmutableArray<Criterion> conditions) => new(conditions);
 
     /// <summary>
-    /// How values of a member are written: the shape of the datum knows it, also where the type by itself has none, as in
-    /// native programs.
+    /// Returns a member's converter. Prefers the message's type shape, because under Native AOT the member's type may have no shape of its
+    /// own.
     /// </summary>
     private static PostcardConverter<TValue> ConverterOf<TDatum, TValue>(Expression<Func<TDatum, TValue>> member)
     {
@@ -153,7 +153,7 @@ public sealed class Criteria : IEquatable<Criteria>
         }
         catch (NotSupportedException)
         {
-            // A datum with a codec of its own needs no shape; its members then stand for themselves.
+            // A message with a custom codec may have no shape. Fall back to the member type's converter.
         }
 
         return PostcardSerializer.Default.GetConverter<TValue>();
@@ -202,7 +202,7 @@ public sealed class Criteria : IEquatable<Criteria>
         return With(new Criterion { Member = Checked(member), AnyOf = values.MoveToImmutable(), ValueType = typeof(TValue) });
     }
 
-    /// <summary>A range; each end is one value, or none where it is open.</summary>
+    /// <summary>Adds a range condition. Each bound is a single value, or empty if that end is unbounded.</summary>
     private Criteria Range<TValue>(
         string member, PostcardConverter<TValue> converter, ReadOnlySpan<TValue> from, ReadOnlySpan<TValue> to) =>
         With(new Criterion

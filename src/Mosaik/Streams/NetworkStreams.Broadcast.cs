@@ -78,7 +78,7 @@ public sealed partial class NetworkStreams
         }
     }
 
-    /// <summary>A disposed broadcast that still waits for listeners yields its name to a successor.</summary>
+    /// <summary>Closes a disposed broadcast that is still lingering, so that a new broadcast can use its name.</summary>
     internal void ReleaseDisposedBroadcast(StreamId stream)
     {
         ILingering? previous;

@@ -66,7 +66,7 @@ public sealed partial class NetworkStreams
     /// <summary>Returns a producer for the stream that a shared definition describes.</summary>
     /// <inheritdoc cref="Produce{T}(ProducerOptions{T})"/>
     /// <param name="definition">The stream's definition.</param>
-    [OverloadResolutionPriority(-1)] // what has always meant settings goes on doing so
+    [OverloadResolutionPriority(-1)] // an ambiguous argument still binds to the options overload
     public Producer<T> Produce<T>(StreamDefinition<T> definition)
     {
         ArgumentNullException.ThrowIfNull(definition);
@@ -122,7 +122,7 @@ public sealed partial class NetworkStreams
                 }
             }
 
-            // The new one takes the place of one whose last handle is being closed, which goes on draining by itself.
+            // The new driver may replace one whose last handle is closing. The old driver drains independently.
             var driver = new ProducerDriver<T>(_context, id, AliasOf<T>(id), options);
             List(driver);
             if (_producers.TryGetValue(id, out var leaving))
@@ -183,7 +183,7 @@ public sealed partial class NetworkStreams
     /// <summary>Creates a consumer for the stream that a shared definition describes.</summary>
     /// <inheritdoc cref="Consume{T}(ConsumerOptions{T})"/>
     /// <param name="definition">The stream's definition.</param>
-    [OverloadResolutionPriority(-1)] // what has always meant settings goes on doing so
+    [OverloadResolutionPriority(-1)] // an ambiguous argument still binds to the options overload
     public Consumer<T> Consume<T>(StreamDefinition<T> definition)
     {
         ArgumentNullException.ThrowIfNull(definition);
@@ -217,14 +217,14 @@ public sealed partial class NetworkStreams
     public IAsyncEnumerable<T> ReadAllAsync<T>(StreamId streamId, CancellationToken cancellationToken = default) =>
         ReadAllAsync(new ConsumerOptions<T> { StreamId = streamId }, cancellationToken);
 
-    /// <summary>The driver of a stream, for the acceptor; where no stream has the id itself, one that has it as its second.</summary>
+    /// <summary>Finds a producer by stream id or, failing that, by alias.</summary>
     internal ProducerDriver? Find(StreamId stream)
     {
         lock (_lock)
             return _producers.GetValueOrDefault(stream) ?? _producers.Values.Where(s => s.Alias == stream).MinBy(s => (UniqueId)s.StreamId);
     }
 
-    /// <summary>What is open now, ascending by stream; several consumers of one stream count as one.</summary>
+    /// <summary>Returns the counters of the open streams, ordered by id. Consumers of the same stream are summed.</summary>
     internal IReadOnlyList<StreamTally> Tallies()
     {
         lock (_lock)
@@ -238,14 +238,14 @@ public sealed partial class NetworkStreams
         }
     }
 
-    /// <summary>How the consumers of a stream that this node produces keep up.</summary>
+    /// <summary>Returns the lag of each consumer of a produced stream.</summary>
     internal IReadOnlyList<ConsumerLag> LagsOf(StreamId stream)
     {
         lock (_lock)
             return _producers.GetValueOrDefault(stream)?.Lags ?? [];
     }
 
-    /// <summary>A producer handle was closed; the last one takes its stream with it.</summary>
+    /// <summary>Releases a producer handle, and closes the stream if it was the last.</summary>
     internal void Release<T>(ProducerDriver<T> driver, ProducerHandle handle)
     {
         driver.FailWaitsOf(handle);
@@ -256,8 +256,8 @@ public sealed partial class NetworkStreams
     }
 
     /// <summary>
-    /// The network stops: producers drain and say 204, consumers leave with 102; what was queued stays readable. May be
-    /// called again, and waits again.
+    /// Stops all streams. Producers drain and close with code 204, consumers close with code 102, and queued messages stay readable.
+    /// Repeated calls also wait for completion.
     /// </summary>
     internal async ValueTask StopAsync()
     {
@@ -283,20 +283,18 @@ public sealed partial class NetworkStreams
 
     private static StreamId DefaultIdOf<T>() => WireNames.Of<T>();
 
-    /// <summary>
-    /// The second id of a stream that has the default id of its type: the one that Rust derives, if that is another.
-    /// </summary>
+    /// <summary>For a stream with its type's default id, returns the id that Rust derives for the type, if that differs.</summary>
     private static StreamId? AliasOf<T>(StreamId id)
     {
         try
         {
             return id == DefaultIdOf<T>() && WireNames.InRust(typeof(T)) is { } name
                 ? StreamId.From(name)
-                : default(StreamId?); // null would become an id, as any text does
+                : default(StreamId?); // a plain null would be implicitly converted from string to an id
         }
         catch (NotSupportedException)
         {
-            return null; // a type without a wire name has no default id; its streams have ids of their own
+            return null; // a type without a wire name has no default id, so its streams use explicit ids
         }
     }
 
@@ -307,7 +305,7 @@ public sealed partial class NetworkStreams
         return given ?? DefaultIdOf<T>();
     }
 
-    /// <summary>Puts a new stream into the node's entry; one that does not fit there ends before anybody has seen it.</summary>
+    /// <summary>Adds a new stream to the node's peer entry. If it does not fit, the stream is closed before any peer sees it.</summary>
     private void List(ProducerDriver driver)
     {
         try
@@ -328,7 +326,7 @@ public sealed partial class NetworkStreams
         _closing.Add(_context.Scheduler.Start(() => driver.CloseAsync(() => Unlist(driver))));
     }
 
-    /// <summary>Takes a driver out of the table and lets it drain; nothing if that was done before.</summary>
+    /// <summary>Removes a driver from the table and starts draining it. Does nothing if it was already removed.</summary>
     private void CloseUnderLock(ProducerDriver driver)
     {
         if (!_producers.TryGetValue(driver.StreamId, out var current) || current != driver)
@@ -339,7 +337,8 @@ public sealed partial class NetworkStreams
     }
 
     /// <summary>
-    /// Takes a stream out of the node's entry, unless it was made again. A node that leaves says so at once for all streams.
+    /// Removes a stream from the node's peer entry, unless it was recreated. Skipped on shutdown, where the leave notification covers all
+    /// streams.
     /// </summary>
     private void Unlist(ProducerDriver driver)
     {

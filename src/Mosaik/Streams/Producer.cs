@@ -167,7 +167,7 @@ public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable, IDisposabl
         }
     }
 
-    /// <summary>What the call itself throws it goes on throwing.</summary>
+    /// <summary>Sends within a tracing span. Synchronous exceptions are still thrown synchronously.</summary>
     private ValueTask SendTracedAsync(T datum, List<Backlog>? recipients, CancellationToken cancellationToken)
     {
         var span = StreamTrace.Publish(_driver);

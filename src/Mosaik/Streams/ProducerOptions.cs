@@ -102,7 +102,7 @@ public sealed record ProducerOptions<T>
     /// </summary>
     public DatumFormat? Format { get; init; }
 
-    /// <summary>Set by a broadcast.</summary>
+    /// <summary>Per-connection send hooks, which only broadcasts set.</summary>
     internal IConnectionFraming? Framing { get; init; }
 
     /// <summary>Returns a copy of these options with an additional access rule that consumers must satisfy.</summary>
@@ -136,10 +136,10 @@ public sealed record ProducerOptions<T>
             "must be longer than zero, or infinite");
     }
 
-    /// <summary>The settings that were given here and are not those of a stream that exists.</summary>
+    /// <summary>Returns the names of the non-default options that differ from those of an existing stream.</summary>
     internal IEnumerable<string> IgnoredBeside(ProducerOptions<T> existing)
     {
-        // Rules and codecs are often made anew for each call: their code counts, not their identity.
+        // Rules and codecs are often recreated for each call, so compare their method or type instead of the instance.
         (string Name, Func<ProducerOptions<T>, object?> Of)[] settings =
         [
             (nameof(BufferSize), static o => o.BufferSize), (nameof(MaxBufferedBytes), static o => o.MaxBufferedBytes),

@@ -27,9 +27,9 @@ public sealed class StreamClosedException : MosaikException
     public bool IsNetworkStopped { get; }
 
     /// <param name="streamId">The stream.</param>
-    /// <param name="name">What people call it.</param>
+    /// <param name="name">The stream's display name.</param>
     /// <param name="isNetworkStopped">Whether the network has stopped.</param>
-    /// <param name="failure">Why the node has failed, if it has.</param>
+    /// <param name="failure">The error that stopped the node, if any.</param>
     internal static ChannelClosedException Of(StreamId streamId, string name, bool isNetworkStopped, Exception? failure = null) =>
         new(new StreamClosedException(streamId, name, isNetworkStopped || failure is not null, failure));
 }

@@ -9,7 +9,7 @@ namespace Mosaik.Streams;
 /// </summary>
 public sealed record StreamsOptions
 {
-    /// <summary>Longer than anybody waits, and less than the clock's timers can count.</summary>
+    /// <summary>The upper limit of timeouts. It is long enough in practice, and within the range of timers.</summary>
     internal static readonly TimeSpan Longest = TimeSpan.FromDays(1);
 
     /// <summary>
@@ -42,7 +42,7 @@ public sealed record StreamsOptions
     /// </summary>
     public Func<IBackoff>? Backoff { get; init; }
 
-    /// <summary>For the simulation: producers neither know criteria nor keep datums for long, as those of Rust.</summary>
+    /// <summary>For simulations: emulates Rust producers, which support neither filters nor extended buffering.</summary>
     internal bool IsPlain { get; init; }
 
     /// <summary>

@@ -7,14 +7,14 @@ using Mosaik.Waiting;
 namespace Mosaik.Networking.Driver;
 
 /// <summary>
-/// Finds out at which address others see this node, if a router changes it, by asking relays, and the peers to which it has direct
-/// connections. Asking again and again also keeps the way in open.
+/// Discovers this node's public address behind NAT by querying relays and directly connected peers. The periodic queries also keep the NAT
+/// mapping alive.
 /// </summary>
-/// <param name="transport">Dials.</param>
-/// <param name="peers">Peers with a direct connection, and where they are.</param>
-/// <param name="relays">What relays answer.</param>
+/// <param name="transport">Returns the transport used for queries.</param>
+/// <param name="peers">Returns the directly connected peers and their addresses.</param>
+/// <param name="relays">Queries the relays for this node's observed addresses.</param>
 /// <param name="timeProvider">The clock.</param>
-/// <param name="scheduler">Where it continues.</param>
+/// <param name="scheduler">Runs continuations.</param>
 internal sealed class AddressFinder(
     Func<ITransport> transport,
     Func<IReadOnlyList<(PeerId Peer, TransportAddress.Ip At)>> peers,
@@ -22,12 +22,12 @@ internal sealed class AddressFinder(
     TimeProvider timeProvider,
     TaskScheduler scheduler)
 {
-    /// <summary>Peers that are asked at a time: some may be on this side of the router.</summary>
+    /// <summary>The number of peers queried per round. Several are needed, because some may be behind the same NAT.</summary>
     internal const int MaxAsked = 4;
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
 
-    /// <summary>Routers forget a way that was not used for 30 s.</summary>
+    /// <summary>Below 30 s, after which NATs drop an unused mapping.</summary>
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(25);
 
     private static readonly TimeSpan FirstPause = TimeSpan.FromSeconds(1);
@@ -35,19 +35,21 @@ internal sealed class AddressFinder(
     private readonly Signal _wake = new(scheduler, timeProvider);
     private int _hasMoved;
 
-    /// <summary>This machine may be on another network: what was found there does not hold any more. On any thread.</summary>
+    /// <summary>Invalidates earlier results, because the host may have joined another network. Thread-safe.</summary>
     public void OnMoved()
     {
         Volatile.Write(ref _hasMoved, 1);
         _wake.Set();
     }
 
-    /// <summary>The next round comes at once. On any thread.</summary>
+    /// <summary>Starts the next round immediately. Thread-safe.</summary>
     public void AskSoon() => _wake.Set();
 
-    /// <summary>Asks until it is stopped.</summary>
-    /// <param name="found">Gets the answers of each round, those of relays first: where the node is seen, and where a peer was asked.</param>
-    /// <param name="stop">Ends it.</param>
+    /// <summary>Runs query rounds until cancelled.</summary>
+    /// <param name="found">
+    /// Receives each round's results, relays first: the observed address, and the address of the queried peer (null for a relay).
+    /// </param>
+    /// <param name="stop">Stops the loop.</param>
     public async Task RunAsync(Action<IReadOnlyList<(IPEndPoint Seen, IPAddress? Asked)>> found, CancellationToken stop)
     {
         var pause = FirstPause;
@@ -64,22 +66,22 @@ internal sealed class AddressFinder(
                 (IPEndPoint, IPAddress?)[] answers =
                 [
                     .. (await ofRelays.ConfigureAwait(false)).Select(static seen => (seen, (IPAddress?)null)),
-                    .. ofPeers.Zip(asked).Where(static a => a.First is not null).Select(static a => (a.First!, (IPAddress?)a.Second.At.Address)), // looked at
+                    .. ofPeers.Zip(asked).Where(static a => a.First is not null).Select(static a => (a.First!, (IPAddress?)a.Second.At.Address)), // nulls were filtered out
                 ];
                 if (answers.Length > 0 || hasMoved)
                     found(answers);
-                // Nobody may be there yet, or nobody who knows the question.
+                // Without an answer, retry sooner: there may be no peers yet, or none that supports this protocol.
                 pause = answers.Length > 0 || pause * 2 > Interval ? Interval : asked.Count > 0 ? pause * 2 : pause;
                 await _wake.WaitAsync(pause, stop).ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException)
         {
-            // The node stops.
+            // The node is stopping.
         }
     }
 
-    /// <summary>Peers on different hosts, those that everybody can reach first: these are outside.</summary>
+    /// <summary>Selects peers on distinct hosts. Public addresses come first, because those peers are outside the NAT.</summary>
     private static List<(PeerId Peer, TransportAddress.Ip At)> Choose(IEnumerable<(PeerId Peer, TransportAddress.Ip At)> peers) =>
         [.. peers.DistinctBy(static p => p.At.Address).OrderBy(static p => DialOrder.IsPrivate(p.At.Address)).Take(MaxAsked)];
 
@@ -102,7 +104,7 @@ internal sealed class AddressFinder(
         }
         catch (Exception e) when (e is TransportException || (e is OperationCanceledException && !stop.IsCancellationRequested))
         {
-            return null; // an older node, one of Rust, or nobody there any more
+            return null; // the peer is an older release, a Rust node, or gone
         }
     }
 }

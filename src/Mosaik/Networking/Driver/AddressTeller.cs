@@ -2,7 +2,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Networking.Driver;
 
-/// <summary>Tells nodes from which address they have come (docs/protocol/links.md#public-addresses).</summary>
+/// <summary>Reports to a connecting peer the source address that this node observes for it (docs/protocol/links.md#public-addresses).</summary>
 internal sealed class AddressTeller : IProtocolHandler
 {
     public ValueTask ServeAsync(InboundConnection inbound, CancellationToken termination) =>

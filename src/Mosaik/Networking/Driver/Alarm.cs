@@ -2,14 +2,14 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Networking.Driver;
 
-/// <summary>Wakes a loop no later than something is due.</summary>
+/// <summary>A timer that wakes a loop at or before its next deadline.</summary>
 /// <remarks>
-/// One that is set for an earlier time stays as it is: looking once in vain costs less than setting a timer anew at
-/// every turn. <see cref="Set"/> belongs to the loop.
+/// The timer is never postponed, because one spurious wake-up is cheaper than rescheduling on every iteration. Only the loop may call
+/// <see cref="Set"/>.
 /// </remarks>
 internal sealed class Alarm : IAsyncDisposable
 {
-    /// <summary>Timers of the BCL count up to about 49 days.</summary>
+    /// <summary>BCL timers support at most about 49 days.</summary>
     private static readonly TimeSpan LongestTimer = TimeSpan.FromDays(40);
 
     private readonly Action _ring;
@@ -17,9 +17,9 @@ internal sealed class Alarm : IAsyncDisposable
     private TimeSpan _at = TimeSpan.MaxValue;
     private int _rang;
 
-    /// <summary>Makes an alarm that is not set.</summary>
+    /// <summary>Creates an alarm that is not yet set.</summary>
     /// <param name="timeProvider">The clock.</param>
-    /// <param name="ring">Wakes the loop, from any thread.</param>
+    /// <param name="ring">Wakes the loop. It may be called on any thread.</param>
     public Alarm(TimeProvider timeProvider, Action ring)
     {
         _ring = ring;
@@ -27,7 +27,7 @@ internal sealed class Alarm : IAsyncDisposable
             static self => ((Alarm)self!).OnTimer(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
-    /// <summary>Makes sure that it rings at this time, or earlier.</summary>
+    /// <summary>Ensures that the alarm fires no later than <paramref name="at"/>.</summary>
     public void Set(TimeSpan at, TimeSpan now)
     {
         if (Interlocked.Exchange(ref _rang, 0) != 0)
@@ -36,7 +36,7 @@ internal sealed class Alarm : IAsyncDisposable
             return;
         _at = at;
         var left = at - now < LongestTimer ? at - now : LongestTimer;
-        // Timers count whole milliseconds and round down; a loop that wakes too early would spin.
+        // Round up: timers truncate to milliseconds, and a loop that wakes too early would spin.
         _timer.Change(
             left <= TimeSpan.Zero ? TimeSpan.Zero : TimeSpan.FromMilliseconds(Math.Ceiling(left.TotalMilliseconds)),
             Timeout.InfiniteTimeSpan);

@@ -6,9 +6,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Networking.Driver;
 
 /// <summary>
-/// Opens the direct way for a peer that reaches this node through a relay. Only who has dialled a connection can move it, and a
-/// router in front of this node may let nobody in whom the node has not written to before: so it calls the peer, which learns from
-/// where, and answers there.
+/// Performs NAT hole punching for a peer that is connected to this node through a relay. Only the client can migrate a connection, but this
+/// node's NAT may drop packets from hosts that the node has not contacted. This node therefore connects back to the peer, which learns the
+/// source address and can then send to it.
 /// </summary>
 internal sealed class CallBack(ITransport transport, TimeProvider timeProvider, TaskScheduler scheduler)
 {
@@ -19,11 +19,11 @@ internal sealed class CallBack(ITransport transport, TimeProvider timeProvider, 
     private readonly Lock _lock = new();
     private readonly HashSet<PeerId> _called = [];
 
-    /// <summary>Calls a peer as long as there are relayed connections that it has dialled, whichever; once at a time.</summary>
+    /// <summary>Keeps connecting to a peer while it has any relayed inbound connection to this node. At most one loop runs per peer.</summary>
     /// <param name="peer">The peer.</param>
-    /// <param name="isRelayed">Whether there are any.</param>
-    /// <param name="addresses">Where the peer is, as far as it is known at the moment.</param>
-    /// <param name="stop">Ends it.</param>
+    /// <param name="isRelayed">Returns whether the peer has a relayed inbound connection.</param>
+    /// <param name="addresses">Returns the peer's currently known addresses.</param>
+    /// <param name="stop">Stops the loop.</param>
     public async Task RunAsync(
         PeerId peer, Func<bool> isRelayed, Func<IReadOnlyList<TransportAddress>> addresses, CancellationToken stop)
     {
@@ -48,11 +48,11 @@ internal sealed class CallBack(ITransport transport, TimeProvider timeProvider, 
         }
         catch (OperationCanceledException)
         {
-            // The node stops.
+            // The node is stopping.
         }
     }
 
-    /// <summary>In one step, so that a connection that is opened meanwhile is either seen here or begins anew.</summary>
+    /// <summary>Checks and unregisters atomically, so that a concurrently opened connection is either seen here or starts a new loop.</summary>
     private bool IsDone(PeerId peer, Func<bool> isRelayed)
     {
         lock (_lock)
@@ -66,11 +66,11 @@ internal sealed class CallBack(ITransport transport, TimeProvider timeProvider, 
         try
         {
             var call = await transport.ConnectAsync(peer, addresses, WireProtocol.Ping.Alpn, either.Token).ConfigureAwait(false);
-            await call.CloseAsync(CloseCode.None, "").ConfigureAwait(false); // the peer knows the address by now
+            await call.CloseAsync(CloseCode.None, "").ConfigureAwait(false); // the peer has now observed this node's address
         }
         catch (Exception e) when (e is TransportException || (e is OperationCanceledException && !stop.IsCancellationRequested))
         {
-            // No way from here either, or none yet.
+            // There is no direct path in this direction either, at least not yet.
         }
     }
 }

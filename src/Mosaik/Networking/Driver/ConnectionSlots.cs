@@ -5,10 +5,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Networking.Driver;
 
-/// <summary>Counts the inbound connections of one protocol against its limits.</summary>
+/// <summary>Enforces the per-peer and total limits on the inbound connections of one protocol.</summary>
 internal sealed class ConnectionSlots(WireProtocol protocol, TaskScheduler scheduler)
 {
-    /// <summary>Connections of one peer that may wait for a place; further ones are refused.</summary>
+    /// <summary>The maximum number of connections per peer that may wait for a slot. Further connections are refused.</summary>
     internal const int WaitingPerPeer = 8;
 
     private readonly Lock _lock = new();
@@ -17,9 +17,9 @@ internal sealed class ConnectionSlots(WireProtocol protocol, TaskScheduler sched
     private int _total;
 
     /// <summary>
-    /// Takes a place for a connection, as the protocol says: waits, refuses, or ends the peer's oldest one.
+    /// Acquires a slot. If none is free, the protocol's overflow policy applies: wait, refuse, or close the peer's oldest connection.
     /// </summary>
-    /// <returns>False if it is refused.</returns>
+    /// <returns>False if the connection is refused.</returns>
     public async ValueTask<bool> EnterAsync(ITransportConnection connection, CancellationToken cancellationToken)
     {
         Waiting waiting;
@@ -38,9 +38,9 @@ internal sealed class ConnectionSlots(WireProtocol protocol, TaskScheduler sched
             if (protocol.WhenFull == WireProtocol.Overflow.ReplaceOldest)
             {
                 if (!_held.TryGetValue(connection.RemoteId, out var own))
-                    return false; // others have all places
+                    return false; // other peers hold all slots
 
-                // It counts no more, though it has still to end: the next newcomer takes the place of another one.
+                // Remove the oldest connection before it has closed, so that the next new connection replaces a different one.
                 replaced = own[0];
                 own.RemoveAt(0);
                 own.Add(connection);
@@ -61,7 +61,7 @@ internal sealed class ConnectionSlots(WireProtocol protocol, TaskScheduler sched
         lock (_lock)
         {
             node = _waiting.AddLast(waiting);
-            Admit(); // a place may have become free between the two locks
+            Admit(); // a slot may have been released between the two locks
         }
 
         try
@@ -83,7 +83,7 @@ internal sealed class ConnectionSlots(WireProtocol protocol, TaskScheduler sched
         }
     }
 
-    /// <summary>Gives the place back.</summary>
+    /// <summary>Releases the connection's slot.</summary>
     public void Leave(ITransportConnection connection)
     {
         lock (_lock)
@@ -112,7 +112,7 @@ internal sealed class ConnectionSlots(WireProtocol protocol, TaskScheduler sched
         Admit();
     }
 
-    /// <summary>Lets those in that have room, in order; one whose peer is full does not hold up the others.</summary>
+    /// <summary>Grants free slots in FIFO order. A waiter whose peer is at its limit does not block the others.</summary>
     private void Admit()
     {
         for (var node = _waiting.First; node is not null && _total < protocol.ConnectionsInTotal;)

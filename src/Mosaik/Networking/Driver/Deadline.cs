@@ -4,16 +4,16 @@ using Mosaik.Waiting;
 namespace Mosaik.Networking.Driver;
 
 /// <summary>
-/// A bound on one exchange: a total time, and optionally a time without progress. It gives a token
-/// to wait with, and knows afterwards whether the wait ended because of it or because of its caller.
+/// Limits the total duration of an exchange, and optionally the time without progress. It provides a cancellation token, and distinguishes
+/// a timeout from cancellation by the caller.
 /// </summary>
 /// <remarks>Expiry is raised as <see cref="MosaikTimeoutException"/>, never as a cancellation.</remarks>
 internal sealed class Deadline : IDisposable
 {
-    /// <summary>So many bytes received or taken by the transport count as progress.</summary>
+    /// <summary>The number of bytes that must be received, or accepted by the transport, to count as progress.</summary>
     internal const int ProgressBytes = 16 * 1024;
 
-    /// <summary>Timers of the BCL count up to about 49 days. Who asks for more does not mean to wait for the end of it.</summary>
+    /// <summary>BCL timers support at most about 49 days. Longer limits are effectively infinite, and are clamped.</summary>
     private static readonly TimeSpan LongestTimer = TimeSpan.FromDays(40);
 
     private static readonly TimerCallback OnTotal = static self => ((Deadline)self!).Expire(isTotal: true);
@@ -29,12 +29,12 @@ internal sealed class Deadline : IDisposable
     private long _bytes;
     private int _expired;
 
-    /// <summary>Starts the clock.</summary>
+    /// <summary>Starts the deadline's timers.</summary>
     /// <param name="timeProvider">The clock.</param>
-    /// <param name="limit">The total time.</param>
-    /// <param name="phase">What is bounded, in words for the exception.</param>
-    /// <param name="peer">Who is waited for.</param>
-    /// <param name="stallLimit">The time without progress, if that is bounded too.</param>
+    /// <param name="limit">The maximum total duration.</param>
+    /// <param name="phase">A description of the operation, for the exception message.</param>
+    /// <param name="peer">The peer that the operation waits for.</param>
+    /// <param name="stallLimit">The maximum time without progress, or null for no limit.</param>
     /// <param name="cancellationToken">The caller's token.</param>
     public Deadline(
         TimeProvider timeProvider,
@@ -67,10 +67,10 @@ internal sealed class Deadline : IDisposable
     /// <summary>Whether the time is up and the caller has not cancelled: the caller's token takes precedence.</summary>
     public bool IsExpired => Volatile.Read(ref _expired) != 0 && !Caller.IsCancellationRequested;
 
-    /// <summary>What a link whose deadline expires is closed with; null = the code of its protocol.</summary>
+    /// <summary>The close code for a link whose deadline expires. Null means the protocol's timeout code.</summary>
     public CloseCode? Code { get; init; }
 
-    /// <summary>Runs something under a deadline and raises expiry as what it is.</summary>
+    /// <summary>Runs an operation under a deadline, and throws <see cref="MosaikTimeoutException"/> if the deadline expires.</summary>
     public static async ValueTask<T> RunAsync<T>(
         TimeProvider timeProvider,
         TimeSpan limit,
@@ -90,14 +90,14 @@ internal sealed class Deadline : IDisposable
         }
     }
 
-    /// <summary>Starts the time without progress anew, for the next step of an exchange.</summary>
+    /// <summary>Restarts the stall timer for the next step of an exchange.</summary>
     public void StartStep()
     {
         Volatile.Write(ref _bytes, 0);
         _stall?.Change(_stallLimit, Timeout.InfiniteTimeSpan);
     }
 
-    /// <summary>Counts progress.</summary>
+    /// <summary>Records transferred bytes, and restarts the stall timer once they reach <see cref="ProgressBytes"/>.</summary>
     public void OnProgress(int bytes)
     {
         if (_stall is null || Interlocked.Add(ref _bytes, bytes) < ProgressBytes)
@@ -109,7 +109,6 @@ internal sealed class Deadline : IDisposable
     public MosaikTimeoutException ToException(Exception? cause = null) =>
         new(_phase, _peer, Volatile.Read(ref _expired) == 1 ? _limit : _stallLimit, cause);
 
-    /// <summary>Stops the clock.</summary>
     public void Dispose()
     {
         _total.Dispose();
@@ -130,7 +129,7 @@ internal sealed class Deadline : IDisposable
         }
         catch (ObjectDisposedException)
         {
-            // The exchange ended while the timer fired.
+            // The deadline was disposed while the timer was firing.
         }
     }
 }

@@ -5,24 +5,26 @@ using Mosaik.Waiting;
 namespace Mosaik.Networking.Driver;
 
 /// <summary>
-/// Gives each dial its turn (<see cref="DialBudget"/>). Of many dials to a peer that does not answer most wait: as soon as one is
-/// answered or the peer comes by itself, the others go on.
+/// Throttles connection attempts according to a <see cref="DialBudget"/>. Most attempts to an unresponsive peer wait, and resume as soon as
+/// one attempt succeeds or the peer connects to this node.
 /// </summary>
 internal sealed class DialTurns(TimeProvider timeProvider, TaskScheduler scheduler)
 {
-    /// <summary>Who has waited for longer leaves the turns to others: what is left of its 10 s may be too little for an answer.</summary>
+    /// <summary>
+    /// After this wait, a caller stops competing for the budget: the rest of its 10 s timeout may be too short for a response.
+    /// </summary>
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(7);
 
     private readonly Lock _lock = new();
     private readonly DialBudget _budget = new();
-    private readonly HashSet<(PeerId Peer, Signal Wake)> _waiting = []; // each for the few seconds of its dial
+    private readonly HashSet<(PeerId Peer, Signal Wake)> _waiting = []; // an entry lasts only for the few seconds of one connect call
     private readonly long _epoch = timeProvider.GetTimestamp();
 
     private TimeSpan Now => timeProvider.GetElapsedTime(_epoch);
 
-    /// <summary>Waits until a peer may be dialled, which is at once as a rule.</summary>
+    /// <summary>Waits until a connection attempt to a peer is allowed, which is usually immediately.</summary>
     /// <param name="peer">The peer.</param>
-    /// <param name="cancellationToken">Ends the wait, which may have no other end.</param>
+    /// <param name="cancellationToken">Cancels the wait, which may otherwise last indefinitely.</param>
     public async ValueTask WaitAsync(PeerId peer, CancellationToken cancellationToken)
     {
         var last = Now + Patience;
@@ -43,7 +45,7 @@ internal sealed class DialTurns(TimeProvider timeProvider, TaskScheduler schedul
             await new Signal(scheduler, timeProvider).WaitAsync(wait, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Whether a peer may be dialled once more beside a dial that goes on.</summary>
+    /// <summary>Tries to reserve an additional attempt in parallel with a pending one.</summary>
     public bool TryTakeAgain(PeerId peer)
     {
         var now = Now;
@@ -51,7 +53,7 @@ internal sealed class DialTurns(TimeProvider timeProvider, TaskScheduler schedul
             return _budget.TryReserveAgain(peer, now);
     }
 
-    /// <summary>A dial of the peer was answered.</summary>
+    /// <summary>Called when a connection attempt to the peer succeeds.</summary>
     public void OnSuccess(PeerId peer)
     {
         lock (_lock)
@@ -61,7 +63,7 @@ internal sealed class DialTurns(TimeProvider timeProvider, TaskScheduler schedul
         }
     }
 
-    /// <summary>The peer has dialled this node.</summary>
+    /// <summary>Called when the peer connects to this node.</summary>
     public void OnSeen(PeerId peer)
     {
         var now = Now;
@@ -72,7 +74,7 @@ internal sealed class DialTurns(TimeProvider timeProvider, TaskScheduler schedul
         }
     }
 
-    /// <summary>This machine has got another address.</summary>
+    /// <summary>Called when this host's address changes.</summary>
     public void OnAddressChanged()
     {
         lock (_lock)
@@ -93,9 +95,9 @@ internal sealed class DialTurns(TimeProvider timeProvider, TaskScheduler schedul
     }
 
     /// <param name="peer">The peer.</param>
-    /// <param name="wake">Set when it is worth to try again before the time has passed.</param>
-    /// <param name="last">When it is too late for a turn of its own.</param>
-    /// <param name="wait">How long to wait: before the dial, or before the next try.</param>
+    /// <param name="wake">Signaled when the caller should retry before the wait has elapsed.</param>
+    /// <param name="last">The time after which the caller retries only when signaled.</param>
+    /// <param name="wait">On success, the delay before connecting. Otherwise, the delay before retrying.</param>
     private bool TryTake(PeerId peer, Signal wake, TimeSpan last, out TimeSpan wait)
     {
         var now = Now;

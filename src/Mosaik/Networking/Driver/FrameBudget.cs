@@ -4,17 +4,16 @@ using Mosaik.Waiting;
 namespace Mosaik.Networking.Driver;
 
 /// <summary>
-/// The memory that large inbound frames of one protocol may take together: a frame above
-/// <see cref="FreeBytes"/> needs a permit for its full claim before more than that is read. A peer has one permit, or
-/// as many as fit into its share.
+/// Limits the total memory of one protocol's large inbound frames. To read more than <see cref="FreeBytes"/> of a frame, the receiver needs
+/// a permit for the frame's full declared length. A peer may hold one permit, or as many as fit in the per-peer share.
 /// </summary>
 /// <remarks>
-/// Permits are granted in order of request; a request that only waits for its own peer's other permit does not hold up
-/// the ones behind it. Waiting pauses the read, and thereby the peer.
+/// Permits are granted in FIFO order, but a request that is blocked only by its own peer's permits does not block later requests. Waiting
+/// pauses the read, which applies backpressure to the peer.
 /// </remarks>
 internal sealed class FrameBudget
 {
-    /// <summary>What a frame may take without a permit.</summary>
+    /// <summary>The number of bytes of a frame that may be read without a permit.</summary>
     internal const int FreeBytes = 1024 * 1024;
 
     private readonly Lock _lock = new();
@@ -24,7 +23,10 @@ internal sealed class FrameBudget
     private readonly LinkedList<Request> _requests = [];
     private long _available;
 
-    /// <summary>A budget of so many bytes, of which a peer may have a share in several permits.</summary>
+    /// <summary>
+    /// Creates a budget of <paramref name="capacity"/> bytes. A peer may hold several permits that total up to <paramref name="share"/>
+    /// bytes.
+    /// </summary>
     public FrameBudget(long capacity, TaskScheduler scheduler, long share = 0)
     {
         _share = share;
@@ -32,10 +34,10 @@ internal sealed class FrameBudget
         _scheduler = scheduler;
     }
 
-    /// <summary>All of it.</summary>
+    /// <summary>The total budget in bytes.</summary>
     public long Capacity { get; }
 
-    /// <summary>What is not granted now.</summary>
+    /// <summary>The number of bytes not currently granted.</summary>
     public long Available
     {
         get
@@ -48,7 +50,7 @@ internal sealed class FrameBudget
     /// <summary>Waits for a permit.</summary>
     public async ValueTask<Permit> AcquireAsync(PeerId peer, long claim, CancellationToken cancellationToken)
     {
-        // A claim above the whole budget takes all of it: the limits of the protocols are below anyway.
+        // A request above the capacity gets the whole budget. The protocols' frame limits are lower anyway.
         var request = new Request(this, peer, Math.Min(claim, Capacity));
         LinkedListNode<Request> node;
         lock (_lock)
@@ -69,11 +71,11 @@ internal sealed class FrameBudget
                 if (node.List is not null)
                 {
                     _requests.Remove(node);
-                    Grant(); // it may have been the first in line
+                    Grant(); // the cancelled request may have been blocking the queue
                 }
                 else
                 {
-                    Release(request); // granted at the same moment
+                    Release(request); // granted concurrently with the cancellation
                 }
             }
 
@@ -101,7 +103,7 @@ internal sealed class FrameBudget
             if (!_held.TryGetValue(request.Peer, out var held) || held + request.Bytes <= _share)
             {
                 if (request.Bytes > _available)
-                    return; // the first in line that memory is short for is not overtaken
+                    return; // later requests must not overtake a request that is waiting for memory
                 _available -= request.Bytes;
                 _held[request.Peer] = held + request.Bytes;
                 _requests.Remove(node);

@@ -2,9 +2,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Networking.Driver;
 
-/// <summary>A way to find the addresses of a peer that the address book does not know (mDNS, for example).</summary>
+/// <summary>Resolves the addresses of a peer that is not in the address book, for example through mDNS.</summary>
 internal interface IAddressLookup
 {
-    /// <summary>Asks; empty if it does not know. Bounded by the token.</summary>
+    /// <summary>Returns the peer's addresses, or an empty list if none are found. The token limits the lookup's duration.</summary>
     ValueTask<IReadOnlyList<TransportAddress>> LookupAsync(PeerId peer, CancellationToken cancellationToken);
 }

@@ -4,8 +4,8 @@ namespace Mosaik.Networking.Driver;
 internal interface IProtocolHandler
 {
     /// <summary>
-    /// Serves a connection. Runs in a task of its own; may return before the connection has ended if something else
-    /// owns it by then. An exception closes the connection with 102.
+    /// Serves a connection in a dedicated task. The method may return while the connection is open if it has transferred ownership. An
+    /// exception closes the connection with code 102 (Cancelled).
     /// </summary>
     /// <param name="inbound">The connection.</param>
     /// <param name="termination">Cancelled when the node stops.</param>

@@ -1,30 +1,29 @@
 namespace Mosaik.Networking.Driver;
 
 /// <summary>
-/// A part of a node that rests on links: discovery, streams, groups. The network starts subsystems in order and stops
-/// them in the opposite order.
+/// A node component built on links, such as discovery, streams or groups. The network starts subsystems in order and stops them in reverse
+/// order.
 /// </summary>
 /// <remarks>
-/// Life: <see cref="StartAsync"/> → (accepting starts) → <see cref="OnOnline"/> → <see cref="LeaveAsync"/>, all
-/// subsystems at the same time → (termination token cancelled) → <see cref="IAsyncDisposable.DisposeAsync"/>. After a
-/// failed start or an abort only the last step comes. A driver that cannot go on calls <see cref="LocalNode.Fail"/>.
+/// Lifecycle: <see cref="StartAsync"/> → (the node accepts connections) → <see cref="OnOnline"/> → <see cref="LeaveAsync"/>, on all
+/// subsystems concurrently → (the termination token is cancelled) → <see cref="IAsyncDisposable.DisposeAsync"/>. After a failed start or an
+/// abort, only the last step runs. A driver reports a fatal error with <see cref="LocalNode.Fail"/>.
 /// </remarks>
 internal interface ISubsystem : IAsyncDisposable
 {
-    /// <summary>For log messages.</summary>
+    /// <summary>The name used in log messages.</summary>
     string Name { get; }
 
     /// <summary>
-    /// Registers protocols with <see cref="LocalNode.Router"/> and starts loops. Inbound work is served when it
-    /// returns.
+    /// Registers protocols with <see cref="LocalNode.Router"/> and starts loops. On return, the subsystem is ready for inbound requests.
     /// </summary>
     ValueTask StartAsync(CancellationToken cancellationToken) => default;
 
-    /// <summary>The node is online for the first time: announcing may begin. Quick.</summary>
+    /// <summary>Called when the node first comes online and may announce itself. Must not block.</summary>
     void OnOnline()
     {
     }
 
-    /// <summary>Says goodbye. Bounded by itself and by the token.</summary>
+    /// <summary>Notifies peers that the node is leaving. Must apply its own timeout and honor the token.</summary>
     ValueTask LeaveAsync(CancellationToken cancellationToken) => default;
 }

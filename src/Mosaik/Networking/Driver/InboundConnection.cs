@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Networking.Driver;
 
-/// <summary>A connection that a peer has opened, on its way to the protocol's handler.</summary>
+/// <summary>An accepted connection, as passed to its protocol's handler.</summary>
 internal sealed class InboundConnection
 {
     private readonly LinkContext _context;
@@ -19,22 +19,20 @@ internal sealed class InboundConnection
         Connection = connection;
     }
 
-    /// <summary>The protocol.</summary>
     public WireProtocol Protocol { get; }
 
-    /// <summary>The connection.</summary>
     public ITransportConnection Connection { get; }
 
-    /// <summary>The peer, which has proved its id.</summary>
+    /// <summary>The authenticated id of the peer.</summary>
     public PeerId RemoteId => Connection.RemoteId;
 
     /// <summary>
-    /// The deadline for stream and first message: counts from acceptance, a wait for a place included.
+    /// Starts the deadline for the peer's stream and first message. It is measured from acceptance, so it includes any wait for a slot.
     /// </summary>
     public Deadline StartDeadline(CancellationToken cancellationToken) =>
         StartDeadline(Protocol.FirstMessageDeadline, cancellationToken);
 
-    /// <summary>The same with a limit of the handler's own.</summary>
+    /// <summary>Starts a first-message deadline with a custom limit.</summary>
     public Deadline StartDeadline(TimeSpan limit, CancellationToken cancellationToken)
     {
         var left = limit - _context.TimeProvider.GetElapsedTime(_acceptedAt);
@@ -42,7 +40,7 @@ internal sealed class InboundConnection
             _context.TimeProvider, left, $"Waiting for the first message of {Protocol}", RemoteId, null, cancellationToken);
     }
 
-    /// <summary>Takes the peer's stream.</summary>
+    /// <summary>Accepts the peer's stream and wraps it in a link.</summary>
     public ValueTask<Link> AcceptLinkAsync(Deadline deadline, CancellationToken owner) =>
         Link.AcceptAsync(_context, Protocol, Connection, deadline, owner);
 }

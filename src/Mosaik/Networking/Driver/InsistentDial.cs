@@ -4,18 +4,18 @@ using Mosaik.Waiting;
 namespace Mosaik.Networking.Driver;
 
 /// <summary>
-/// One dial that is begun anew while nothing answers. A handshake repeats its first message after 1, 3 and 7 s only
-/// (RFC 9002 §6.2), and who is not there yet may come up in between.
+/// A connect operation that starts additional attempts while the peer does not respond. A handshake retransmits its first message only
+/// after 1, 3 and 7 s (RFC 9002 §6.2), and the peer may start up in between.
 /// </summary>
 /// <remarks>
-/// The first attempt goes on until the end, for the path may be slow. Each further one lives beside it for
-/// <see cref="Lifetime"/>, in which it sends its first message once. When this machine has got another address one more
-/// begins that lasts, for what was sent before may have gone nowhere (<see cref="OnMoved"/>). What ends first decides, a
-/// refusal as well as a connection; the others are cancelled. To be run once.
+/// The first attempt runs to completion, because the path may be slow. Each additional attempt runs in parallel for <see cref="Lifetime"/>
+/// and sends its first message once. A local address change starts another full attempt, because earlier packets may have been lost
+/// (<see cref="OnMoved"/>). The first result, whether success or refusal, wins and cancels the other attempts. An instance can run only
+/// once.
 /// </remarks>
 internal sealed class InsistentDial
 {
-    /// <summary>How long a further attempt waits for its answer: not until it would repeat its message.</summary>
+    /// <summary>The timeout of an additional attempt. It is shorter than the first retransmission delay.</summary>
     internal static readonly TimeSpan Lifetime = TimeSpan.FromMilliseconds(900);
 
     private const int MaxMoves = 8;
@@ -26,10 +26,10 @@ internal sealed class InsistentDial
     private readonly Signal _changed;
     private int _moves;
 
-    /// <summary>Makes a dial.</summary>
-    /// <param name="connect">One attempt.</param>
+    /// <summary>Creates the operation without starting it.</summary>
+    /// <param name="connect">Performs one attempt.</param>
     /// <param name="timeProvider">The clock.</param>
-    /// <param name="scheduler">Where it continues.</param>
+    /// <param name="scheduler">Runs continuations.</param>
     public InsistentDial(
         Func<CancellationToken, ValueTask<ITransportConnection>> connect, TimeProvider timeProvider, TaskScheduler scheduler)
     {
@@ -39,11 +39,11 @@ internal sealed class InsistentDial
         _changed = new Signal(scheduler, timeProvider);
     }
 
-    /// <summary>Runs it.</summary>
-    /// <param name="again">When further attempts begin, counted from now; ascending.</param>
-    /// <param name="mayDial">Asked before each of them.</param>
-    /// <param name="cancellationToken">Ends all attempts.</param>
-    /// <exception cref="TransportException">The dial has failed.</exception>
+    /// <summary>Runs attempts until one produces a result.</summary>
+    /// <param name="again">The start times of additional attempts, relative to this call and in ascending order.</param>
+    /// <param name="mayDial">Called before each additional attempt. Returning false skips it.</param>
+    /// <param name="cancellationToken">Cancels all attempts.</param>
+    /// <exception cref="TransportException">The connection failed.</exception>
     public async ValueTask<ITransportConnection> RunAsync(
         IReadOnlyList<TimeSpan> again, Func<bool> mayDial, CancellationToken cancellationToken)
     {
@@ -82,7 +82,7 @@ internal sealed class InsistentDial
         {
             _outcome.TrySetCanceled(cancellationToken);
             if (_outcome.TryGetResult(out var late))
-                late!.Abort(CloseCode.None, ""); // a result that is there is not null
+                late!.Abort(CloseCode.None, ""); // not null if TryGetResult succeeds
             throw;
         }
         finally
@@ -92,7 +92,7 @@ internal sealed class InsistentDial
         }
     }
 
-    /// <summary>This machine has got another address. On any thread.</summary>
+    /// <summary>Called when this host's address changes. Thread-safe.</summary>
     public void OnMoved()
     {
         Interlocked.Increment(ref _moves);
@@ -112,11 +112,11 @@ internal sealed class InsistentDial
         {
             var connection = await _connect(stop).ConfigureAwait(false);
             if (!_outcome.TrySetResult(connection))
-                connection.Abort(CloseCode.None, ""); // came second
+                connection.Abort(CloseCode.None, ""); // another attempt finished first
         }
         catch (OperationCanceledException) when (stop.IsCancellationRequested)
         {
-            return; // its time is over, or it is no longer needed
+            return; // the attempt timed out or is no longer needed
         }
         catch (Exception e)
         {

@@ -9,17 +9,20 @@ using Mosaik.Waiting;
 namespace Mosaik.Networking.Driver;
 
 /// <summary>
-/// Hands out only connections whose other end has proved the key of the network (docs/protocol/links.md#the-network-key). It lies below
-/// all protocols, so that none of them can forget to ask.
+/// A transport decorator that returns only connections whose peer has proved that it has the network key
+/// (docs/protocol/links.md#the-network-key). It sits below all protocols, so no protocol can skip the check.
 /// </summary>
-/// <param name="below">Makes the connections; it belongs to the node.</param>
-/// <param name="key">What both ends prove.</param>
-/// <param name="context">Of the node.</param>
-/// <param name="tasks">Waited for when the node stops.</param>
-/// <param name="faults">Records who is refused.</param>
+/// <param name="below">The underlying transport, which the node owns.</param>
+/// <param name="key">The network key that both sides must have.</param>
+/// <param name="context">The node's link context.</param>
+/// <param name="tasks">Background tasks that are awaited when the node stops.</param>
+/// <param name="faults">Records rejected peers.</param>
 internal sealed partial class KeyedTransport(ITransport below, NetworkKey key, LinkContext context, TaskSet tasks, ContactFaults faults) : ITransport
 {
-    /// <summary>Inbound connections that have not proved the key yet. One more ends the oldest: members need a round trip, strangers linger.</summary>
+    /// <summary>
+    /// The limit on unauthenticated inbound connections. On overflow the oldest is closed, because legitimate peers authenticate within a
+    /// round trip.
+    /// </summary>
     internal const int MaxUnproven = 1024;
 
     private const string NoKey = "has no network key", OtherKey = "has a different network key";
@@ -70,7 +73,7 @@ internal sealed partial class KeyedTransport(ITransport below, NetworkKey key, L
 
     public ValueTask DisposeAsync() => below.DisposeAsync();
 
-    /// <returns>False if the stream ends before.</returns>
+    /// <returns>False if the stream ends before the buffer is full.</returns>
     private static async ValueTask<bool> FillAsync(ITransportStream stream, Memory<byte> rest, CancellationToken token)
     {
         while (!rest.IsEmpty && await stream.ReadAsync(rest, token).ConfigureAwait(false) is > 0 and var read)
@@ -78,7 +81,7 @@ internal sealed partial class KeyedTransport(ITransport below, NetworkKey key, L
         return rest.IsEmpty;
     }
 
-    /// <summary>Reads the rest of a message, and the end of its stream behind it.</summary>
+    /// <summary>Fills the buffer, and verifies that the stream ends immediately afterwards.</summary>
     private static async ValueTask<bool> ReadLastAsync(ITransportStream stream, Memory<byte> rest, CancellationToken token) =>
         await FillAsync(stream, rest, token).ConfigureAwait(false) && await stream.ReadAsync(new byte[1], token).ConfigureAwait(false) == 0;
 
@@ -119,7 +122,7 @@ internal sealed partial class KeyedTransport(ITransport below, NetworkKey key, L
         }
         catch (Exception e)
         {
-            _proven.Complete(e); // for who accepts
+            _proven.Complete(e); // propagate the error to callers of AcceptAsync
         }
     }
 
@@ -132,7 +135,7 @@ internal sealed partial class KeyedTransport(ITransport below, NetworkKey key, L
             place = _unproven.AddLast(connection);
             if (_unproven.Count <= MaxUnproven)
                 return place;
-            oldest = _unproven.First!.Value; // there are many
+            oldest = _unproven.First!.Value; // the list is over its limit, so it is not empty
             _unproven.RemoveFirst();
         }
 
@@ -155,7 +158,7 @@ internal sealed partial class KeyedTransport(ITransport below, NetworkKey key, L
         }
         catch (Exception e) when (e is TransportException or OperationCanceledException)
         {
-            // It has only asked who is here, is silent, or the node stops.
+            // The peer only queried this node's identity or did not respond, or the node is stopping.
             if (deadline.IsExpired)
                 context.OnRefused("no proof of the key in time", connection.RemoteId, connection.Alpn);
             connection.Abort(CloseCode.Cancelled, CloseCode.Cancelled.Name);
@@ -170,7 +173,7 @@ internal sealed partial class KeyedTransport(ITransport below, NetworkKey key, L
         }
     }
 
-    /// <returns>What is wrong with the dialler; null = nothing, and it has the answer.</returns>
+    /// <returns>The reason for rejecting the client, or null if its proof was valid and the response was sent.</returns>
     private async ValueTask<string?> CheckAsync(ITransportConnection connection, CancellationToken token)
     {
         var offer = new byte[NetworkKey.OfferLength];
@@ -186,12 +189,12 @@ internal sealed partial class KeyedTransport(ITransport below, NetworkKey key, L
         await stream.WriteAsync(answer, completeWrites: true, token).ConfigureAwait(false);
         try
         {
-            // A protocol may close at once, which would drop the answer.
+            // The protocol handler may close immediately, which would discard an unacknowledged response.
             await stream.WaitAllAcknowledgedAsync(token).ConfigureAwait(false);
         }
         catch (TransportException) when (connection.CloseInfo is { IsRemote: true })
         {
-            // It is a member, and what it has said before closing counts.
+            // The peer is authenticated, so the data that it sent before closing must still be served.
         }
 
         return null;
@@ -206,7 +209,9 @@ internal sealed partial class KeyedTransport(ITransport below, NetworkKey key, L
             : NetworkKey.Binding(exported, connection.RemoteId, LocalId);
     }
 
-    /// <summary>A node that was restarted with the right key may have a new identity at the same address.</summary>
+    /// <summary>
+    /// Clears the peer's key faults. Also matches by address, because a node restarted with the right key may have a new identity.
+    /// </summary>
     private ITransportConnection Proven(ITransportConnection connection)
     {
         faults.Clear(fault => fault.IsKeyFault && (fault.Peer == connection.RemoteId || fault.Target == connection.RemoteAddress.ToString()));

@@ -9,13 +9,11 @@ namespace Mosaik.Networking.Driver;
 /// peer.
 /// </summary>
 /// <remarks>
-/// <para>The opener opens the stream and must send first: the acceptor does not hear of the stream before bytes arrive.
-/// The side that received the last message closes. A side that must close after sending uses
-/// <see cref="CloseAsync(CloseCode)"/>, which waits for the acknowledgement instead of finishing the stream: a FIN
-/// would be answered with 103.</para>
-/// <para>Ends of a link: cancelled by its owner's token or an operation's token, or a deadline → 102 (groups: 30408 for
-/// a deadline); FIN or reset by the peer → 103; oversized or undecodable message, or a second stream → 400 (group
-/// handshake: 30400). It knows nothing of the messages.</para>
+/// <para>The client opens the stream and must send first, because the server sees the stream only when data arrives. The side that receives
+/// the last message closes the link. A side that must close after sending uses <see cref="CloseAsync(CloseCode)"/>, which waits for the
+/// acknowledgement instead of finishing the stream: a FIN would be answered with code 103.</para> <para>Close codes: 102 for cancellation
+/// by the owner or an operation, and for an expired deadline (30408 in groups); 103 for a FIN or reset from the peer; 400 for an oversized
+/// or undecodable message or a second stream (30400 in the group handshake). The link does not interpret messages.</para>
 /// </remarks>
 internal sealed class Link : IAsyncDisposable
 {
@@ -33,28 +31,27 @@ internal sealed class Link : IAsyncDisposable
             WatchAsync(TransportStreamDirection.Bidirectional), WatchAsync(TransportStreamDirection.Unidirectional));
     }
 
-    /// <summary>The peer.</summary>
     public PeerId RemoteId => _state.RemoteId;
 
-    /// <summary>The protocol name both ends agreed on.</summary>
+    /// <summary>The negotiated protocol name.</summary>
     public string Alpn => _state.Connection.Alpn;
 
-    /// <summary>Whether the owner's token has ended the link.</summary>
+    /// <summary>Whether the owner's token has cancelled the link.</summary>
     public bool IsCancelled => _state.IsCancelled;
 
     /// <summary>The smoothed round-trip time of the path in use; null if unknown.</summary>
     public TimeSpan? Rtt => _state.Connection.Rtt;
 
-    /// <summary>The connection below.</summary>
+    /// <summary>The underlying connection.</summary>
     public ITransportConnection Connection => _state.Connection;
 
-    /// <summary>The sending half, for a second loop.</summary>
+    /// <summary>The sending half, which may be used concurrently with the receiving half.</summary>
     public LinkSender Sender { get; }
 
-    /// <summary>The receiving half, for a second loop.</summary>
+    /// <summary>The receiving half.</summary>
     public LinkReceiver Receiver { get; }
 
-    /// <summary>Opens the stream on a connection that this end has dialled.</summary>
+    /// <summary>Opens the link's stream on an outbound connection.</summary>
     public static async ValueTask<Link> OpenAsync(
         LinkContext context,
         WireProtocol protocol,
@@ -80,7 +77,7 @@ internal sealed class Link : IAsyncDisposable
         }
     }
 
-    /// <summary>Takes the stream that the peer opens on a connection it has dialled.</summary>
+    /// <summary>Accepts the link's stream on an inbound connection.</summary>
     public static async ValueTask<Link> AcceptAsync(
         LinkContext context,
         WireProtocol protocol,
@@ -151,11 +148,10 @@ internal sealed class Link : IAsyncDisposable
     /// <summary>
     /// Waits until the peer has acknowledged everything written (at most 1 s), then closes with a code.
     /// </summary>
-    /// <exception cref="LinkException">The link was closed before
-    /// (<see cref="LinkErrorKind.AlreadyClosed"/>).</exception>
+    /// <exception cref="LinkException">The link was already closed (<see cref="LinkErrorKind.AlreadyClosed"/>).</exception>
     public ValueTask CloseAsync(CloseCode code) => CloseAsync(code, AcknowledgementWait);
 
-    /// <summary>The same with a bound of its own for the acknowledgement.</summary>
+    /// <summary>Closes gracefully, with a custom timeout for the acknowledgement.</summary>
     public async ValueTask CloseAsync(CloseCode code, TimeSpan acknowledgementWait)
     {
         if (Connection.CloseInfo is { } info)
@@ -168,11 +164,11 @@ internal sealed class Link : IAsyncDisposable
             }
             catch (OperationCanceledException)
             {
-                // The peer had its second.
+                // The acknowledgement timed out. Close anyway.
             }
             catch (TransportException)
             {
-                // The stream or the connection ended meanwhile; the next check tells which.
+                // The stream or the connection closed meanwhile. The next check distinguishes the two.
             }
         }
 
@@ -185,7 +181,7 @@ internal sealed class Link : IAsyncDisposable
     }
 
     /// <summary>Waits until the peer has acknowledged everything written so far.</summary>
-    /// <exception cref="LinkException">The link ended before.</exception>
+    /// <exception cref="LinkException">The link closed first.</exception>
     public async ValueTask WaitAllAcknowledgedAsync(CancellationToken cancellationToken = default)
     {
         try
@@ -198,13 +194,11 @@ internal sealed class Link : IAsyncDisposable
         }
     }
 
-    /// <summary>Closes at once; queued data is discarded. Nothing happens if the link was closed before.</summary>
+    /// <summary>Closes immediately and discards queued data. Does nothing if the link is already closed.</summary>
     public void Abort(CloseCode code) => _state.Abort(code);
 
-    /// <summary>
-    /// Completes normally if the link was closed at this end, by its owner's token, or by the peer with 200.
-    /// </summary>
-    /// <exception cref="LinkException">The link ended in another way.</exception>
+    /// <summary>Waits for the link to close. Succeeds if it was closed locally, by its owner's token, or by the peer with code 200.</summary>
+    /// <exception cref="LinkException">The link closed for another reason.</exception>
     public async ValueTask WaitClosedAsync(CancellationToken cancellationToken = default)
     {
         var info = await Connection.WaitClosedAsync(cancellationToken).ConfigureAwait(false);
@@ -215,9 +209,7 @@ internal sealed class Link : IAsyncDisposable
         throw _state.OfEnd(LinkPhase.Close, info);
     }
 
-    /// <summary>
-    /// 32 bytes that both ends share and nobody else knows: TLS exporter with the ALPN as context.
-    /// </summary>
+    /// <summary>Derives a 32-byte shared secret with the TLS exporter, using the ALPN as context.</summary>
     /// <param name="label">1 to 249 bytes.</param>
     /// <param name="output">32 bytes.</param>
     public void ExportKeyingMaterial(ReadOnlySpan<byte> label, Span<byte> output)
@@ -229,7 +221,7 @@ internal sealed class Link : IAsyncDisposable
         Connection.ExportKeyingMaterial(label, System.Text.Encoding.ASCII.GetBytes(Alpn), output);
     }
 
-    /// <summary>Closes with 102 if nobody has closed, and gives memory back.</summary>
+    /// <summary>Closes the link with code 102 if it is still open, and releases its buffers.</summary>
     public async ValueTask DisposeAsync()
     {
         _state.Abort(CloseCode.Cancelled);
@@ -254,7 +246,7 @@ internal sealed class Link : IAsyncDisposable
         $"The link to {RemoteId:N} was already {info}.",
         info.RemoteCode);
 
-    /// <summary>A further stream of the peer is a violation. Ends with the connection.</summary>
+    /// <summary>Treats any additional stream from the peer as a protocol violation. Completes when the connection closes.</summary>
     private async Task WatchAsync(TransportStreamDirection direction)
     {
         try
@@ -265,7 +257,7 @@ internal sealed class Link : IAsyncDisposable
         }
         catch (TransportException)
         {
-            // The connection has ended, which is what this loop waits for.
+            // Expected: the connection closed.
         }
 
         _state.ReleaseOwner();

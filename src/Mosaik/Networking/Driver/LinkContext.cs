@@ -5,9 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Networking.Driver;
 
-/// <summary>
-/// What all links of a node share: clock, scheduler, counters, log, memory budgets, the end of the node.
-/// </summary>
+/// <summary>The services that all links of a node share: clock, scheduler, metrics, logger, memory budgets and termination token.</summary>
 internal sealed class LinkContext
 {
     private const long SyncBudget = 128L * 1024 * 1024;
@@ -19,7 +17,6 @@ internal sealed class LinkContext
     private readonly FrameBudget _groups;
     private readonly FrameBudget _own;
 
-    /// <summary>Makes the context of one node.</summary>
     public LinkContext(
         TimeProvider timeProvider,
         TaskScheduler scheduler,
@@ -35,33 +32,26 @@ internal sealed class LinkContext
         _limiter = new LogLimiter(timeProvider);
         _sync = new FrameBudget(SyncBudget, scheduler);
         _streams = new FrameBudget(LargeBudget, scheduler);
-        _groups = new FrameBudget(LargeBudget, scheduler, share: LargeBudget / 2); // a bond that is not read looks dead
+        _groups = new FrameBudget(LargeBudget, scheduler, share: LargeBudget / 2); // a bond whose reads are paused would appear to have failed
         _own = new FrameBudget(LargeBudget, scheduler);
     }
 
-    /// <summary>The node's clock.</summary>
     public TimeProvider TimeProvider { get; }
 
-    /// <summary>Where continuations run.</summary>
+    /// <summary>Runs continuations.</summary>
     public TaskScheduler Scheduler { get; }
 
-    /// <summary>The node's counters.</summary>
     public NetworkMetrics Metrics { get; }
 
-    /// <summary>Where links log.</summary>
     public ILogger Logger { get; }
 
     /// <summary>Cancelled when the node stops.</summary>
     public CancellationToken Termination { get; }
 
-    /// <summary>
-    /// Told the round-trip time of connections with traffic, at most every 250 ms per connection. Must not throw.
-    /// </summary>
+    /// <summary>Receives round-trip time samples of active connections, at most every 250 ms per connection. Must not throw.</summary>
     public Action<PeerId, TimeSpan>? RttObserver { get; set; }
 
-    /// <summary>
-    /// The budget for large frames of a protocol; null where frames stay small.
-    /// </summary>
+    /// <summary>Returns the protocol's budget for large frames, or null if the protocol has only small frames.</summary>
     public FrameBudget? BudgetOf(WireProtocol protocol) =>
         protocol == WireProtocol.Sync ? _sync
         : protocol == WireProtocol.Streams ? _streams
@@ -69,9 +59,7 @@ internal sealed class LinkContext
         : protocol.IsOwn ? _own
         : null;
 
-    /// <summary>
-    /// A connection is refused or ended because of a limit or a violation: counted, and logged within reason.
-    /// </summary>
+    /// <summary>Counts a connection that was refused or closed because of a limit or a violation, and logs it with rate limiting.</summary>
     public void OnRefused(string reason, PeerId peer, string alpn)
     {
         Metrics.OnRefused(reason);

@@ -5,10 +5,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Networking.Driver;
 
-/// <summary>The receiving half of a link. One receiver at a time.</summary>
+/// <summary>The receiving half of a link. Only one receive may be pending at a time.</summary>
 /// <remarks>
-/// One read of the transport may bring many frames: after <see cref="ReceiveAsync(CancellationToken)"/> the others are
-/// taken with <see cref="TryReceive"/> without waiting. A payload is valid until the next call.
+/// One transport read may contain many frames. After <see cref="ReceiveAsync(CancellationToken)"/>, <see cref="TryReceive"/> returns the
+/// remaining frames without waiting. A payload is valid until the next call.
 /// </remarks>
 internal sealed class LinkReceiver : IDisposable
 {
@@ -30,37 +30,35 @@ internal sealed class LinkReceiver : IDisposable
 
     internal LinkState State { get; }
 
-    /// <summary>A header that claims more ends the link. May change between messages.</summary>
+    /// <summary>The maximum payload length. A header that declares more closes the link. May be changed between messages.</summary>
     public int MaxPayload { get; set; }
 
     /// <summary>
-    /// Told the size of a message above <see cref="MaxPayload"/>, which is then thrown away as it comes. Null: such a message
-    /// ends the link.
+    /// If set, a message above <see cref="MaxPayload"/> is discarded and this callback receives its size. If null, such a message closes
+    /// the link.
     /// </summary>
     public Action<uint>? TooLargeSkipped { get; set; }
 
-    /// <summary>Told whenever bytes have come that leave a message incomplete. Quick, must not throw.</summary>
+    /// <summary>Called after each read that leaves a message incomplete. Must not block or throw.</summary>
     public Action? PartReceived { get; set; }
 
-    /// <summary>
-    /// When bytes came last, also in the middle of a message: a timestamp of the node's clock; 0 before the first.
-    /// </summary>
+    /// <summary>The timestamp of the last read, including partial messages, on the node's clock. It is 0 before the first read.</summary>
     public long LastReadAt => Volatile.Read(ref _lastReadAt);
 
     /// <summary>All bytes that have been read, including parts of messages.</summary>
     public long ReadBytes => Volatile.Read(ref _readBytes);
 
-    /// <summary>Bytes received that were not taken yet, parts of messages included.</summary>
+    /// <summary>The number of received bytes not yet consumed, including partial messages.</summary>
     public int Buffered => _frames.Buffered;
 
-    /// <summary>The next message as it is; the payload is valid until the next call.</summary>
+    /// <summary>Receives the next message without decoding it. The payload is valid until the next call.</summary>
     public ValueTask<ReadOnlyMemory<byte>> ReceiveAsync(CancellationToken cancellationToken = default) =>
         ReceiveCore(null, cancellationToken);
 
     /// <inheritdoc cref="ReceiveAsync(CancellationToken)"/>
     public ValueTask<ReadOnlyMemory<byte>> ReceiveAsync(Deadline deadline) => ReceiveCore(deadline, deadline.Token);
 
-    /// <summary>Waits for the first bytes of the next message, or for the end of the stream, and leaves them to the next receive.</summary>
+    /// <summary>Waits for the first bytes of the next message or the end of the stream, without consuming them.</summary>
     public async ValueTask WaitForBytesAsync(CancellationToken cancellationToken)
     {
         Enter();
@@ -82,9 +80,7 @@ internal sealed class LinkReceiver : IDisposable
         }
     }
 
-    /// <summary>
-    /// Takes a message that has been received already. A violation found here is raised by the next ReceiveAsync.
-    /// </summary>
+    /// <summary>Returns a message that is already buffered. A violation detected here is thrown by the next ReceiveAsync.</summary>
     public bool TryReceive(out ReadOnlyMemory<byte> payload)
     {
         Enter();
@@ -103,8 +99,8 @@ internal sealed class LinkReceiver : IDisposable
     }
 
     /// <summary>
-    /// Gives back the memory of a large message before the next one is wanted, so that who waits for long with what it has
-    /// decoded keeps no other large message of the peer waiting. The payload is invalid afterwards.
+    /// Releases a large message's buffer and permit early, so that a caller that blocks after decoding does not delay the peer's other
+    /// large messages. The payload is invalid afterwards.
     /// </summary>
     public void ReleasePayload()
     {
@@ -116,7 +112,7 @@ internal sealed class LinkReceiver : IDisposable
         Leave();
     }
 
-    /// <summary>Decodes a payload, or ends the link as the rules say.</summary>
+    /// <summary>Decodes a payload. On failure, closes the link for a protocol violation and throws.</summary>
     public T Decode<T>(ReadOnlyMemory<byte> payload, IFrameCodec<T> codec)
     {
         if (codec.TryDecode(payload.Span, out var value, out var error))
@@ -124,7 +120,7 @@ internal sealed class LinkReceiver : IDisposable
         throw Undecodable(error);
     }
 
-    /// <summary>Ends the link because a payload was undecodable, and tells how to say so.</summary>
+    /// <summary>Closes the link because a payload cannot be decoded, and returns the exception to throw.</summary>
     public LinkException Undecodable(DecodeError error)
     {
         State.AbortForViolation("undecodable message", State.ViolationCode);
@@ -138,7 +134,7 @@ internal sealed class LinkReceiver : IDisposable
     {
         FlushMetrics();
 
-        // A read that is still under way holds the buffer; it fails with the connection and is then collected.
+        // A pending read still uses the buffer. The read fails with the connection, and the buffer is then garbage collected.
         if (Interlocked.Exchange(ref _busy, 1) != 0)
             return;
         ReleasePermit();

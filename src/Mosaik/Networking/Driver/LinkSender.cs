@@ -4,10 +4,10 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Networking.Driver;
 
-/// <summary>The sending half of a link. One sender at a time.</summary>
+/// <summary>The sending half of a link. Only one send may be pending at a time.</summary>
 internal sealed class LinkSender : IDisposable
 {
-    /// <summary>With a deadline that watches progress, large writes go out in slices of this size.</summary>
+    /// <summary>Under a deadline, large writes are split into slices of this size so that progress can be reported.</summary>
     private const int SliceBytes = 64 * 1024;
 
     private readonly FrameWriter _writer = new();
@@ -24,8 +24,8 @@ internal sealed class LinkSender : IDisposable
     /// <summary>Larger payloads are refused before a byte is written.</summary>
     public int MaxPayload { get; set; }
 
-    /// <summary>Sends one message. An encoding failure is raised at once and leaves the link open.</summary>
-    /// <returns>The length of the payload, when the transport has taken it over.</returns>
+    /// <summary>Sends one message. An encoding failure is thrown synchronously and leaves the link open.</summary>
+    /// <returns>The payload length, once the transport has accepted the data.</returns>
     public ValueTask<int> SendAsync<T>(T value, IFrameCodec<T> codec, CancellationToken cancellationToken = default) =>
         SendCore(value, codec, null, cancellationToken);
 
@@ -33,7 +33,7 @@ internal sealed class LinkSender : IDisposable
     public ValueTask<int> SendAsync<T>(T value, IFrameCodec<T> codec, Deadline deadline) =>
         SendCore(value, codec, deadline, deadline.Token);
 
-    /// <summary>Sends one payload as it is.</summary>
+    /// <summary>Sends one payload without encoding it.</summary>
     public ValueTask<int> SendRawAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken = default) =>
         SendAsync(payload, RawCodec.Instance, cancellationToken);
 
@@ -41,13 +41,10 @@ internal sealed class LinkSender : IDisposable
     public ValueTask<int> SendRawAsync(ReadOnlyMemory<byte> payload, Deadline deadline) =>
         SendAsync(payload, RawCodec.Instance, deadline);
 
-    /// <summary>
-    /// Writes bytes that are complete frames already: how a batch that was encoded once goes to many links without a
-    /// copy.
-    /// </summary>
+    /// <summary>Writes data that is already framed, so that a batch can be encoded once and sent to many links without copying.</summary>
     /// <param name="frames">Headers and payloads; must not change until the task completes.</param>
-    /// <param name="count">How many frames they are; 0 for a first part of one.</param>
-    /// <param name="cancellationToken">Cancels and closes the link with 102.</param>
+    /// <param name="count">The number of frames, or 0 for the leading part of a frame.</param>
+    /// <param name="cancellationToken">Cancels the write and closes the link with code 102.</param>
     public ValueTask SendFramedAsync(ReadOnlyMemory<byte> frames, int count, CancellationToken cancellationToken = default)
     {
         Enter();
@@ -57,7 +54,7 @@ internal sealed class LinkSender : IDisposable
     /// <inheritdoc/>
     public void Dispose()
     {
-        // A write that is still under way holds the buffer; it fails with the connection and is then collected.
+        // A pending write still uses the buffer. The write fails with the connection, and the buffer is then garbage collected.
         if (Interlocked.Exchange(ref _busy, 1) == 0)
             _writer.Dispose();
     }
@@ -93,7 +90,7 @@ internal sealed class LinkSender : IDisposable
         }
         catch (Exception e)
         {
-            _writer.Clear(); // nothing of the batch was written yet
+            _writer.Clear(); // no part of the batch has been sent yet
             throw new LinkException(
                 LinkPhase.Send, LinkErrorKind.Encode, State.RemoteId, $"Cannot encode {typeof(T).Name}: {e.Message}", null, e);
         }

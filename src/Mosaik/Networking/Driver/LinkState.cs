@@ -4,9 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Networking.Driver;
 
-/// <summary>
-/// What both halves of a link share: the connection, who may end it, and how its end is told.
-/// </summary>
+/// <summary>The state that both halves of a link share. It closes the connection and translates failures into exceptions.</summary>
 internal sealed class LinkState
 {
     private static readonly TimeSpan RttInterval = TimeSpan.FromMilliseconds(250);
@@ -18,7 +16,6 @@ internal sealed class LinkState
     private bool _ownerCancelled;
     private long _rttSampledAt;
 
-    /// <summary>Binds the state to a connection and its one stream.</summary>
     public LinkState(
         LinkContext context,
         WireProtocol protocol,
@@ -33,7 +30,7 @@ internal sealed class LinkState
         ViolationCode = protocol.ViolationCode;
         _owner = owner;
 
-        // Runs at once if the token is cancelled already.
+        // The callback runs immediately if the token is already cancelled.
         var registration = owner.UnsafeRegister(static self => ((LinkState)self!).OnOwnerCancelled(), this);
         lock (_lock)
             _ownerRegistration = registration;
@@ -49,13 +46,13 @@ internal sealed class LinkState
 
     public PeerId RemoteId => Connection.RemoteId;
 
-    /// <summary>Closes the link when the peer breaks the framing or sends what cannot be decoded.</summary>
+    /// <summary>The close code used when the peer sends an invalid frame or an undecodable message.</summary>
     public CloseCode ViolationCode { get; set; }
 
-    /// <summary>Whether the owner's token has ended the link.</summary>
+    /// <summary>Whether the owner's token has cancelled the link.</summary>
     public bool IsCancelled => Volatile.Read(ref _ownerCancelled);
 
-    /// <summary>The code this end has closed with.</summary>
+    /// <summary>The code with which this side closed the link, or null.</summary>
     public CloseCode? ClosedWith
     {
         get
@@ -65,7 +62,7 @@ internal sealed class LinkState
         }
     }
 
-    /// <summary>Stops listening to the owner: the link has ended.</summary>
+    /// <summary>Unregisters from the owner's token after the link has closed.</summary>
     public void ReleaseOwner()
     {
         CancellationTokenRegistration registration;
@@ -78,14 +75,14 @@ internal sealed class LinkState
         registration.Unregister();
     }
 
-    /// <summary>Closes at once; queued data is discarded. Only the first close counts.</summary>
+    /// <summary>Closes immediately and discards queued data. Only the first close has an effect.</summary>
     public void Abort(CloseCode code)
     {
         if (TryStartClose(code))
             Connection.Abort(code, code.Name);
     }
 
-    /// <summary>Claims the right to close. False if this end has closed before.</summary>
+    /// <summary>Marks the link as closing. Returns false if this side has already closed it.</summary>
     public bool TryStartClose(CloseCode code)
     {
         lock (_lock)
@@ -97,14 +94,14 @@ internal sealed class LinkState
         }
     }
 
-    /// <summary>The peer broke a rule: close, count, log.</summary>
+    /// <summary>Closes the link because of a protocol violation, and records it in the metrics and the log.</summary>
     public void AbortForViolation(string reason, CloseCode code)
     {
         Abort(code);
         Context.OnRefused(reason, RemoteId, Connection.Alpn);
     }
 
-    /// <summary>Tells the observer the round-trip time, at most every 250 ms.</summary>
+    /// <summary>Reports the round-trip time to the observer, at most every 250 ms.</summary>
     public void SampleRtt()
     {
         if (Context.RttObserver is not { } observer)
@@ -119,8 +116,8 @@ internal sealed class LinkState
     }
 
     /// <summary>
-    /// Turns the failure of an operation into what its caller gets, and closes the link as the rules say: cancelled or
-    /// expired → 102 (or the code of the deadline), stream ended by the peer → 103.
+    /// Converts an operation's failure into the exception for its caller. Closes the link with code 102 on cancellation, with the timeout
+    /// code if the deadline expired, and with 103 if the peer aborted the stream.
     /// </summary>
     public Exception Translate(LinkPhase phase, Exception error, Deadline? deadline, CancellationToken caller)
     {
@@ -156,7 +153,6 @@ internal sealed class LinkState
         return OfEnd(phase, transport.CloseInfo ?? Connection.CloseInfo, error);
     }
 
-    /// <summary>The exception for a link that has ended.</summary>
     public Exception OfEnd(LinkPhase phase, TransportCloseInfo? info, Exception? cause = null)
     {
         if (info is { Kind: TransportCloseKind.Local } && Context.Termination.IsCancellationRequested)

@@ -1,18 +1,16 @@
 namespace Mosaik.Networking.Driver;
 
-/// <summary>
-/// Lets one log line per second and reason through, and counts the others.
-/// </summary>
-/// <remarks>Reasons are constants of the code, so their number is bounded.</remarks>
+/// <summary>Rate-limits log messages to one per interval for each reason, and counts the suppressed messages.</summary>
+/// <remarks>Reasons are constants, so the dictionary is bounded.</remarks>
 /// <param name="timeProvider">The clock.</param>
-/// <param name="interval">Another time than a second.</param>
+/// <param name="interval">The interval. Null means one second.</param>
 internal sealed class LogLimiter(TimeProvider timeProvider, TimeSpan? interval = null)
 {
     private readonly TimeSpan _interval = interval ?? TimeSpan.FromSeconds(1);
     private readonly Lock _lock = new();
     private readonly Dictionary<string, (long At, int Suppressed)> _last = new(StringComparer.Ordinal);
 
-    /// <summary>Whether this line may be written; if so, how many were not since the last one.</summary>
+    /// <summary>Returns whether a message may be logged and, if so, how many were suppressed since the previous one.</summary>
     public bool TryPass(string reason, out int suppressed)
     {
         var now = timeProvider.GetTimestamp();

@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Networking.Driver;
 
-/// <summary>Log messages of the networking room, event ids 1000–1999.</summary>
+/// <summary>Log messages of the networking module, event ids 1000–1999.</summary>
 internal static partial class NetworkLog
 {
     [LoggerMessage(1001, LogLevel.Warning,

@@ -7,13 +7,12 @@ using Mosaik.Waiting;
 namespace Mosaik.Networking.Driver;
 
 /// <summary>
-/// Accepts connections and hands each to the handler of its protocol, in a task of its own, within the limits of the
-/// protocol.
+/// Accepts connections and dispatches each to its protocol's handler in a dedicated task, subject to the protocol's connection limits.
 /// </summary>
 /// <remarks>
-/// Order: <see cref="Register"/> for every protocol, <see cref="Start"/>, <see cref="StopAccepting"/>, then, when the
-/// node's termination token is cancelled, <see cref="DisposeAsync"/>, which waits for the tasks. It owns all tasks it
-/// starts. Protocols of the application come and go in between: <see cref="TryAdd"/>, <see cref="Remove"/>.
+/// Call order: <see cref="Register"/> for every built-in protocol, <see cref="Start"/>, <see cref="StopAccepting"/>, and then, after the
+/// node's termination token is cancelled, <see cref="DisposeAsync"/>, which awaits all tasks that the router started. While the router
+/// runs, <see cref="TryAdd"/> and <see cref="Remove"/> manage custom protocols.
 /// </remarks>
 internal sealed class ProtocolRouter : IAsyncDisposable
 {
@@ -26,16 +25,16 @@ internal sealed class ProtocolRouter : IAsyncDisposable
     private readonly CancellationTokenSource _accepting = new();
     private readonly Dictionary<WireProtocol, IProtocolHandler> _handlers = [];
     private readonly TaskSet _serving;
-    private readonly List<string> _names = []; // as the transport is told them
+    private readonly List<string> _names = []; // in the order passed to the transport
     private volatile FrozenDictionary<string, Route> _routes = FrozenDictionary<string, Route>.Empty;
     private Task _loop = Task.CompletedTask;
 
-    /// <summary>Makes the router of a node.</summary>
-    /// <param name="transport">Whose connections are accepted.</param>
-    /// <param name="context">What the links share.</param>
-    /// <param name="opened">Told of each inbound connection, and where the peer is.</param>
-    /// <param name="closed">Told of its end, and where the peer was when it began.</param>
-    /// <param name="failed">Told if accepting fails: the node cannot go on.</param>
+    /// <summary>Creates the router of a node.</summary>
+    /// <param name="transport">The transport to accept connections from.</param>
+    /// <param name="context">The node's link context.</param>
+    /// <param name="opened">Called with each inbound connection and its remote address.</param>
+    /// <param name="closed">Called when a connection closes, with the remote address that it had when it opened.</param>
+    /// <param name="failed">Called if accepting fails, which is fatal for the node.</param>
     public ProtocolRouter(
         ITransport transport,
         LinkContext context,
@@ -51,10 +50,10 @@ internal sealed class ProtocolRouter : IAsyncDisposable
         _serving = new TaskSet(context.Scheduler);
     }
 
-    /// <summary>Inbound connections that are being served.</summary>
+    /// <summary>The number of inbound connections being served.</summary>
     public int Serving => _serving.Count;
 
-    /// <summary>Names the handler of a protocol. Before <see cref="Start"/>.</summary>
+    /// <summary>Registers a protocol's handler. Must be called before <see cref="Start"/>.</summary>
     public void Register(WireProtocol protocol, IProtocolHandler handler)
     {
         if (_routes.Count > 0)
@@ -62,7 +61,7 @@ internal sealed class ProtocolRouter : IAsyncDisposable
         _handlers.Add(protocol, handler);
     }
 
-    /// <summary>Accepts from now on. Names nobody has registered fail in the handshake.</summary>
+    /// <summary>Starts accepting connections. Unregistered protocol names are rejected during the handshake.</summary>
     public void Start()
     {
         _routes = _handlers
@@ -77,8 +76,8 @@ internal sealed class ProtocolRouter : IAsyncDisposable
         _loop = _context.Scheduler.Start(AcceptAsync);
     }
 
-    /// <summary>Accepts one more protocol, and prefers its other names to the primary one. After <see cref="Start"/>.</summary>
-    /// <returns>False if its name is taken.</returns>
+    /// <summary>Adds a protocol after <see cref="Start"/>. Its alternative names are preferred to its primary name.</summary>
+    /// <returns>False if the name is already registered.</returns>
     /// <exception cref="NetworkClosedException">Accepting has stopped.</exception>
     public bool TryAdd(WireProtocol protocol, IProtocolHandler handler)
     {
@@ -96,7 +95,7 @@ internal sealed class ProtocolRouter : IAsyncDisposable
         }
     }
 
-    /// <summary>Undoes <see cref="TryAdd"/>; connections that are being served go on.</summary>
+    /// <summary>Undoes <see cref="TryAdd"/>. Existing connections stay open.</summary>
     public void Remove(WireProtocol protocol)
     {
         lock (_lock)
@@ -107,7 +106,7 @@ internal sealed class ProtocolRouter : IAsyncDisposable
         }
     }
 
-    /// <summary>Accepts no more; connections that are being served go on.</summary>
+    /// <summary>Stops accepting connections. Existing connections stay open.</summary>
     public void StopAccepting()
     {
         lock (_lock)
@@ -119,9 +118,7 @@ internal sealed class ProtocolRouter : IAsyncDisposable
         _accepting.Cancel();
     }
 
-    /// <summary>
-    /// Waits until everything that was started has ended. The node's termination token is cancelled before.
-    /// </summary>
+    /// <summary>Waits for all tasks to complete. The node's termination token must already be cancelled.</summary>
     public async ValueTask DisposeAsync()
     {
         StopAccepting();
@@ -143,7 +140,7 @@ internal sealed class ProtocolRouter : IAsyncDisposable
         }
         catch (OperationCanceledException)
         {
-            // StopAccepting.
+            // StopAccepting was called.
         }
         catch (Exception e)
         {
@@ -175,7 +172,7 @@ internal sealed class ProtocolRouter : IAsyncDisposable
         }
         catch (Exception e) when (e is MosaikException or OperationCanceledException)
         {
-            // The exchange failed or the node stops; whoever failed has logged what deserves it.
+            // The exchange failed or the node is stopping. The failing code has already logged anything relevant.
             connection.Abort(CloseCode.Cancelled, CloseCode.Cancelled.Name);
         }
         catch (Exception e)

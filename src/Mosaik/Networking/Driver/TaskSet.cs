@@ -3,21 +3,19 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Networking.Driver;
 
-/// <summary>
-/// Tasks that somebody owns: started on the node's scheduler, and waited for at the end. They do not fail.
-/// </summary>
-/// <remarks>It counts them and holds none: a node has thousands, most of which only wait.</remarks>
+/// <summary>Starts background tasks on the node's scheduler and lets their owner await them at shutdown. The tasks should not throw.</summary>
+/// <remarks>Tasks are counted rather than stored, because a node has thousands, most of them idle.</remarks>
 internal sealed class TaskSet(TaskScheduler scheduler)
 {
     private readonly Lock _lock = new();
-    private Completion? _empty; // made when somebody waits for it
+    private Completion? _empty; // created by the first waiter
     private Exception? _failure;
     private int _running;
 
-    /// <summary>Tasks that are running.</summary>
+    /// <summary>The number of running tasks.</summary>
     public int Count => Volatile.Read(ref _running);
 
-    /// <summary>Starts a task, which handles its own failures.</summary>
+    /// <summary>Starts a task, which must handle its own exceptions.</summary>
     public void Start(Func<Task> body)
     {
         lock (_lock)
@@ -25,7 +23,7 @@ internal sealed class TaskSet(TaskScheduler scheduler)
         scheduler.Post(() => RunAsync(body));
     }
 
-    /// <summary>Waits until none is running. If one has failed nevertheless, so does this.</summary>
+    /// <summary>Waits until no task is running. Rethrows the exception if a task failed.</summary>
     public async ValueTask WhenEmptyAsync()
     {
         while (true)
@@ -51,7 +49,7 @@ internal sealed class TaskSet(TaskScheduler scheduler)
         }
         catch (Exception e)
         {
-            _failure = e; // for who waits
+            _failure = e; // rethrown by WhenEmptyAsync
         }
         Completion? empty = null;
         lock (_lock)

@@ -4,11 +4,12 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Networking.Frames;
 
 /// <summary>
-/// Frames that leave in one write: laid back to back in a rented buffer, unless there is one only. One batch serves a writer for life.
+/// Combines frames into one write by copying them into a pooled buffer. A single frame is not copied. A writer reuses one batch for all its
+/// writes.
 /// </summary>
 /// <remarks>
-/// <see cref="Add(SharedFrame)"/> what belongs together, write what <see cref="Join"/> returns, then <see cref="Release"/>, whatever
-/// became of the write. One thread at a time.
+/// Call <see cref="Add(SharedFrame)"/> for each frame, write the result of <see cref="Join"/>, and then call <see cref="Release"/>, even if
+/// the write failed. Not thread-safe.
 /// </remarks>
 internal sealed class FrameBatch
 {
@@ -16,16 +17,16 @@ internal sealed class FrameBatch
     private readonly List<SharedFrame> _unused = [];
     private byte[]? _joined;
 
-    /// <summary>How many frames there are.</summary>
+    /// <summary>The number of frames.</summary>
     public int Count { get; private set; }
 
-    /// <summary>Their bytes, headers included.</summary>
+    /// <summary>The total length in bytes, including headers.</summary>
     public int Length { get; private set; }
 
-    /// <summary>Bytes of the payloads alone: what statistics count.</summary>
+    /// <summary>The total length without headers, as reported in statistics.</summary>
     public int PayloadLength => Length - (Count * SharedFrame.HeaderLength);
 
-    /// <summary>Adds a frame, and takes the caller's reference over.</summary>
+    /// <summary>Adds a frame and takes ownership of the caller's reference.</summary>
     public void Add(SharedFrame frame)
     {
         _parts.Add((frame.Bytes, frame));
@@ -33,7 +34,7 @@ internal sealed class FrameBatch
         Count++;
     }
 
-    /// <summary>Adds bytes that nobody changes before the batch is released.</summary>
+    /// <summary>Adds framed bytes, which must not change until the batch is released.</summary>
     public void Add(ReadOnlyMemory<byte> bytes, int frames = 1)
     {
         _parts.Add((bytes, null));
@@ -41,11 +42,11 @@ internal sealed class FrameBatch
         Count += frames;
     }
 
-    /// <summary>All that was added, in this order. Good until the batch is released.</summary>
+    /// <summary>Concatenates the frames in order. The result is valid until the batch is released.</summary>
     public ReadOnlyMemory<byte> Join()
     {
         if (_parts.Count == 1)
-            return _parts[0].Bytes; // perhaps larger than any batch: it needs no copy
+            return _parts[0].Bytes; // avoid copying a single frame, which may be very large
         _joined ??= ArrayPool<byte>.Shared.Rent(Length);
         var at = 0;
         foreach (var (bytes, _) in CollectionsMarshal.AsSpan(_parts))
@@ -57,7 +58,7 @@ internal sealed class FrameBatch
         return _joined.AsMemory(0, at);
     }
 
-    /// <summary>The write has ended: gives everything back, and is empty again.</summary>
+    /// <summary>Releases the frames and the buffer after the write, and resets the batch.</summary>
     public void Release()
     {
         if (_joined is not null)

@@ -3,17 +3,17 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Networking.Frames;
 
-/// <summary>Frames that nobody holds at the moment; at most a given number is kept.</summary>
+/// <summary>A bounded pool of reusable frames.</summary>
 /// <remarks>
-/// Thread-safe. The last frame returned is the first one rented, since its bytes are the likeliest to be in a cache.
-/// Once the pool has held as many frames as are ever in use at a time, neither renting nor returning allocates.
+/// Thread-safe. Frames are reused in LIFO order for CPU cache locality. Once the pool has grown to the peak number of frames in use,
+/// neither renting nor returning allocates.
 /// </remarks>
 internal sealed class FramePool
 {
-    /// <summary>Frames kept unless said otherwise: about 5 MB.</summary>
+    /// <summary>The default capacity, which amounts to about 5 MB.</summary>
     private const int DefaultMaxFrames = 8192;
 
-    /// <summary>How many frames a thread takes at once in <see cref="RentCached"/>.</summary>
+    /// <summary>The capacity of the per-thread cache used by <see cref="RentCached"/>.</summary>
     private const int CachedFrames = 32;
 
     [ThreadStatic]
@@ -24,11 +24,11 @@ internal sealed class FramePool
     private readonly ArrayPool<byte> _largeBuffers;
     private readonly int _maxFrames;
 
-    /// <summary>The frames of the process, for messages that no single node owns.</summary>
+    /// <summary>The process-wide pool, for messages that no single node owns.</summary>
     public static FramePool Shared { get; } = new();
 
     /// <summary>
-    /// An empty pool; buffers of large messages come from <paramref name="largeBuffers"/>, null = the shared ones.
+    /// Creates an empty pool. Large messages rent from <paramref name="largeBuffers"/>, or from the shared array pool if it is null.
     /// </summary>
     public FramePool(ArrayPool<byte>? largeBuffers = null, int maxFrames = DefaultMaxFrames)
     {
@@ -36,9 +36,7 @@ internal sealed class FramePool
         _maxFrames = maxFrames;
     }
 
-    /// <summary>
-    /// A frame with room for a payload and one reference; write it, then seal it.
-    /// </summary>
+    /// <summary>Rents an empty frame with one reference. The caller writes the payload and then seals the frame.</summary>
     public SharedFrame Rent()
     {
         SharedFrame frame = null!; // stays null if the pool is empty
@@ -55,7 +53,7 @@ internal sealed class FramePool
         return Open(cache.Count > 0 ? cache.Frames[--cache.Count] : null);
     }
 
-    /// <summary>Takes back a frame that has no references, into the cache of the calling thread if that has room.</summary>
+    /// <summary>Returns an unreferenced frame, to the calling thread's cache if it has space.</summary>
     public void Return(SharedFrame frame)
     {
         if (Cache is { Count: < CachedFrames } cache && cache.Pool == this)
@@ -64,7 +62,7 @@ internal sealed class FramePool
             Return([frame]);
     }
 
-    /// <summary>Takes back frames that have no references.</summary>
+    /// <summary>Returns unreferenced frames to the pool.</summary>
     public void Return(ReadOnlySpan<SharedFrame> frames)
     {
         lock (_lock)

@@ -6,17 +6,17 @@ using Mosaik.Primitives;
 namespace Mosaik.Networking.Frames;
 
 /// <summary>
-/// One message behind its 4-byte length, encoded once and shared by all that send it; the last holder gives it back to its pool.
+/// A reference-counted message with a 4-byte length prefix, encoded once and shared by all its senders. Releasing the last reference
+/// returns the frame to its pool.
 /// </summary>
 /// <remarks>
-/// Ownership: <see cref="FramePool.Rent"/> gives one reference to the caller. Whoever hands the frame on calls
-/// <see cref="AddReference"/> first; whoever is done calls <see cref="Release"/>. References are counted from any thread; the bytes
-/// are written by the one who rented. A frame keeps its small buffer for life, so that a small message costs no buffer traffic at all;
-/// larger ones rent.
+/// <see cref="FramePool.Rent"/> gives the caller one reference. Call <see cref="AddReference"/> before sharing the frame, and
+/// <see cref="Release"/> when finished. Reference counting is thread-safe, but only the renter may write the bytes. Each frame has a
+/// permanent small buffer, so only large messages rent an array.
 /// </remarks>
 internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
 {
-    /// <summary>Bytes of the length prefix.</summary>
+    /// <summary>The size of the length prefix in bytes.</summary>
     public const int HeaderLength = 4;
 
     private const int SmallBuffer = 512;
@@ -27,7 +27,7 @@ internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
     private int _length;
     private int _references;
 
-    /// <summary>A closed frame of a pool; its buffer grows with arrays of <paramref name="largeBuffers"/>.</summary>
+    /// <summary>Creates an unopened frame that rents from <paramref name="largeBuffers"/> when it needs to grow.</summary>
     public SharedFrame(FramePool pool, ArrayPool<byte> largeBuffers)
     {
         Pool = pool;
@@ -41,28 +41,27 @@ internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
     /// <summary>Header and payload, ready for the transport.</summary>
     public ReadOnlyMemory<byte> Bytes => _buffer.AsMemory(0, _length);
 
-    /// <summary>The payload alone.</summary>
     public ReadOnlyMemory<byte> Payload => Bytes[HeaderLength..];
 
-    /// <summary>Bytes of header and payload.</summary>
+    /// <summary>The length of header and payload in bytes.</summary>
     public int Length => _length;
 
-    /// <summary>Bytes of the payload alone: what statistics count.</summary>
+    /// <summary>The length without the header, as reported in statistics.</summary>
     public int PayloadLength => _length - HeaderLength;
 
-    /// <summary>What is free behind the bytes written so far.</summary>
+    /// <summary>The unused part of the buffer, after the bytes written so far.</summary>
     public Span<byte> Room => _buffer.AsSpan(_length);
 
     /// <summary>
-    /// Largest payload. One that is larger does not grow any more, so that a codec without end takes little more memory
-    /// than the largest message.
+    /// The maximum payload length. The buffer stops growing once the payload exceeds it, which bounds the memory that a runaway codec can
+    /// use.
     /// </summary>
     public int MaxPayload { get; set; } = int.MaxValue;
 
     int ILimitedOutput.MaxValueBytes => MaxPayload;
 
-    /// <summary>A frame of the process with room for a payload.</summary>
-    /// <param name="room">The most bytes the payload will have.</param>
+    /// <summary>Rents a frame from the process-wide pool.</summary>
+    /// <param name="room">The maximum length that the payload will have.</param>
     public static SharedFrame Rent(int room)
     {
         var frame = FramePool.Shared.Rent();
@@ -70,7 +69,7 @@ internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
         return frame;
     }
 
-    /// <summary>Begins a message: empty, with one reference.</summary>
+    /// <summary>Resets the frame to an empty message with one reference.</summary>
     public void Open()
     {
         _length = HeaderLength;
@@ -80,25 +79,24 @@ internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
     /// <summary>Writes the length in front of the payload. No byte may be added afterwards.</summary>
     public void Seal() => BinaryPrimitives.WriteUInt32BigEndian(_buffer, (uint)PayloadLength);
 
-    /// <summary>Adds what was written to <see cref="Room"/>, and seals the frame.</summary>
-    /// <param name="written">How many bytes that were.</param>
+    /// <summary>Commits the bytes written to <see cref="Room"/>, and seals the frame.</summary>
+    /// <param name="written">The number of bytes written.</param>
     public void Seal(int written)
     {
         Advance(written);
         Seal();
     }
 
-    /// <summary>Adds a reference for a further holder.</summary>
     public void AddReference() => Interlocked.Increment(ref _references);
 
-    /// <summary>Gives up one reference; the last one returns the frame to the pool.</summary>
+    /// <summary>Releases one reference. Releasing the last reference returns the frame to the pool.</summary>
     public void Release()
     {
         if (RemoveReference())
             Pool.Return(this);
     }
 
-    /// <summary>Gives up one reference. Returns true for the last one, and the caller must then return the frame to its pool.</summary>
+    /// <summary>Releases one reference. Returns true if it was the last, in which case the caller must return the frame to its pool.</summary>
     public bool RemoveReference()
     {
         if (Interlocked.Decrement(ref _references) != 0)

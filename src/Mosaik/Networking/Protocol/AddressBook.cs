@@ -6,34 +6,32 @@ using static Mosaik.Primitives.TimeMath;
 namespace Mosaik.Networking.Protocol;
 
 /// <summary>
-/// What a node knows about where its peers are: addresses with source and expiry. Feeds dialling
-/// and nothing else: addresses of other peers are never published.
+/// Stores the known addresses of peers, each with a source and an expiry. The addresses are used only for connecting, and are never
+/// published.
 /// </summary>
 /// <remarks>
-/// <para>Pure: the time is passed in, the owner locks. Addresses of one peer and source are merged; each has its own
-/// expiry. Hints (gossip, DHT, mDNS) are bounded per peer and source, and so are the peers that are known from hints
-/// or past connections alone: the least recently updated one goes first.</para>
-/// <para>What the catalog holds is asked for when a peer is resolved, and not kept a second time: that would be most of
-/// the book.</para>
-/// <para>Resolving: a path that works or worked lately, then by source. Expired addresses are invisible at once and
-/// removed when their peer is touched or by a sweep, at the first change 30 s after the last one, and every
-/// <see cref="SweepEvery"/> changes.</para>
+/// <para>The class performs no I/O: the caller passes the time and must lock. Addresses of the same peer and source are merged, and each
+/// expires separately. Hints (gossip, DHT, mDNS) are limited per peer and source. Peers known only from hints or past connections are also
+/// limited, and the least recently updated is evicted first.</para> <para>Catalog addresses are looked up on demand, because a copy would
+/// make up most of the book.</para> <para>Resolving returns current or recent paths first, then the rest by source. Expired addresses are
+/// never returned. They are removed when their peer is updated, or by a sweep, which runs on a change once 30 s or <see cref="SweepEvery"/>
+/// changes have passed.</para>
 /// </remarks>
 internal sealed class AddressBook
 {
-    /// <summary>UDP addresses kept per peer and source for hints; a relay beside them.</summary>
+    /// <summary>The limit on UDP addresses per peer and hint source. One relay is kept in addition.</summary>
     internal const int MaxHintAddresses = 16;
 
-    /// <summary>UDP addresses kept per peer and source otherwise: more cannot be tried.</summary>
+    /// <summary>The limit on UDP addresses per peer for each other source. More would never be tried.</summary>
     internal const int MaxAddresses = 32;
 
-    /// <summary>Addresses tried per peer.</summary>
+    /// <summary>The maximum number of addresses tried per peer.</summary>
     internal const int MaxResolved = 32;
 
-    /// <summary>Peers known from hints and past connections alone.</summary>
+    /// <summary>The limit on peers known only from hints and past connections.</summary>
     internal const int MaxHintPeers = 10_000;
 
-    /// <summary>Changes between two sweeps.</summary>
+    /// <summary>The maximum number of changes between sweeps.</summary>
     internal const int SweepEvery = 4096;
 
     private const int Path = -1;
@@ -52,20 +50,18 @@ internal sealed class AddressBook
     private TimeSpan _sweptAt;
     private int _changes;
 
-    /// <summary>Where a peer is by the entry that the catalog holds; nowhere if it holds none.</summary>
+    /// <summary>Returns the addresses in a peer's catalog entry, or an empty array if it has no entry.</summary>
     public Func<PeerId, ImmutableArray<TransportAddress>> Catalog { get; set; } = static _ => [];
 
-    /// <summary>
-    /// Peers with at least one address beside the catalog's, expired ones that were not swept yet included.
-    /// </summary>
+    /// <summary>The number of peers with a stored address, including expired addresses not yet swept. Catalog addresses do not count.</summary>
     public int Count => _peers.Count;
 
     /// <summary>
-    /// Merges addresses from a source; what a peer announces on the local network replaces what it announced there before.
-    /// Custom ones cannot be dialled and are left out.
+    /// Merges addresses from a source. An mDNS announcement replaces the peer's previous one. Custom addresses are ignored, because they
+    /// cannot be connected to.
     /// </summary>
     /// <param name="peer">The peer.</param>
-    /// <param name="source">Not <see cref="AddressSource.Signed"/> or <see cref="AddressSource.Inbound"/>.</param>
+    /// <param name="source">Any source except <see cref="AddressSource.Signed"/> and <see cref="AddressSource.Inbound"/>.</param>
     /// <param name="addresses">The addresses.</param>
     /// <param name="now">The monotonic time.</param>
     /// <param name="announced">For mDNS: the lifetime that was announced.</param>
@@ -90,13 +86,12 @@ internal sealed class AddressBook
     }
 
     /// <summary>
-    /// Where a peer was by an entry that the catalog no longer holds, or need not hold: for another five minutes it may
-    /// still be there.
+    /// Keeps the addresses of a peer entry that is not, or no longer, in the catalog for five minutes, because they may still work.
     /// </summary>
     public void Recall(PeerId peer, IEnumerable<TransportAddress> addresses, TimeSpan now) =>
         Merge(peer, (int)AddressSource.Signed, addresses, now + AfterCatalog, now);
 
-    /// <summary>A connection with the peer exists over this address.</summary>
+    /// <summary>Records an open connection to the peer at this address.</summary>
     public void OnConnected(PeerId peer, TransportAddress address, bool isDialler, TimeSpan now)
     {
         var entry = GetOrAdd(peer);
@@ -105,7 +100,7 @@ internal sealed class AddressBook
         OnChanged(peer, entry, now);
     }
 
-    /// <summary>The connection has ended.</summary>
+    /// <summary>Records that the connection closed, and restarts the address's lifetime.</summary>
     public void OnDisconnected(PeerId peer, TransportAddress address, bool isDialler, TimeSpan now)
     {
         if (!_peers.TryGetValue(peer, out var entry))
@@ -118,13 +113,13 @@ internal sealed class AddressBook
         OnChanged(peer, entry, now);
     }
 
-    /// <summary>The path that connected this node with the peer last, if it still counts; open ones first.</summary>
+    /// <summary>Returns the most recent unexpired path to the peer, preferring open connections.</summary>
     public TransportAddress? LastPath(PeerId peer, TimeSpan now) => !_peers.TryGetValue(peer, out var entry) ? null : entry.Items
         .Where(i => i.Source is Path or (int)AddressSource.Inbound && i.IsAlive(now))
         .OrderByDescending(static i => i.Open > 0).ThenByDescending(static i => i.Updated)
         .FirstOrDefault()?.Address;
 
-    /// <summary>Where the peer may be, the best address first, at most <see cref="MaxResolved"/>.</summary>
+    /// <summary>Returns at most <see cref="MaxResolved"/> addresses of the peer, best first.</summary>
     public IReadOnlyList<TransportAddress> Resolve(PeerId peer, TimeSpan now)
     {
         var held = Catalog(peer).Where(IsUsable).Select(static a => (Source: (int)AddressSource.Signed, Updated: Never, Address: a));
@@ -139,7 +134,9 @@ internal sealed class AddressBook
             .Take(MaxResolved)];
     }
 
-    /// <summary>A peer that dialled through a relay that is not its own leaves that a minute after.</summary>
+    /// <summary>
+    /// An inbound relayed path expires early, because a peer disconnects from a relay other than its home relay after a minute.
+    /// </summary>
     private static TimeSpan LifetimeOf(TransportAddress address, bool isDialler) =>
         address is TransportAddress.Relay && !isDialler ? AfterRelayedConnection : AfterConnection;
 
@@ -170,7 +167,7 @@ internal sealed class AddressBook
         return item;
     }
 
-    /// <summary>Drops the oldest of a source above its limit; of relays only the newest is kept.</summary>
+    /// <summary>Evicts the oldest addresses of a source that exceeds its limit. A hint source keeps only its newest relay.</summary>
     private static void Trim(Peer entry, int source, bool relays)
     {
         var limit = relays ? 1 : IsHint(source) ? MaxHintAddresses : MaxAddresses;
@@ -180,7 +177,7 @@ internal sealed class AddressBook
         {
             Item? oldest = null;
             var count = 0;
-            for (var i = 0; i < entry.Items.Count - 1; i++) // the last one is the new one
+            for (var i = 0; i < entry.Items.Count - 1; i++) // skip the last item, which was just added
             {
                 var item = entry.Items[i];
                 if (item.Source != source || item.Address is TransportAddress.Relay != relays)
@@ -218,7 +215,7 @@ internal sealed class AddressBook
         return _peers[peer] = new Peer();
     }
 
-    /// <summary>Keeps the order of the peers that may be dropped, and drops what is too much or expired.</summary>
+    /// <summary>Updates the eviction order, evicts peers above the limit, and sweeps expired addresses if a sweep is due.</summary>
     private void OnChanged(PeerId peer, Peer entry, TimeSpan now)
     {
         if (!Settle(peer, entry, now))
@@ -230,7 +227,7 @@ internal sealed class AddressBook
         }
 
         while (_hintPeers.Count > MaxHintPeers)
-            Remove(_hintPeers.First!.Value); // not empty
+            Remove(_hintPeers.First!.Value); // the list is not empty
         if (++_changes < SweepEvery && now - _sweptAt < SweepInterval)
             return;
         _changes = 0;
@@ -239,7 +236,7 @@ internal sealed class AddressBook
             Settle(other, its, now);
     }
 
-    /// <summary>Removes expired addresses; false if nothing is left of the peer.</summary>
+    /// <summary>Removes the peer's expired addresses and updates whether it is evictable. Returns false if the peer was removed.</summary>
     private bool Settle(PeerId peer, Peer entry, TimeSpan now)
     {
         entry.Items.RemoveAll(i => !i.IsAlive(now));
@@ -271,7 +268,7 @@ internal sealed class AddressBook
     {
         public List<Item> Items { get; } = [];
 
-        /// <summary>The place among peers that may be dropped; null for others.</summary>
+        /// <summary>The peer's node in the eviction list, or null if the peer cannot be evicted.</summary>
         public LinkedListNode<PeerId>? Hint { get; set; }
     }
 
@@ -285,7 +282,7 @@ internal sealed class AddressBook
 
         public TimeSpan Updated { get; set; }
 
-        /// <summary>Connections that use it now.</summary>
+        /// <summary>The number of open connections that use this address.</summary>
         public int Open { get; set; }
 
         public bool IsAlive(TimeSpan now) => Open > 0 || now < Expiry;

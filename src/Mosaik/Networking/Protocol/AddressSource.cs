@@ -2,24 +2,24 @@
 
 namespace Mosaik.Networking.Protocol;
 
-/// <summary>Where an address was learnt, in the order in which addresses are tried.</summary>
+/// <summary>The origin of an address. Addresses are tried in this order.</summary>
 internal enum AddressSource
 {
-    /// <summary>Bootstrap configuration and explicit dials. Lives until the node stops.</summary>
+    /// <summary>The bootstrap configuration or an explicit connect call. The address never expires.</summary>
     Explicit,
 
-    /// <summary>Entries of the catalog. Lives while there, then 5 minutes.</summary>
+    /// <summary>A signed peer entry. The address expires 5 minutes after the entry leaves the catalog.</summary>
     Signed,
 
-    /// <summary>Remote address of a connection that the peer has opened. Lives while open, then 10 minutes.</summary>
+    /// <summary>An inbound connection. The address expires 10 minutes after the connection closes.</summary>
     Inbound,
 
-    /// <summary>Announcements on the local network, for as long as announced, at most 5 minutes.</summary>
+    /// <summary>An mDNS announcement. The address expires after the announced lifetime, at most 5 minutes.</summary>
     Mdns,
 
-    /// <summary>Hints in gossip messages. 5 minutes since the last one.</summary>
+    /// <summary>A hint in a gossip message. The address expires 5 minutes after the last hint.</summary>
     Gossip,
 
-    /// <summary>Records of the distributed hash table. 600 s.</summary>
+    /// <summary>A DHT record. The address expires after 600 s.</summary>
     Dht,
 }

@@ -1,6 +1,6 @@
 namespace Mosaik.Networking.Protocol;
 
-/// <summary>Why a payload is not what it should be.</summary>
-/// <param name="Reason">In one short phrase.</param>
+/// <summary>Describes why a payload could not be decoded.</summary>
+/// <param name="Reason">A short description.</param>
 /// <param name="Offset">Offset of the first offending byte.</param>
 internal readonly record struct DecodeError(string Reason, int Offset);

@@ -4,28 +4,28 @@ using Mosaik.Primitives;
 namespace Mosaik.Networking.Protocol;
 
 /// <summary>
-/// How often a node dials: 50 new dials per second with a burst of 200. A peer that does not answer is dialled fifteen
-/// times at once and then every 4 s, which makes thirty times a minute at most.
+/// Rate-limits connection attempts with a token bucket: 50 per second, with a burst of 200. An unresponsive peer gets a burst of 15
+/// attempts and then one every 4 s, so at most 30 per minute.
 /// </summary>
 /// <remarks>
-/// Pure: the time is passed in, the owner locks. A dial that was answered starts the count of a peer over, and so does the peer
-/// when it dials this node, but once a minute only. What it says of itself does not: whoever names the address of somebody else
-/// could have it dialled without end.
+/// The class performs no I/O: the caller passes the time and must lock. A successful attempt resets the peer's limit. So does an inbound
+/// connection from the peer, but at most once a minute. An announcement does not, because a peer could otherwise announce a victim's
+/// address and cause unlimited attempts to it.
 /// </remarks>
 internal sealed class DialBudget
 {
-    /// <summary>Dials per second in the long run.</summary>
+    /// <summary>The sustained number of attempts per second.</summary>
     internal const double Rate = 50;
 
-    /// <summary>Dials at once after a rest.</summary>
+    /// <summary>The burst size across all peers.</summary>
     internal const double Burst = 200;
 
-    /// <summary>Dials of one peer at once.</summary>
+    /// <summary>The burst size for one peer.</summary>
     internal const int PerPeer = 15;
 
     private const int SweepAbove = 4096;
 
-    /// <summary>The time between further dials of a peer that does not answer.</summary>
+    /// <summary>The interval between attempts to an unresponsive peer once its burst is used up.</summary>
     internal static readonly TimeSpan PeerInterval = TimeSpan.FromSeconds(4);
 
     private static readonly TimeSpan SeenInterval = TimeSpan.FromMinutes(1);
@@ -34,15 +34,15 @@ internal sealed class DialBudget
     private double _tokens = Burst;
     private TimeSpan _refilledAt;
 
-    /// <summary>How long a peer is not to be dialled; zero if it may be.</summary>
+    /// <summary>Returns the time until the next attempt to a peer is allowed, or zero if it is allowed now.</summary>
     public TimeSpan PauseOf(PeerId peer, TimeSpan now)
     {
         var pause = RestOf(peer, now) - (PeerInterval * (PerPeer - 1));
         return pause > TimeSpan.Zero ? pause : TimeSpan.Zero;
     }
 
-    /// <summary>Takes the right to dial a peer that has no <see cref="PauseOf"/>.</summary>
-    /// <returns>How long to wait before dialling.</returns>
+    /// <summary>Reserves an attempt. The peer's <see cref="PauseOf"/> must be zero.</summary>
+    /// <returns>The time to wait before connecting.</returns>
     public TimeSpan Reserve(PeerId peer, TimeSpan now)
     {
         Refill(now);
@@ -50,9 +50,7 @@ internal sealed class DialBudget
         return _tokens >= 0 ? TimeSpan.Zero : TimeSpan.FromSeconds(-_tokens / Rate);
     }
 
-    /// <summary>
-    /// Takes the right to dial a peer once more beside a dial that goes on: only what dials of other peers will not need.
-    /// </summary>
+    /// <summary>Tries to reserve an additional attempt in parallel with a pending one. Half of the burst is kept for other peers.</summary>
     public bool TryReserveAgain(PeerId peer, TimeSpan now)
     {
         Refill(now);
@@ -62,13 +60,13 @@ internal sealed class DialBudget
         return true;
     }
 
-    /// <summary>The own address has changed: dials that were in vain before say nothing any more.</summary>
+    /// <summary>Resets all per-peer limits, because failures from the previous local address are no longer meaningful.</summary>
     public void OnAddressChanged() => _counts.Clear();
 
-    /// <summary>The peer has answered a dial: its count starts anew.</summary>
+    /// <summary>Resets a peer's limit after a successful attempt.</summary>
     public void OnSuccess(PeerId peer) => _counts.Remove(peer);
 
-    /// <summary>The peer has dialled this node, so it is there.</summary>
+    /// <summary>Resets a peer's limit after an inbound connection, at most once a minute.</summary>
     public void OnSeen(PeerId peer, TimeSpan now)
     {
         if (_counts.TryGetValue(peer, out var count) && now >= count.SeenAgainAt)
@@ -83,7 +81,7 @@ internal sealed class DialBudget
         if (_counts.Count >= SweepAbove)
             Sweep(now);
         _counts[peer] = _counts.GetValueOrDefault(peer) with { RestedAt = now + RestOf(peer, now) + PeerInterval };
-        _tokens--; // below zero: taken from the future, in order of the calls
+        _tokens--; // a negative balance borrows future tokens, in call order
     }
 
     private void Refill(TimeSpan now)
@@ -101,8 +99,8 @@ internal sealed class DialBudget
         }
     }
 
-    /// <param name="RestedAt">When it will be as if the peer had never been dialled: each dial takes one more interval.</param>
-    /// <param name="SeenAgainAt">When <see cref="OnSeen"/> counts again.</param>
+    /// <param name="RestedAt">The time at which the peer's burst is fully restored. Each attempt adds one interval.</param>
+    /// <param name="SeenAgainAt">The earliest time at which <see cref="OnSeen"/> resets the limit again.</param>
     [StructLayout(LayoutKind.Auto)]
     private readonly record struct Count(TimeSpan RestedAt, TimeSpan SeenAgainAt);
 }

@@ -3,28 +3,20 @@ using System.Buffers.Binary;
 
 namespace Mosaik.Networking.Protocol;
 
-/// <summary>
-/// Cuts received bytes into frames: 4 bytes of big-endian length, then the payload.
-/// </summary>
+/// <summary>Splits received bytes into frames. Each frame is a 4-byte big-endian length followed by the payload.</summary>
 /// <remarks>
-/// <para>Bytes are received straight into <see cref="GetMemory"/>, counted with <see cref="Advance"/>, and taken out
-/// with <see cref="TryRead"/> until it says Incomplete. A payload is a slice of the buffer and lives until the next
-/// <see cref="GetMemory"/>.</para>
-/// <para>Memory follows received bytes, never a claim: the claim is compared with
-/// the limit as soon as the header is complete; the buffer starts small, doubles when it is full of bytes that did
-/// arrive, and is given back after a large frame. It knows no stream and no deadline.</para>
+/// <para>Receive directly into <see cref="GetMemory"/>, call <see cref="Advance"/>, and then call <see cref="TryRead"/> until it returns
+/// Incomplete. A payload is a slice of the buffer and is valid until the next <see cref="GetMemory"/>.</para> <para>Memory grows with the
+/// bytes actually received, never with the declared length, which is checked against the limit as soon as the header is complete. The
+/// buffer starts small, doubles when full, and shrinks after a large frame. The caller handles I/O and timeouts.</para>
 /// </remarks>
 internal sealed class FrameBuffer : IDisposable
 {
-    /// <summary>Length of a header.</summary>
     internal const int HeaderLength = 4;
 
-    /// <summary>Size of the first buffer.</summary>
     internal const int InitialCapacity = 4 * 1024;
 
-    /// <summary>
-    /// A buffer up to this size is kept while nothing is pending; reads of this size take whole batches.
-    /// </summary>
+    /// <summary>The largest buffer that is retained while empty. A read of this size can hold a whole batch.</summary>
     internal const int KeptCapacity = 64 * 1024;
 
     private readonly ArrayPool<byte> _pool;
@@ -35,10 +27,10 @@ internal sealed class FrameBuffer : IDisposable
     private int _end;
     private bool _wasFilled;
 
-    /// <summary>An empty buffer, which takes no memory before it is used.</summary>
-    /// <param name="pool">Where its memory comes from.</param>
-    /// <param name="initialCapacity">Size of the first buffer.</param>
-    /// <param name="keptCapacity">Up to this size it is kept, and grows when a read has filled it.</param>
+    /// <summary>Creates an empty buffer. No memory is rented until it is used.</summary>
+    /// <param name="pool">The pool to rent from. Null means the shared pool.</param>
+    /// <param name="initialCapacity">The size of the first buffer.</param>
+    /// <param name="keptCapacity">The size up to which an empty buffer is retained, and grows after a read fills it.</param>
     public FrameBuffer(
         ArrayPool<byte>? pool = null, int initialCapacity = InitialCapacity, int keptCapacity = KeptCapacity)
     {
@@ -47,19 +39,18 @@ internal sealed class FrameBuffer : IDisposable
         _keptCapacity = keptCapacity;
     }
 
-    /// <summary>Bytes received and not taken.</summary>
+    /// <summary>The number of bytes received but not yet consumed.</summary>
     public int Buffered => _end - _start;
 
-    /// <summary>Bytes of memory held.</summary>
     public int Capacity => _buffer.Length;
 
-    /// <summary>The length the frame at the front claims; null while its header is incomplete.</summary>
+    /// <summary>The payload length in the next frame's header, or null if the header is incomplete.</summary>
     public uint? Claim => Buffered < HeaderLength
         ? null
         : BinaryPrimitives.ReadUInt32BigEndian(_buffer.AsSpan(_start));
 
-    /// <summary>Takes the frame at the front if it is complete.</summary>
-    /// <param name="limit">Largest payload.</param>
+    /// <summary>Consumes the next frame if it is complete.</summary>
+    /// <param name="limit">The maximum payload length.</param>
     /// <param name="payload">Valid until the next <see cref="GetMemory"/>.</param>
     public FrameStatus TryRead(int limit, out ReadOnlyMemory<byte> payload)
     {
@@ -76,7 +67,7 @@ internal sealed class FrameBuffer : IDisposable
         return FrameStatus.Complete;
     }
 
-    /// <summary>Throws away bytes at the front, of a frame that nobody wants to hold; returns how many there were.</summary>
+    /// <summary>Discards up to <paramref name="count"/> bytes of a skipped frame, and returns the number discarded.</summary>
     public int Discard(long count)
     {
         var discarded = (int)Math.Min(count, Buffered);
@@ -84,7 +75,7 @@ internal sealed class FrameBuffer : IDisposable
         return discarded;
     }
 
-    /// <summary>Gives back what a large frame took, once it was read. Ends the life of payloads taken before.</summary>
+    /// <summary>Shrinks the buffer after a large frame was read. Invalidates earlier payloads.</summary>
     public void Shrink()
     {
         var needed = Math.Max(_keptCapacity, Buffered);
@@ -92,7 +83,7 @@ internal sealed class FrameBuffer : IDisposable
             Replace(needed);
     }
 
-    /// <summary>Room for at least one more byte. Ends the life of payloads taken before.</summary>
+    /// <summary>Returns space for at least one more byte. Invalidates earlier payloads.</summary>
     public Memory<byte> GetMemory()
     {
         var pending = Buffered;
@@ -104,22 +95,22 @@ internal sealed class FrameBuffer : IDisposable
             else if (_buffer.Length == 0)
                 Replace(_initialCapacity);
             else if (_wasFilled && _buffer.Length < _keptCapacity)
-                Replace(2 * _buffer.Length); // the last read filled it: the next one may take more at once
+                Replace(2 * _buffer.Length); // the last read filled the buffer, so allow larger reads
             _wasFilled = false;
         }
         else if (_buffer.Length - _end < _buffer.Length / 4 && pending <= _buffer.Length / 2)
         {
-            Compact(); // consumed frames left room at the front
+            Compact(); // reuse the space of consumed frames
         }
         else if (_end == _buffer.Length)
         {
-            Replace((int)Math.Min(Array.MaxLength, 2L * _buffer.Length)); // full of bytes that have arrived
+            Replace((int)Math.Min(Array.MaxLength, 2L * _buffer.Length)); // the buffer is full of received data
         }
 
         return _buffer.AsMemory(_end);
     }
 
-    /// <summary>Counts bytes received into the last <see cref="GetMemory"/>.</summary>
+    /// <summary>Commits bytes that were received into the memory from <see cref="GetMemory"/>.</summary>
     public void Advance(int count)
     {
         if ((uint)count > (uint)(_buffer.Length - _end))
@@ -128,7 +119,6 @@ internal sealed class FrameBuffer : IDisposable
         _wasFilled = _end == _buffer.Length;
     }
 
-    /// <summary>Gives the memory back.</summary>
     public void Dispose()
     {
         var buffer = _buffer;

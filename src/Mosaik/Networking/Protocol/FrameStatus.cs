@@ -1,14 +1,14 @@
 namespace Mosaik.Networking.Protocol;
 
-/// <summary>What a look at received bytes found.</summary>
+/// <summary>The result of trying to read a frame from received bytes.</summary>
 internal enum FrameStatus
 {
     /// <summary>No complete frame yet.</summary>
     Incomplete,
 
-    /// <summary>A frame.</summary>
+    /// <summary>A complete frame was read.</summary>
     Complete,
 
-    /// <summary>A header that claims more than the limit.</summary>
+    /// <summary>The header declares a length above the limit.</summary>
     TooLarge,
 }

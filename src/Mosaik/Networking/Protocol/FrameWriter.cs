@@ -4,12 +4,10 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Networking.Protocol;
 
-/// <summary>
-/// Collects frames for one write: each is encoded directly behind its reserved header.
-/// </summary>
+/// <summary>Collects frames for one write. Each payload is encoded in place, after a reserved header.</summary>
 /// <remarks>
-/// <see cref="Begin"/>, encode into the writer, <see cref="TryEnd"/>; any number of times; then <see cref="Written"/>
-/// is handed to the stream and <see cref="Clear"/> makes room. A frame that fails or is too large leaves no trace.
+/// For each frame, call <see cref="Begin"/>, encode into the writer, and call <see cref="TryEnd"/>. Then pass <see cref="Written"/> to the
+/// stream and call <see cref="Clear"/>. A cancelled or oversized frame is removed completely.
 /// </remarks>
 internal sealed class FrameWriter : IBufferWriter<byte>, ILimitedOutput, IDisposable
 {
@@ -23,7 +21,7 @@ internal sealed class FrameWriter : IBufferWriter<byte>, ILimitedOutput, IDispos
     private int _end;
     private int _frame;
 
-    /// <summary>An empty writer, which takes no memory before it is used.</summary>
+    /// <summary>Creates an empty writer. No memory is rented until it is used.</summary>
     public FrameWriter(ArrayPool<byte>? pool = null) => _pool = pool ?? ArrayPool<byte>.Shared;
 
     /// <summary>The complete frames.</summary>
@@ -40,9 +38,9 @@ internal sealed class FrameWriter : IBufferWriter<byte>, ILimitedOutput, IDispos
         _end += FrameBuffer.HeaderLength;
     }
 
-    /// <summary>Completes the frame that was started, or removes it if it is above the limit.</summary>
-    /// <param name="limit">Largest payload.</param>
-    /// <param name="length">The length of the payload, also of one that is too large.</param>
+    /// <summary>Completes the current frame, or removes it if it exceeds the limit.</summary>
+    /// <param name="limit">The maximum payload length.</param>
+    /// <param name="length">The payload length, even if it exceeds the limit.</param>
     public bool TryEnd(int limit, out int length)
     {
         length = _end - _frame - FrameBuffer.HeaderLength;
@@ -56,10 +54,10 @@ internal sealed class FrameWriter : IBufferWriter<byte>, ILimitedOutput, IDispos
         return true;
     }
 
-    /// <summary>Removes the frame that was started.</summary>
+    /// <summary>Removes the current frame.</summary>
     public void Cancel() => _end = _frame;
 
-    /// <summary>Forgets what was written; a large buffer is given back.</summary>
+    /// <summary>Discards all frames, and returns a large buffer to the pool.</summary>
     public void Clear()
     {
         _end = _frame = 0;
@@ -85,7 +83,6 @@ internal sealed class FrameWriter : IBufferWriter<byte>, ILimitedOutput, IDispos
     /// <inheritdoc/>
     public Span<byte> GetSpan(int sizeHint = 0) => GetMemory(sizeHint).Span;
 
-    /// <summary>Gives the memory back.</summary>
     public void Dispose()
     {
         var buffer = _buffer;

@@ -1,18 +1,16 @@
 namespace Mosaik.Networking.Protocol;
 
 /// <summary>
-/// Chooses the relays at which a node can always be reached: the nearest one, whose URL it publishes, and another one that takes
-/// its place at once when it fails.
+/// Selects a node's home relays: the nearest relay as primary, whose URL the node publishes, and a standby for immediate failover.
 /// </summary>
 /// <remarks>
-/// <para>Pure: told of probes and connections, asked for the choice. The owner locks.</para>
-/// <para>Peers have to learn each change, so small differences change nothing: another relay is chosen when its latency, the median
-/// of the last three probes, is below two thirds of the present one's, or when that has failed twice in a row. The first choice is
-/// whoever answers first.</para>
+/// <para>The class performs no I/O: the owner reports probe results and connection changes, and must lock.</para> <para>The first relay to
+/// respond becomes the primary. Every change must propagate to peers, so selection uses hysteresis: a relay is replaced only after two
+/// consecutive failures, or if another relay's latency (the median of three probes) is below two thirds of its own.</para>
 /// </remarks>
 internal sealed class HomeRelays
 {
-    /// <summary>Probes in a row without an answer after which a relay is given up.</summary>
+    /// <summary>The number of consecutive failed probes after which a relay is replaced.</summary>
     internal const int MaxFailures = 2;
 
     private readonly Relay[] _relays;
@@ -20,18 +18,17 @@ internal sealed class HomeRelays
     private Relay? _second;
     private Relay? _published;
 
-    /// <summary>Chooses among these.</summary>
     public HomeRelays(IEnumerable<string> urls) => _relays = [.. urls.Distinct(StringComparer.Ordinal).Select(static u => new Relay(u))];
 
-    /// <summary>The relays to stay connected to, the first choice first; at most two.</summary>
+    /// <summary>The relays to stay connected to: the primary, then the standby, if they exist.</summary>
     public IReadOnlyList<string> Chosen => [.. new[] { _first, _second }.OfType<Relay>().Select(static r => r.Url)];
 
-    /// <summary>The relay at which peers find the node; null if there is none.</summary>
+    /// <summary>The relay that the node publishes to peers, or null.</summary>
     public string? Published => _published?.Url;
 
-    /// <summary>A probe has ended.</summary>
+    /// <summary>Records the result of a probe.</summary>
     /// <param name="url">The relay.</param>
-    /// <param name="latency">How long the answer took; null if there was none.</param>
+    /// <param name="latency">The response time, or null if the probe failed.</param>
     public void OnProbed(string url, TimeSpan? latency)
     {
         var relay = Find(url);
@@ -44,7 +41,7 @@ internal sealed class HomeRelays
             _second ??= relay;
     }
 
-    /// <summary>All relays have been probed once more.</summary>
+    /// <summary>Re-evaluates the selection after all relays have been probed.</summary>
     public void OnRoundEnded()
     {
         var first = Better(_first, except: null);
@@ -54,16 +51,16 @@ internal sealed class HomeRelays
         Publish();
     }
 
-    /// <summary>A connection was made or lost.</summary>
+    /// <summary>Records that a relay connected or disconnected.</summary>
     public void OnConnection(string url, bool isConnected)
     {
         if (Array.Find(_relays, r => r.Url == url) is not { } relay)
-            return; // one of others, to reach them
+            return; // a peer's relay, used only to reach that peer
         relay.IsConnected = isConnected;
         Publish();
     }
 
-    /// <summary>The present choice, unless it has failed or another one is far better.</summary>
+    /// <summary>Returns the current relay, unless it has failed or another relay is much faster.</summary>
     private Relay? Better(Relay? present, Relay? except)
     {
         var best = _relays.Where(r => r != except && r.Failures == 0 && r.Latency is not null).MinBy(static r => r.Latency);
@@ -73,8 +70,8 @@ internal sealed class HomeRelays
     }
 
     /// <summary>
-    /// While the first choice is not connected and the second is, they change places. With neither, the node stays where it was
-    /// until that relay has failed for good: it may only be restarting.
+    /// Promotes the standby if only it is connected. If neither relay is connected, the published relay is kept until it reaches
+    /// <see cref="MaxFailures"/>, because it may only be restarting.
     /// </summary>
     private void Publish()
     {
@@ -99,10 +96,10 @@ internal sealed class HomeRelays
 
         public bool IsConnected { get; set; }
 
-        /// <summary>Probes in a row without an answer.</summary>
+        /// <summary>The number of consecutive failed probes.</summary>
         public int Failures { get; private set; }
 
-        /// <summary>The median of the last probes that were answered; null if none was.</summary>
+        /// <summary>The median latency of the recent successful probes, or null if there are none.</summary>
         public TimeSpan? Latency => _latencies.Count == 0 ? null : _latencies.Order().ElementAt((_latencies.Count - 1) / 2);
 
         public void OnProbed(TimeSpan? latency)

@@ -3,12 +3,10 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace Mosaik.Networking.Protocol;
 
-/// <summary>How the values of one kind of message become the payload of a frame and back.</summary>
+/// <summary>Converts messages of one type to and from frame payloads.</summary>
 internal interface IFrameCodec<T>
 {
-    /// <summary>
-    /// Appends the encoded value. Throws for a value that has no encoding; what it appended is then discarded.
-    /// </summary>
+    /// <summary>Appends the encoded value. Throws if the value cannot be encoded, in which case the partial output is discarded.</summary>
     void Encode(T value, IBufferWriter<byte> destination);
 
     /// <summary>Reads a value. Bytes after it are ignored. Never throws for malformed input.</summary>

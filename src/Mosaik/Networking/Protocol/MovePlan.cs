@@ -3,29 +3,28 @@ using System.Net;
 namespace Mosaik.Networking.Protocol;
 
 /// <summary>
-/// Where a connection looks for a better path, and when: from a relay to any direct address of the peer, and from a silent path to
-/// wherever the peer may still be.
+/// Schedules the path migration attempts of one connection: from a relay to any direct address of the peer, and from an unresponsive path
+/// to the peer's other addresses.
 /// </summary>
 /// <remarks>
-/// <para>Pure: told what there is, asked what to do. It belongs to one connection.</para>
-/// <para>One address is tried at a time. In the first round each gets little time, for a near peer answers at once and there may be
-/// many addresses; later rounds have more patience, and come at growing intervals. New addresses begin it all anew.</para>
+/// <para>The class performs no I/O: the owner reports the candidate addresses and polls for the next attempt.</para> <para>One address is
+/// tried at a time. The first round uses a short timeout, because a nearby peer responds quickly and there may be many addresses. Later
+/// rounds use longer timeouts and delays. A change of candidates restarts the schedule.</para>
 /// </remarks>
 internal sealed class MovePlan
 {
-    /// <summary>How long an address may take to answer in the first round; twice as long in each further one.</summary>
+    /// <summary>The timeout per address in the first round. It doubles each round.</summary>
     internal static readonly TimeSpan FirstPatience = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>How long it may take at most.</summary>
     internal static readonly TimeSpan LongestPatience = TimeSpan.FromSeconds(4);
 
-    /// <summary>The pause after the first round; twice as long after each further one.</summary>
+    /// <summary>The delay after the first round. It doubles each round.</summary>
     internal static readonly TimeSpan FirstPause = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>The longest pause while the connection works.</summary>
+    /// <summary>The maximum delay while the current path works.</summary>
     internal static readonly TimeSpan LongestPause = TimeSpan.FromMinutes(1);
 
-    /// <summary>The longest pause while it does not.</summary>
+    /// <summary>The maximum delay while the current path is unresponsive.</summary>
     internal static readonly TimeSpan LongestPauseInSilence = TimeSpan.FromSeconds(1);
 
     private readonly Queue<IPEndPoint> _round = new();
@@ -34,10 +33,10 @@ internal sealed class MovePlan
     private int _rounds;
     private TimeSpan _nextRoundAt;
 
-    /// <summary>Tells how things are.</summary>
+    /// <summary>Updates the candidates and the path's state, and restarts the schedule if either changed.</summary>
     /// <param name="now">The time.</param>
     /// <param name="wanted">The addresses that would be better than the one in use, the best first.</param>
-    /// <param name="isSilent">Whether nothing is heard on the path in use.</param>
+    /// <param name="isSilent">Whether the current path is unresponsive.</param>
     public void Update(TimeSpan now, IReadOnlyList<IPEndPoint> wanted, bool isSilent)
     {
         if (isSilent == _isSilent && wanted.Count == _wanted.Count && wanted.All(_wanted.Contains))
@@ -47,7 +46,7 @@ internal sealed class MovePlan
         Restart(now);
     }
 
-    /// <summary>Begins anew: this machine has other addresses than before.</summary>
+    /// <summary>Restarts the schedule, for example after the local addresses changed.</summary>
     public void Restart(TimeSpan now)
     {
         _rounds = 0;
@@ -55,10 +54,10 @@ internal sealed class MovePlan
         _nextRoundAt = now;
     }
 
-    /// <summary>Takes the address to try now, if one is due.</summary>
+    /// <summary>Dequeues the next address to try, if an attempt is due.</summary>
     /// <param name="now">The time.</param>
     /// <param name="address">The address.</param>
-    /// <param name="patience">How long it may take to answer.</param>
+    /// <param name="patience">The timeout for the attempt.</param>
     public bool TryNext(TimeSpan now, out IPEndPoint? address, out TimeSpan patience)
     {
         if (_round.Count == 0 && _wanted.Count > 0 && now >= _nextRoundAt)
@@ -71,14 +70,14 @@ internal sealed class MovePlan
         patience = Grow(FirstPatience, LongestPatience);
         if (!_round.TryDequeue(out address))
             return false;
-        // The pause begins when the last one had its time.
+        // The delay starts after the last attempt's timeout.
         _nextRoundAt = now + patience + Grow(FirstPause, _isSilent ? LongestPauseInSilence : LongestPause);
         return true;
     }
 
     private TimeSpan Grow(TimeSpan first, TimeSpan longest)
     {
-        const int enough = 10; // doublings, by which every limit is reached
+        const int enough = 10; // enough to reach every limit
         var grown = first * (1 << Math.Clamp(_rounds - 1, 0, enough));
         return grown < longest ? grown : longest;
     }

@@ -2,7 +2,7 @@ using System.Buffers;
 
 namespace Mosaik.Networking.Protocol;
 
-/// <summary>Bytes that are their own encoding.</summary>
+/// <summary>A codec that passes bytes through unchanged.</summary>
 internal sealed class RawCodec : IFrameCodec<ReadOnlyMemory<byte>>
 {
     public static RawCodec Instance { get; } = new();

@@ -3,10 +3,9 @@ using System.Collections.Immutable;
 namespace Mosaik.Networking.Protocol;
 
 /// <summary>
-/// The protocols of a node, with everything about them that belongs to the wire: names, frame limits, deadlines and
-/// connection limits (docs/protocol/links.md). The one place for these numbers.
+/// Defines each of a node's protocols in one place: ALPN names, frame limits, deadlines and connection limits (docs/protocol/links.md).
 /// </summary>
-/// <remarks>Only primary names are dialled; all names are accepted with the same handler.</remarks>
+/// <remarks>Outbound connections use only the primary name. Inbound connections may use any accepted name, and get the same handler.</remarks>
 internal sealed class WireProtocol
 {
     private WireProtocol(string name, string alpn, params ImmutableArray<string> alsoAccepted)
@@ -16,22 +15,20 @@ internal sealed class WireProtocol
         AcceptedAlpn = [alpn, .. alsoAccepted];
     }
 
-    /// <summary>What happens to an inbound connection above the limit of its peer.</summary>
+    /// <summary>The policy for an inbound connection that exceeds a connection limit.</summary>
     internal enum Overflow
     {
-        /// <summary>It is closed at once.</summary>
+        /// <summary>The connection is closed immediately.</summary>
         Refuse,
 
-        /// <summary>
-        /// It waits for another one to end; the wait counts against its deadline.
-        /// </summary>
+        /// <summary>The connection waits for a free slot. The wait counts against its deadline.</summary>
         Wait,
 
-        /// <summary>It takes the place of the peer's oldest one.</summary>
+        /// <summary>The connection replaces the peer's oldest connection.</summary>
         ReplaceOldest,
     }
 
-    /// <summary>Gossip: no link, but unidirectional streams.</summary>
+    /// <summary>Gossip. It uses unidirectional streams instead of a link.</summary>
     public static WireProtocol Announce { get; } =
         new("announce", "/mosaik/discovery/announce/1.0", "/mosaik/announce")
         {
@@ -52,7 +49,7 @@ internal sealed class WireProtocol
             WhenFull = Overflow.Wait,
         };
 
-    /// <summary>Liveness and a fresh entry.</summary>
+    /// <summary>Checks that a peer is alive and fetches its current peer entry.</summary>
     public static WireProtocol Ping { get; } =
         new("ping", "/mosaik/discovery/ping/1.0")
         {
@@ -62,7 +59,7 @@ internal sealed class WireProtocol
             WhenFull = Overflow.Wait,
         };
 
-    /// <summary>Data streams. The limit is that of the handshake; a stream sets its own for datums.</summary>
+    /// <summary>Data streams. The payload limit applies to the handshake; each stream sets its own limit for messages.</summary>
     public static WireProtocol Streams { get; } =
         new("streams", "/mosaik/streams/1.0")
         {
@@ -72,8 +69,8 @@ internal sealed class WireProtocol
         };
 
     /// <summary>
-    /// Groups. The limit is that of the handshake; an established bond sets its own. Two connections per peer are meant
-    /// per group: the groups acceptor counts those, here is the bound for all groups of a peer together.
+    /// Groups. The payload limit applies to the handshake; an established bond sets its own. The connection limit covers all groups of a
+    /// peer together. The groups acceptor enforces the limit of two connections per peer and group.
     /// </summary>
     public static WireProtocol Groups { get; } =
         new("groups", "/mosaik/groups/1")
@@ -85,23 +82,23 @@ internal sealed class WireProtocol
             ConnectionsPerPeer = 256,
         };
 
-    /// <summary>Links of <see cref="Groups"/> as the streams of one connection. Rust nodes do not have it.</summary>
+    /// <summary>Multiplexes <see cref="Groups"/> links over one connection. Rust nodes do not support it.</summary>
     public static WireProtocol SharedGroups { get; } =
         new("shared groups", "/mosaik/groups/shared/1")
         {
             ConnectionsPerPeer = 16,
         };
 
-    /// <summary>What a node tells about its work, for those who watch the network. Rust nodes do not have it.</summary>
+    /// <summary>Status reports for monitoring tools. Rust nodes do not support it.</summary>
     public static WireProtocol Figures { get; } =
         new("figures", "/mosaik/figures/1")
         {
             MaxInboundPayload = 256 * 1024,
             ConnectionsPerPeer = 4,
-            ConnectionsInTotal = 512, // while a network is watched, all partners of a node ask it too
+            ConnectionsInTotal = 512, // while a network is monitored, all of a node's active peers query it too
         };
 
-    /// <summary>An operator's requests to recover or export groups. Rust nodes do not have it.</summary>
+    /// <summary>An operator's requests to recover or export groups. Rust nodes do not support it.</summary>
     public static WireProtocol Cluster { get; } =
         new("cluster", "/mosaik/cluster/1")
         {
@@ -111,7 +108,7 @@ internal sealed class WireProtocol
             WhenFull = Overflow.Wait,
         };
 
-    /// <summary>To which traces the commands of groups belong. Rust nodes do not have it.</summary>
+    /// <summary>Propagates the trace context of group commands. Rust nodes do not support it.</summary>
     public static WireProtocol Traces { get; } =
         new("traces", "/mosaik/traces/1")
         {
@@ -121,9 +118,7 @@ internal sealed class WireProtocol
             WhenFull = Overflow.ReplaceOldest,
         };
 
-    /// <summary>
-    /// Tells a node where it is seen: no link, for the answer is the reason of the close. Rust nodes do not have it.
-    /// </summary>
+    /// <summary>Reports a node's observed address in the close reason, without a link. Rust nodes do not support it.</summary>
     public static WireProtocol Address { get; } =
         new("address", "/mosaik/address/1")
         {
@@ -131,7 +126,7 @@ internal sealed class WireProtocol
             ConnectionsInTotal = 64,
         };
 
-    /// <summary>All of them. Of those that a peer offers the first one here is taken.</summary>
+    /// <summary>All built-in protocols, in order of preference for ALPN negotiation.</summary>
     public static ImmutableArray<WireProtocol> All { get; } = [Announce, Sync, Ping, Streams, SharedGroups, Groups, Figures, Traces, Address, Cluster];
 
     private const int MiB = 1024 * 1024;
@@ -139,7 +134,7 @@ internal sealed class WireProtocol
     /// <summary>Short name for logs and metrics.</summary>
     public string Name { get; }
 
-    /// <summary>The primary name, the only one that is dialled.</summary>
+    /// <summary>The primary name, which outbound connections use.</summary>
     public string Alpn { get; }
 
     /// <summary>All names under which the protocol is accepted, the primary one first.</summary>
@@ -151,28 +146,28 @@ internal sealed class WireProtocol
     /// <summary>How long the acceptor waits for the stream and the first message.</summary>
     public TimeSpan FirstMessageDeadline { get; private init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Inbound connections of one peer.</summary>
+    /// <summary>The limit on inbound connections from one peer.</summary>
     public int ConnectionsPerPeer { get; private init; }
 
-    /// <summary>Inbound connections of all peers.</summary>
+    /// <summary>The limit on inbound connections from all peers.</summary>
     public int ConnectionsInTotal { get; private init; } = int.MaxValue;
 
     /// <summary>What happens above <see cref="ConnectionsPerPeer"/> and <see cref="ConnectionsInTotal"/>.</summary>
     public Overflow WhenFull { get; private init; }
 
-    /// <summary>Closes a link whose peer breaks the framing or sends what cannot be decoded.</summary>
+    /// <summary>The close code for an invalid frame or an undecodable message.</summary>
     public CloseCode ViolationCode { get; private init; } = CloseCode.ProtocolViolation;
 
-    /// <summary>Closes a link whose deadline has expired.</summary>
+    /// <summary>The close code for an expired deadline.</summary>
     public CloseCode TimeoutCode { get; private init; } = CloseCode.Cancelled;
 
-    /// <summary>Closes a connection that is refused because of a limit.</summary>
+    /// <summary>The close code for a connection that exceeds a limit.</summary>
     public CloseCode RefusalCode { get; private init; } = CloseCode.Cancelled;
 
-    /// <summary>Whether the application has made it.</summary>
+    /// <summary>Whether the application defined this protocol.</summary>
     public bool IsOwn { get; private init; }
 
-    /// <summary>A protocol of the application, which chooses its numbers.</summary>
+    /// <summary>Creates an application-defined protocol with the given limits.</summary>
     public static WireProtocol Own(
         string alpn, int maxPayload, int connectionsPerPeer = 0, int connectionsInTotal = 0, params ImmutableArray<string> alsoAccepted) =>
         new(alpn, alpn, alsoAccepted)

@@ -6,15 +6,15 @@ using Mosaik.Waiting;
 namespace Mosaik.Networking.Transport;
 
 /// <summary>
-/// One connect over several addresses (after RFC 8305): attempts start 250 ms apart, a failed
-/// one starts the next at once, the first complete handshake wins, the others are closed with code 0.
-/// A relay is tried 500 ms after the first direct address, and at once if there is none.
+/// Races connection attempts to several addresses (Happy Eyeballs, RFC 8305). Attempts start 250 ms apart, or immediately after a failure.
+/// The first completed handshake wins, and the others are closed with code 0. A relay is tried 500 ms after the first direct address, or
+/// immediately if there is none.
 /// </summary>
 internal sealed class AddressRace
 {
     internal static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>Direct addresses that are tried before the first relay; what they take is the head start of direct ways.</summary>
+    /// <summary>The number of direct addresses tried before the first relay, which gives direct paths a head start.</summary>
     private const int DirectFirst = 2;
 
     private readonly Lock _lock = new();
@@ -36,7 +36,7 @@ internal sealed class AddressRace
         _changed = new Signal(scheduler, timeProvider);
     }
 
-    /// <summary>The order of the race: relays come between the direct addresses, of which there may be many.</summary>
+    /// <summary>Orders the attempts. Relays are interleaved with the direct addresses, because there may be many of those.</summary>
     public static IReadOnlyList<IPEndPoint> Merge(IReadOnlyList<IPEndPoint> direct, IReadOnlyList<IPEndPoint> relays)
     {
         if (relays.Count == 0)
@@ -51,7 +51,6 @@ internal sealed class AddressRace
         return order;
     }
 
-    /// <summary>Runs the race.</summary>
     /// <exception cref="QuicException">Every address failed; the exception is that of the last one.</exception>
     public async ValueTask<QuicConnection> RunAsync(IReadOnlyList<IPEndPoint> addresses, CancellationToken cancellationToken)
     {
@@ -96,7 +95,7 @@ internal sealed class AddressRace
         }
     }
 
-    /// <summary>A single direct address has the head start of two.</summary>
+    /// <summary>Returns the delay before an attempt. The first relay waits two intervals even if there is only one direct address.</summary>
     private static TimeSpan IntervalBefore(IReadOnlyList<IPEndPoint> addresses, int next) =>
         addresses[next] is RelayEndPoint && addresses[next - 1] is not RelayEndPoint && next < DirectFirst
             ? DirectFirst * Interval
@@ -132,6 +131,6 @@ internal sealed class AddressRace
 
         _changed.Set();
         if (connection is not null)
-            await connection.DisposeAsync().ConfigureAwait(false); // came second
+            await connection.DisposeAsync().ConfigureAwait(false); // another attempt won
     }
 }

@@ -4,13 +4,13 @@ using System.Net.Sockets;
 namespace Mosaik.Networking.Transport;
 
 /// <summary>
-/// The order in which addresses of a peer are tried: private networks we share, public IPv6,
-/// public IPv4, other private. Within a group the order given is kept.
+/// Orders a peer's addresses for connection attempts: private addresses on a local subnet, public IPv6, public IPv4, and then other private
+/// addresses. The sort is stable.
 /// </summary>
 internal static class DialOrder
 {
-    /// <summary>Sorts the addresses that a node with these networks can try at all.</summary>
-    /// <param name="candidates">In order of preference.</param>
+    /// <summary>Sorts the candidates, omitting address families that this node cannot reach.</summary>
+    /// <param name="candidates">The peer's addresses in order of preference.</param>
     /// <param name="local">The node's own addresses with their prefix lengths.</param>
     /// <param name="hasIpv4">Whether a socket reaches IPv4.</param>
     /// <param name="hasIpv6">Whether a socket reaches IPv6.</param>
@@ -25,7 +25,7 @@ internal static class DialOrder
             .Distinct()
             .OrderBy(e => Group(e.Address, local))];
 
-    /// <summary>Whether strangers cannot reach the address.</summary>
+    /// <summary>Returns whether the address is not publicly routable.</summary>
     public static bool IsPrivate(IPAddress address)
     {
         if (IPAddress.IsLoopback(address) || address.IsIPv6LinkLocal || address.IsIPv6UniqueLocal)
@@ -46,7 +46,7 @@ internal static class DialOrder
         if (!IsPrivate(address))
             return address.AddressFamily == AddressFamily.InterNetworkV6 ? 1 : 2;
         if (IPAddress.IsLoopback(address))
-            return 0; // published only by a peer that has nothing else: it is on this machine
+            return 0; // a peer publishes loopback only if it has no other address, so it is on this host
         foreach (var (own, prefixLength) in local)
         {
             if (SharesPrefix(address, own, prefixLength))

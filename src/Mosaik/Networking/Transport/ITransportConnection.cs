@@ -58,7 +58,7 @@ public interface ITransportConnection
     /// <param name="count">The number of concurrent streams to allow.</param>
     void AllowStreams(TransportStreamDirection direction, int count)
     {
-        // It stays as it is.
+        // By default, the limit is unchanged.
     }
 
     /// <summary>

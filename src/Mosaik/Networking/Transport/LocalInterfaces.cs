@@ -5,18 +5,17 @@ using Mosaik.Quic.Driver.Sockets;
 
 namespace Mosaik.Networking.Transport;
 
-/// <summary>The addresses of this machine.</summary>
+/// <summary>Reads the addresses of this host's network interfaces.</summary>
 internal static class LocalInterfaces
 {
     /// <summary>
-    /// Unicast addresses of all interfaces that are up, with the length of their network prefixes. Those by which others
-    /// most likely reach this machine come first: of interfaces with a gateway before others, and those of bridges, which
-    /// lead to containers and virtual machines of this one, last. Of several addresses of an interface the first one counts
-    /// most.
+    /// Returns the unicast addresses and prefix lengths of all active interfaces, those most likely to be reachable first. Bridges, which
+    /// lead to local containers and virtual machines, come last. Otherwise, each interface's first address is preferred, and then
+    /// interfaces with a gateway.
     /// </summary>
     public static IReadOnlyList<(IPAddress Address, int PrefixLength)> Read()
     {
-        var found = new List<(bool IsBridge, int Turn, bool HasNoGateway, IPAddress Address, int PrefixLength)>();
+        var found = new List<(bool IsBridge, int Index, bool HasNoGateway, IPAddress Address, int PrefixLength)>();
         try
         {
             foreach (var nic in NetworkInterface.GetAllNetworkInterfaces())
@@ -36,17 +35,17 @@ internal static class LocalInterfaces
         }
         catch (NetworkInformationException)
         {
-            // A sandbox that hides its interfaces: what the sockets are bound to is all we know.
+            // A sandbox hides the interfaces, so only the sockets' bound addresses are known.
         }
 
         return
         [
-            .. found.OrderBy(static f => f.IsBridge).ThenBy(static f => f.Turn).ThenBy(static f => f.HasNoGateway)
+            .. found.OrderBy(static f => f.IsBridge).ThenBy(static f => f.Index).ThenBy(static f => f.HasNoGateway)
                 .Select(static f => (f.Address, f.PrefixLength)),
         ];
     }
 
-    /// <summary>What the interfaces are called, also those that are not up; none where a sandbox hides them.</summary>
+    /// <summary>Returns the names of all interfaces, including inactive ones. The list is empty if a sandbox hides them.</summary>
     public static IReadOnlyList<string> Names()
     {
         try
@@ -60,8 +59,8 @@ internal static class LocalInterfaces
     }
 
     /// <summary>
-    /// The address of this machine from which it would write to one of IPv4, and the gateway of that interface; null if it has none, as a
-    /// tunnel has not. Nothing is sent.
+    /// Returns the local source address and gateway for an IPv4 destination, without sending anything. Returns null if the interface has no
+    /// gateway, as with a tunnel.
     /// </summary>
     public static (IPAddress Own, IPAddress Gateway)? WayOutTo(IPAddress remote)
     {
@@ -77,7 +76,7 @@ internal static class LocalInterfaces
         }
         catch (Exception e) when (e is NetworkInformationException or PlatformNotSupportedException)
         {
-            return null; // a sandbox hides it
+            return null; // a sandbox hides the interfaces
         }
     }
 

@@ -3,13 +3,13 @@ using System.Net.NetworkInformation;
 
 namespace Mosaik.Networking.Transport;
 
-/// <summary>Tells when this machine has other addresses, or may be on another network.</summary>
+/// <summary>Reports when this host's addresses change, which may mean that it has joined another network.</summary>
 internal sealed class NetworkWatch : IDisposable
 {
     private readonly Action _changed;
     private IReadOnlyList<(IPAddress Address, int PrefixLength)> _known = LocalInterfaces.Read();
 
-    /// <summary>Begins.</summary>
+    /// <summary>Starts monitoring.</summary>
     /// <param name="changed">Called on any thread.</param>
     public NetworkWatch(Action changed)
     {
@@ -31,7 +31,7 @@ internal sealed class NetworkWatch : IDisposable
         _changed();
     }
 
-    /// <summary>On Linux nothing else tells that IPv6 addresses have changed. It also comes for much that changes none.</summary>
+    /// <summary>On Linux, only this event signals IPv6 address changes. It also fires for unrelated changes, so compare the addresses.</summary>
     private void OnAvailabilityChanged(object? sender, NetworkAvailabilityEventArgs e)
     {
         if (!LocalInterfaces.Read().SequenceEqual(Volatile.Read(ref _known)))

@@ -2,7 +2,7 @@ using Mosaik.Quic;
 
 namespace Mosaik.Networking.Transport;
 
-/// <summary>Puts the failures of QUIC into the words of the transport contract.</summary>
+/// <summary>Translates QUIC errors and close information into their transport equivalents.</summary>
 internal static class QuicErrors
 {
     public static TransportCloseInfo Translate(QuicCloseInfo info) => new(

@@ -10,7 +10,7 @@ using Mosaik.Quic;
 
 namespace Mosaik.Networking.Transport;
 
-/// <content>The ways to a peer, and connections that change from one to another.</content>
+/// <content>Path discovery and connection migration.</content>
 public sealed partial class QuicTransport
 {
     private readonly HashSet<PathKeeper> _keepers = [];
@@ -18,34 +18,34 @@ public sealed partial class QuicTransport
     private readonly TaskSet _keeping;
     private readonly AddressProbe _addressProbe;
     private readonly Lock _telling = new();
-    private readonly Traversal? _traversal;     // of a node with relays and a port
+    private readonly Traversal? _traversal;     // null unless the node has both relays and a UDP socket
     private IReadOnlyList<IPEndPoint>? _told;
 
-    /// <summary>Where a peer may be by now, for connections that look for a better path.</summary>
+    /// <summary>Returns a peer's currently known addresses, as candidates for path migration.</summary>
     internal Func<PeerId, IReadOnlyList<TransportAddress>> KnownAddresses { get; set; } = static _ => [];
 
-    /// <summary>Called when a connection with a peer goes on at another address. On any thread; quick, must not throw.</summary>
+    /// <summary>Called on any thread when a connection migrates to another address. Must not block or throw.</summary>
     internal Action<PeerId, TransportAddress>? Moved { get; set; }
 
-    /// <summary>Peers with a direct connection, and where they are: they can tell where they see this node.</summary>
+    /// <summary>Returns the directly connected peers, which can report this node's observed address.</summary>
     internal Func<IReadOnlyList<(PeerId Peer, TransportAddress.Ip At)>> DirectPeers { get; set; } = static () => [];
 
-    /// <summary>By which these are dialled: this transport, or what the node has put around it.</summary>
+    /// <summary>The transport used to query <see cref="DirectPeers"/>: this instance, or the node's network key wrapper around it.</summary>
     internal ITransport Guarded
     {
         get => field ?? this;
         set;
     }
 
-    /// <summary>Whether the node has let a connection of this peer in. With no other one it guesses ports.</summary>
+    /// <summary>Returns whether the node has admitted a connection with a peer. Port guessing is limited to such peers.</summary>
     internal Func<PeerId, bool> IsAdmitted { get; set; } = static _ => true;
 
-    /// <summary>Where others may reach this node through its router; <see cref="LocalAddressesChanged"/> tells of a change.</summary>
+    /// <summary>This node's external (NAT) addresses. <see cref="LocalAddressesChanged"/> is raised when they change.</summary>
     internal IReadOnlyList<IPEndPoint> OutsideAddresses => _traversal?.Addresses ?? [];
 
-    /// <summary>Asks relays where they see this node.</summary>
-    /// <param name="stop">Ends the wait.</param>
-    /// <returns>The answer of each that has given one.</returns>
+    /// <summary>Queries the relays for this node's observed address.</summary>
+    /// <param name="stop">Cancels the queries.</param>
+    /// <returns>One address for each relay that responded.</returns>
     internal async Task<IReadOnlyList<IPEndPoint>> AskRelaysAsync(CancellationToken stop)
     {
         if (_relays is null || _options.RelayOnly)
@@ -69,7 +69,9 @@ public sealed partial class QuicTransport
         _traversal?.Guesser?.OnReceived(from, datagram.Span);
     }
 
-    /// <summary>One at a time, so that the newest list is told last.</summary>
+    /// <summary>
+    /// Passes this node's direct addresses to the QUIC endpoint. Calls are serialized, so that the newest list is applied last.
+    /// </summary>
     private void TellAddresses()
     {
         if (_relays is null)
@@ -84,7 +86,7 @@ public sealed partial class QuicTransport
                 .. own.Where(e => !e.Address.IsIPv6LinkLocal && (isLoopbackOnly || !IPAddress.IsLoopback(e.Address)))
                     .OrderBy(static e => DialOrder.IsPrivate(e.Address)),
             ];
-            // Relayed connections would take the same list for news, and probe again.
+            // Skip an unchanged list, which would make relayed connections probe again.
             if (_told is null || !all.SequenceEqual(_told))
                 _endpoint.SetDirectAddresses(_told = all);
         }
@@ -113,10 +115,10 @@ public sealed partial class QuicTransport
         return (_traversal?.Guesser?.WayTo(peer) is { } guessed ? [guessed, .. direct.Except([guessed])] : direct, relayed);
     }
 
-    /// <summary>Has a connection follow the best path from now on.</summary>
+    /// <summary>Starts migrating a connection to the best available path, for as long as it is open.</summary>
     private void Keep(QuicConnection connection, PeerId peer, IReadOnlyList<TransportAddress> addresses)
     {
-        // While secrets are logged each connection has a socket of its own, which knows either relays or real addresses.
+        // With TLS key logging, each connection has a dedicated socket that supports either relays or direct addresses, but not both.
         if (_options.AllowKeyLogFromEnvironment && Environment.GetEnvironmentVariable("SSLKEYLOGFILE") is { Length: > 0 })
             return;
         var keeper = new PathKeeper(
@@ -135,7 +137,7 @@ public sealed partial class QuicTransport
         });
     }
 
-    /// <summary>What was out of reach before may be near by now: one peer, or (null) all.</summary>
+    /// <summary>Restarts the path search for one peer, or for all if null, because an unreachable address may have become reachable.</summary>
     private void RestartKeepers(PeerId? peer)
     {
         PathKeeper[] keepers;

@@ -42,12 +42,12 @@ public sealed partial class QuicTransport : ITransport
                 _traversal?.OnRelayFound();
                 LocalAddressesChanged?.Invoke(this, EventArgs.Empty);
             };
-            relays.Connected = endpoint.NotifyNetworkChanged; // what was lost meanwhile is sent again at once
+            relays.Connected = endpoint.NotifyNetworkChanged; // immediately retransmit data lost while disconnected
             relays.Start();
             _traversal?.Start();
         }
 
-        if (options.SocketFactory is null) // relays alone are on a network, too
+        if (options.SocketFactory is null) // network changes also affect relay-only nodes
             _watch = options.WatchNetwork(OnNetworkChanged);
     }
 
@@ -144,7 +144,7 @@ public sealed partial class QuicTransport : ITransport
         try
         {
             var key = await _endpoint.IdentifyAsync(remote, alpn, cancellationToken).ConfigureAwait(false);
-            return PeerId.FromRawUnchecked(key.Span); // proven by the handshake
+            return PeerId.FromRawUnchecked(key.Span); // authenticated by the handshake
         }
         catch (QuicException e)
         {
@@ -190,15 +190,15 @@ public sealed partial class QuicTransport : ITransport
         await _keeping.WhenEmptyAsync().ConfigureAwait(false);
         await _endpoint.DisposeAsync().ConfigureAwait(false);
         if (_relays is not null)
-            await _relays.DisposeAsync().ConfigureAwait(false); // after the last words of connections
+            await _relays.DisposeAsync().ConfigureAwait(false); // after the connections have sent their close frames
         if (_traversal is not null)
-            await _traversal.DisposeAsync().ConfigureAwait(false); // last: a router may be slow
+            await _traversal.DisposeAsync().ConfigureAwait(false); // last, because a router may respond slowly
     }
 
     private static QuicTransport Bind(TransportOptions options, IReadOnlyList<IPEndPoint> endPoints)
     {
         var relays = RelaysFor(options);
-        QuicTransport? transport = null; // what comes before it is made answers nothing
+        QuicTransport? transport = null; // datagrams that arrive before this is assigned cannot be responses
         var quic = OptionsFor(options, endPoints, relays) with { ForeignDatagramReceived = (from, datagram) => transport?.OnForeignDatagram(from, datagram) };
         try
         {
@@ -217,7 +217,7 @@ public sealed partial class QuicTransport : ITransport
         return new RelayPaths(options, options.RelayNetwork ?? new RelayNetwork(options), urls, LoggerOf(options));
     }
 
-    /// <summary>Which of several addresses cannot be bound: tries them one by one.</summary>
+    /// <summary>Finds the address that cannot be bound, by binding each one separately.</summary>
     private static IPEndPoint FindCulprit(TransportOptions options, IReadOnlyList<IPEndPoint> endPoints)
     {
         foreach (var endPoint in endPoints)
@@ -255,7 +255,7 @@ public sealed partial class QuicTransport : ITransport
     private void OnNetworkChanged()
     {
         lock (_telling)
-            _told = null; // the same addresses may lead elsewhere now
+            _told = null; // the same addresses may now belong to another network
         ReadAddresses();
         _endpoint.NotifyNetworkChanged();
         _relays?.OnNetworkChanged();
@@ -280,7 +280,9 @@ public sealed partial class QuicTransport : ITransport
         TellAddresses();
     }
 
-    /// <summary>Where sockets listen, on a machine with these addresses. One of IPv6 takes IPv4 too, unless that has a socket of its own.</summary>
+    /// <summary>
+    /// Expands wildcard endpoints to the host's addresses. An IPv6 socket also covers IPv4, unless there is a separate IPv4 socket.
+    /// </summary>
     internal static IPEndPoint[] Listening(IReadOnlyList<IPEndPoint> bound, IReadOnlyList<IPAddress> addresses)
     {
         var isDual = bound.All(static e => e.AddressFamily != AddressFamily.InterNetwork);

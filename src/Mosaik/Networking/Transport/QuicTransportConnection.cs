@@ -5,12 +5,12 @@ using Mosaik.Quic;
 
 namespace Mosaik.Networking.Transport;
 
-/// <summary>A QUIC connection under the transport contract.</summary>
+/// <summary>Adapts a QUIC connection to <see cref="ITransportConnection"/>.</summary>
 internal sealed class QuicTransportConnection(QuicConnection connection) : ITransportConnection
 {
     public long Id => connection.Id;
 
-    public PeerId RemoteId { get; } = PeerId.FromRawUnchecked(connection.PeerKey.Span); // proven by the handshake
+    public PeerId RemoteId { get; } = PeerId.FromRawUnchecked(connection.PeerKey.Span); // authenticated by the handshake
 
     public string Alpn => connection.Alpn;
 
@@ -68,7 +68,7 @@ internal sealed class QuicTransportConnection(QuicConnection connection) : ITran
     public void ExportKeyingMaterial(ReadOnlySpan<byte> label, ReadOnlySpan<byte> context, Span<byte> output) =>
         connection.ExportKeyingMaterial(label, context, output);
 
-    /// <summary>The path to the other end as nodes name it.</summary>
+    /// <summary>Converts a QUIC remote endpoint to a relay or IP transport address.</summary>
     public static TransportAddress AddressOf(IPEndPoint remote) =>
         remote is RelayEndPoint relayed ? new TransportAddress.Relay(relayed.Url) : new TransportAddress.Ip(remote);
 

@@ -3,7 +3,9 @@ using Mosaik.Quic;
 
 namespace Mosaik.Networking.Transport;
 
-/// <summary>A stream of a <see cref="QuicTransportConnection"/>. What completes at once costs nothing extra.</summary>
+/// <summary>
+/// A stream of a <see cref="QuicTransportConnection"/>. Operations that complete synchronously bypass the async error translation.
+/// </summary>
 internal sealed class QuicTransportStream(QuicStream stream) : ITransportStream
 {
     public long Id => stream.Id;

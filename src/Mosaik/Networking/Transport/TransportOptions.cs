@@ -67,10 +67,10 @@ public sealed record TransportOptions
     /// </summary>
     public bool PortGuessing { get; init; } = true;
 
-    /// <summary>How relays are reached; null = as the product does.</summary>
+    /// <summary>Overrides how relays are reached. Null means the production implementation.</summary>
     internal IRelayNetwork? RelayNetwork { get; init; }
 
-    /// <summary>Watches the network of this machine, until that is disposed.</summary>
+    /// <summary>Starts monitoring the host's network for changes, until the result is disposed.</summary>
     internal Func<Action, IDisposable> WatchNetwork { get; init; } = static changed => new NetworkWatch(changed);
 
     /// <summary>

@@ -9,8 +9,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Protocols.Driver;
 
-/// <summary>Serves one protocol of the application: lets peers in, hands their links to its handler, and ends them in order.</summary>
-[SuppressMessage("Design", "CA1001", Justification = "The source has no timer, and handlers may keep its token beyond the end.")]
+/// <summary>
+/// Serves one custom protocol: authorizes peers, passes their links to the application's handler, and drains the links on shutdown.
+/// </summary>
+[SuppressMessage("Design", "CA1001", Justification = "The source has no timer, and handlers may use its token after shutdown.")]
 internal sealed class Acceptor(
     ProtocolsSubsystem room,
     WireProtocol protocol,
@@ -22,8 +24,8 @@ internal sealed class Acceptor(
     private readonly Lock _lock = new();
     private readonly Gate _gate = new(room, protocol.Alpn, options.AcceptIf, options.Tickets);
     private readonly LinkedList<OpenLink> _links = [];
-    private readonly CancellationTokenSource _closing = new(); // for those that are not in yet
-    private readonly CancellationTokenSource _overdue = new(); // for handlers
+    private readonly CancellationTokenSource _closing = new(); // cancels connections that are not yet admitted
+    private readonly CancellationTokenSource _overdue = new(); // cancels running handlers
     private readonly Completion _drained = new(room.Scheduler);
     private readonly Completion _stopped = new(room.Scheduler);
     private bool _isStopping;
@@ -53,12 +55,12 @@ internal sealed class Acceptor(
         }
         finally
         {
-            connection.Abort(CloseCode.Cancelled, CloseCode.Cancelled.Name); // nothing, if it has ended
+            connection.Abort(CloseCode.Cancelled, CloseCode.Cancelled.Name); // no effect if already closed
             await watch.ConfigureAwait(false);
         }
     }
 
-    /// <summary>Ends it in order, once.</summary>
+    /// <summary>Stops gracefully. Repeated calls wait for the same shutdown.</summary>
     public ValueTask StopAsync()
     {
         lock (_lock)
@@ -74,7 +76,7 @@ internal sealed class Acceptor(
         return _stopped.WaitAsync();
     }
 
-    /// <summary>The node waits no longer.</summary>
+    /// <summary>Cancels the handlers' token, once the node no longer waits for them.</summary>
     public void CancelHandlers()
     {
         try
@@ -114,7 +116,7 @@ internal sealed class Acceptor(
 
     private async ValueTask<OpenLink?> AcceptAsync(InboundConnection inbound, CancellationToken termination)
     {
-        // The link closes without a word when its own deadline is over, so that one never is: these two say why.
+        // A link whose deadline expires closes without an explanation. Give it an infinite deadline, and close with a reason here instead.
         var connection = inbound.Connection;
         using var never = inbound.StartDeadline(TimeSpan.MaxValue, termination);
         using var first = inbound.StartDeadline(options.FirstMessageTimeout, _closing.Token);

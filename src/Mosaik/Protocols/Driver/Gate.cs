@@ -7,18 +7,20 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Protocols.Driver;
 
-/// <summary>Who may be at the other end of a link: judged before it begins, and whenever the outcome may have changed.</summary>
-/// <remarks>A peer that leaves the catalog is judged by its last known entry. Rules are user code, and run under no lock.</remarks>
+/// <summary>Authorizes the peer of a link, both before the link opens and whenever the result may have changed.</summary>
+/// <remarks>
+/// A peer that leaves the catalog is evaluated against its last known peer entry. Rules are user code, so no lock is held while they run.
+/// </remarks>
 internal sealed class Gate(
     ProtocolsSubsystem room, string protocol, Func<PeerInfo, bool>? rule, IReadOnlyList<ITicketValidator> tickets)
 {
     private readonly ITicketValidator[] _tickets = [.. tickets.LogWarnings(room.Logger)];
 
     /// <summary>
-    /// Judges a peer by the catalog. Before it is refused it is asked for its entry: a ticket that it has just got may not have
-    /// come by gossip yet.
+    /// Evaluates a peer's catalog entry. Before rejecting the peer, fetches its current entry, because a new ticket may not have arrived by
+    /// gossip yet.
     /// </summary>
-    /// <exception cref="MosaikException">It is not in the catalog, and does not show that it is a node of this network.</exception>
+    /// <exception cref="MosaikException">The peer is not in the catalog and could not be verified as a node of this network.</exception>
     public async ValueTask<Verdict> AdmitAsync(EndpointAddress peer, CancellationToken cancellationToken)
     {
         var known = room.Discovery.Catalog.GetKnown(peer.Id) is { } listed ? Judge(listed.Entry) : (Verdict?)null;
@@ -36,7 +38,7 @@ internal sealed class Gate(
         }
     }
 
-    /// <summary>Closes the connection as soon as its peer may not have it any more. Ends with the connection.</summary>
+    /// <summary>Closes the connection as soon as the peer is no longer authorized. Completes when the connection closes.</summary>
     public async Task WatchAsync(ITransportConnection connection, Verdict verdict)
     {
         if (rule is null && _tickets.Length == 0)
@@ -45,7 +47,7 @@ internal sealed class Gate(
         var closed = WakeAtEndAsync();
         using (var follower = room.Discovery.FollowPeers(signal))
         {
-            follower.Follow(connection.RemoteId); // before looking at the catalog, so that no entry slips through between
+            follower.Follow(connection.RemoteId); // subscribe before reading the catalog, so that no update is missed
             var entry = Newer(verdict.Entry, room.Discovery.Catalog.GetKnown(connection.RemoteId)?.Entry);
             while (connection.CloseInfo is null)
             {
@@ -77,7 +79,7 @@ internal sealed class Gate(
         }
     }
 
-    /// <summary>Tells the peer and the log.</summary>
+    /// <summary>Closes the connection with a reason, and logs the rejection.</summary>
     public void Refuse(ITransportConnection connection, CloseCode code, string reason)
     {
         connection.Abort(code, OpenLink.Shorten(reason));
@@ -96,7 +98,7 @@ internal sealed class Gate(
         {
             refusal = rule?.Invoke(peer) == false ? "the rule for peers says no"
                 : entry.ValidateTickets(_tickets, now, out until) ? null
-                : entry.ExplainTickets(_tickets, now) ?? "the ticket was not good a moment ago";
+                : entry.ExplainTickets(_tickets, now) ?? "a required ticket was invalid when it was checked";
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
@@ -108,11 +110,11 @@ internal sealed class Gate(
         return new Verdict(entry, refusal, until, peer.RttWasRead);
     }
 
-    /// <summary>What the rules say of a peer.</summary>
-    /// <param name="Entry">What was judged.</param>
-    /// <param name="Refusal">Why it may not; null if it may.</param>
-    /// <param name="Until">When the first of its required tickets ends.</param>
-    /// <param name="AskedForRtt">Whether the rule looked at the round-trip time.</param>
+    /// <summary>The result of authorizing a peer.</summary>
+    /// <param name="Entry">The peer entry that was evaluated.</param>
+    /// <param name="Refusal">The reason for the rejection, or null if the peer is authorized.</param>
+    /// <param name="Until">The earliest expiration of the required tickets.</param>
+    /// <param name="AskedForRtt">Whether the rule read the round-trip time.</param>
     [StructLayout(LayoutKind.Auto)]
     internal readonly record struct Verdict(PeerEntry Entry, string? Refusal, Expiration Until, bool AskedForRtt);
 }

@@ -6,7 +6,10 @@ using Mosaik.Postcard.Layouts;
 
 namespace Mosaik.Protocols.Driver;
 
-/// <summary>The layouts of the messages at one end of a link, which the ends exchange before the first message (docs/protocol/layouts.md#links).</summary>
+/// <summary>
+/// The message layouts (schemas) of one side of a link, which the two sides exchange before the first message
+/// (docs/protocol/layouts.md#links).
+/// </summary>
 internal sealed class LinkLayouts
 {
     private const int MaxFrameBytes = 128 * 1024, NameBytes = 16;
@@ -20,15 +23,15 @@ internal sealed class LinkLayouts
         (_sent, _received) = (sent, received);
     }
 
-    /// <summary>The name under which both ends agree to the exchange. Under the protocol's own name there is none.</summary>
+    /// <summary>The ALPN that enables the exchange. No layouts are exchanged under the protocol's plain name.</summary>
     public string Alpn { get; }
 
-    /// <summary>The layouts of an end; null if neither of its codecs has one.</summary>
+    /// <summary>Creates the layouts of one side, or returns null if neither codec has a layout.</summary>
     public static LinkLayouts? Of(string protocol, Layout? sent, Layout? received) =>
         sent is null && received is null ? null : new LinkLayouts(protocol, sent, received);
 
-    /// <summary>Sends these layouts and compares them with the peer's. Both ends reach the same verdict.</summary>
-    /// <returns>The type, the member and the fix if either end would misread the other; otherwise null.</returns>
+    /// <summary>Sends these layouts and compares them with the peer's. Both sides reach the same result.</summary>
+    /// <returns>A message that names the type, the member and the fix if either side would misread the other; otherwise null.</returns>
     /// <exception cref="Networking.LinkException">The link was closed, or the peer's frame is malformed.</exception>
     public async ValueTask<string?> ExchangeAsync(Link link, Deadline deadline)
     {

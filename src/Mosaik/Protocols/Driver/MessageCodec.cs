@@ -6,8 +6,8 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Protocols.Driver;
 
-/// <summary>The codec of an application's messages, as links want it.</summary>
-/// <param name="codec">Null = that of the type.</param>
+/// <summary>Adapts an application's message codec to <see cref="IFrameCodec{T}"/>.</summary>
+/// <param name="codec">The codec, or null for the type's default codec.</param>
 internal sealed class MessageCodec<T>(IDatumCodec<T>? codec) : IFrameCodec<T>
 {
     private readonly IDatumCodec<T> _codec = codec ?? DatumCodec.Default<T>();

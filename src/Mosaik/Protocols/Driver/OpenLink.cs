@@ -9,8 +9,8 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Protocols.Driver;
 
-/// <summary>A link in the hands of an application, which sends, receives and closes from any task and at any time.</summary>
-/// <remarks>The buffers of the link go back when it is disposed and the last call has left it.</remarks>
+/// <summary>A thread-safe wrapper that lets an application send, receive and close a link from any task at any time.</summary>
+/// <remarks>The link's buffers are released once it is disposed and the last pending call has returned.</remarks>
 internal sealed class OpenLink : IAsyncDisposable
 {
     private const int MaxReasonBytes = 256;
@@ -19,8 +19,8 @@ internal sealed class OpenLink : IAsyncDisposable
     private readonly ProtocolsSubsystem _room;
     private readonly Link _link;
     private readonly TimeSpan _drainTimeout;
-    private readonly Mailbox<bool> _sender; // who is in it may write; the others wait in line
-    private int _users = 1; // calls under way, and the owner until it disposes
+    private readonly Mailbox<bool> _sender; // a one-slot mailbox, used as an async FIFO lock
+    private int _users = 1; // pending calls, plus one for the owner until it disposes
     private bool _isDisposed;
     private bool _isReceiving;
     private bool _isDraining;
@@ -35,7 +35,7 @@ internal sealed class OpenLink : IAsyncDisposable
 
     public ITransportConnection Connection => _link.Connection;
 
-    /// <summary>A reason as it fits into the packet that closes.</summary>
+    /// <summary>Truncates a close reason so that it fits in the close packet.</summary>
     public static string Shorten(string reason)
     {
         Span<byte> bytes = stackalloc byte[MaxReasonBytes];
@@ -98,12 +98,12 @@ internal sealed class OpenLink : IAsyncDisposable
         }
     }
 
-    /// <summary>Whether receiving has failed because an end is done, and nothing is lost that this end wanted.</summary>
+    /// <summary>Returns whether a receive failed because of a graceful close that lost no data that this side still expected.</summary>
     public bool IsOrderly(LinkException end) => end.Kind is LinkErrorKind.Io or LinkErrorKind.AlreadyClosed
         && Connection.CloseInfo is { Kind: TransportCloseKind.Application } info
         && (info.IsRemote ? info.Code == CloseCode.Success && _link.Receiver.Buffered == 0 : _isClosing);
 
-    /// <summary>Closes with 204 when the application next wants a message, or now if it waits for one.</summary>
+    /// <summary>Closes with code 204 (GracefulShutdown) at the application's next receive, or immediately if a receive is pending.</summary>
     public async ValueTask DrainAsync()
     {
         lock (_lock)
@@ -116,8 +116,8 @@ internal sealed class OpenLink : IAsyncDisposable
         await CloseAsync(CloseCode.GracefulShutdown, "").ConfigureAwait(false);
     }
 
-    /// <summary>Closes behind the messages that wait in line.</summary>
-    /// <returns>Whether the peer has them all.</returns>
+    /// <summary>Closes after the queued messages have been sent.</summary>
+    /// <returns>True if the peer acknowledged all messages.</returns>
     public async ValueTask<bool> CloseAsync(CloseCode code, string reason)
     {
         if (Connection.CloseInfo is not null)
@@ -133,13 +133,13 @@ internal sealed class OpenLink : IAsyncDisposable
         }
         catch (OperationCanceledException) when (deadline.IsExpired)
         {
-            // The peer must not take a part for the whole.
+            // Do not report success, or the peer would treat incomplete data as complete.
             if (code == CloseCode.Success)
-                (code, reason) = (CloseCode.Cancelled, "the last messages were not taken in time");
+                (code, reason) = (CloseCode.Cancelled, "the last messages were not acknowledged in time");
         }
         catch (Exception e) when (e is LinkException or NetworkClosedException or OperationCanceledException)
         {
-            // It has ended meanwhile, which the result says.
+            // The link closed meanwhile, so the result is false.
         }
 
         await Connection.CloseAsync(code, reason.Length == 0 ? code.Name : Shorten(reason)).ConfigureAwait(false);
@@ -163,7 +163,7 @@ internal sealed class OpenLink : IAsyncDisposable
         await LeaveAsync().ConfigureAwait(false);
     }
 
-    /// <returns>Whether the link is to end before the next message.</returns>
+    /// <returns>True if the link is draining and must close before the next message.</returns>
     private bool Enter(LinkPhase phase)
     {
         lock (_lock)

@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Protocols.Driver;
 
-/// <summary>What protocols of the application log.</summary>
+/// <summary>Log messages of custom protocols.</summary>
 internal static partial class ProtocolsLog
 {
     [LoggerMessage(1301, LogLevel.Error,

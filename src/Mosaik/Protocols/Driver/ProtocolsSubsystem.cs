@@ -8,13 +8,13 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Protocols.Driver;
 
-/// <summary>Protocols of the application as a part of a node: its listeners and the links it has dialled, which end when it leaves.</summary>
+/// <summary>The subsystem for custom protocols. It owns the node's listeners and outbound links, and closes them when the node leaves.</summary>
 internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discovery, ILogger logger) : ISubsystem
 {
-    /// <summary>Their names have to fit into one list of TLS.</summary>
+    /// <summary>The limit on listeners, whose names must all fit in one TLS ALPN list.</summary>
     internal const int MaxListeners = 200;
 
-    /// <summary>The alert no_application_protocol as an error of QUIC (RFC 9001 §8.1).</summary>
+    /// <summary>The QUIC error code for the TLS alert no_application_protocol (RFC 9001 §8.1).</summary>
     private const ulong NoApplicationProtocol = 0x178;
 
     /// <summary>The peer answers after it has authorized this node, which may take a ping of up to 5 s.</summary>
@@ -42,7 +42,7 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
     /// <summary>Keeps messages that a peer can cause at will from flooding the log.</summary>
     public LogLimiter LogLimiter { get; } = new(node.Links.TimeProvider);
 
-    /// <summary>Begins to serve a protocol.</summary>
+    /// <summary>Starts serving a protocol.</summary>
     public void Add(Acceptor acceptor)
     {
         lock (_lock)
@@ -59,21 +59,21 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
         }
     }
 
-    /// <summary>A listener has ended.</summary>
+    /// <summary>Removes a listener that has stopped.</summary>
     public void Forget(Acceptor acceptor)
     {
         lock (_lock)
             _acceptors.Remove(acceptor);
     }
 
-    /// <summary>Opens a link to a peer that the gate lets through.</summary>
+    /// <summary>Opens a link to a peer, if the gate authorizes it.</summary>
     public async ValueTask<OpenLink> DialAsync(
         WireProtocol protocol, LinkLayouts? layouts, EndpointAddress peer, Gate gate, TimeSpan drainTimeout, CancellationToken cancellationToken)
     {
         if (Volatile.Read(ref _isLeaving))
             throw new NetworkClosedException(node.Failure);
 
-        // Then the peer knows this node too, and need not find a way back to ask who it is.
+        // Introduce this node to an unknown peer first, so that the peer need not connect back to identify it.
         if (discovery.Catalog.GetKnown(peer.Id) is null)
             await discovery.MeetAsync(peer, cancellationToken).ConfigureAwait(false);
         var verdict = await gate.AdmitAsync(peer, cancellationToken).ConfigureAwait(false);
@@ -101,7 +101,7 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
     /// <inheritdoc/>
     public async ValueTask LeaveAsync(CancellationToken cancellationToken)
     {
-        // Handlers may need the dialled links for what they are finishing.
+        // Stop the listeners first, because their handlers may need outbound links to finish.
         await Task.WhenAll(BeginLeaving().Select(static a => a.StopAsync().AsTask())).ConfigureAwait(false);
         OpenLink[] links;
         lock (_lock)
@@ -112,7 +112,7 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        // The end of the node has closed all links.
+        // The node's termination has already closed all links.
         foreach (var acceptor in BeginLeaving())
         {
             acceptor.CancelHandlers();

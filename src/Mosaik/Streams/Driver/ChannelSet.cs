@@ -6,14 +6,11 @@ using Mosaik.Streams.Protocol;
 
 namespace Mosaik.Streams.Driver;
 
-/// <summary>
-/// The channels of one producer or consumer, and everybody who waits for something about them.
-/// </summary>
+/// <summary>The channels of one producer or consumer, and the conditions that observe them.</summary>
 /// <remarks>
-/// Every addition, removal, change of state and new entry of a peer is told to the registered conditions in the order in which it happened, at
-/// a cost that does not depend on the number of channels. Conditions are held weakly while nobody waits on them: one
-/// that nobody refers to any more is forgotten. No user code other than a condition's own predicates runs under the
-/// lock; waits are completed on the network's scheduler.
+/// Registered conditions are notified in order of every addition, removal, state change and peer entry update, at a cost that is
+/// independent of the number of channels. A condition is weakly referenced unless it is being awaited. Condition predicates are the only
+/// user code that runs under the lock. Waits complete on the network's scheduler.
 /// </remarks>
 internal sealed class ChannelSet
 {
@@ -29,7 +26,7 @@ internal sealed class ChannelSet
 
     public ChannelSet(TaskScheduler scheduler) => Scheduler = scheduler;
 
-    /// <summary>Where waits continue.</summary>
+    /// <summary>Runs the continuations of waits.</summary>
     public TaskScheduler Scheduler { get; }
 
     /// <inheritdoc cref="ConditionSource.Time"/>
@@ -38,12 +35,10 @@ internal sealed class ChannelSet
     /// <inheritdoc cref="ConditionSource.Subject"/>
     public string Subject { get; init; } = "a stream";
 
-    /// <summary>
-    /// Makes what a wait fails with once nothing will change any more; null while the stream is open.
-    /// </summary>
+    /// <summary>Creates the exception for waits after the stream has closed. Null while the stream is open.</summary>
     public Func<Exception>? ClosedWith { get; private set; }
 
-    /// <summary>How many channels are connected. Under the lock, as in an observer.</summary>
+    /// <summary>The number of connected channels. Read it under the lock, for example in the observer.</summary>
     public int ConnectedCount { get; private set; }
 
     /// <summary>The channels that have not terminated, oldest first.</summary>
@@ -57,8 +52,8 @@ internal sealed class ChannelSet
     }
 
     /// <summary>
-    /// Keeps the owner's tally from now on, and has the owner called now and, under the lock, after every change,
-    /// before any condition sees it: whoever is woken by a change finds the online flag set already.
+    /// Registers the owner's tally and observer. The observer runs under the lock, immediately and after every change. It runs before
+    /// conditions are notified, so that a woken waiter sees the updated online flag.
     /// </summary>
     public void Observe(ChannelTally tally, Action observer)
     {
@@ -71,7 +66,7 @@ internal sealed class ChannelSet
         }
     }
 
-    /// <summary>A channel has been made; one that has ended meanwhile is not shown any more.</summary>
+    /// <summary>Adds a channel, unless it has already terminated.</summary>
     public void Add(ChannelInfo channel)
     {
         lock (_lock)
@@ -83,8 +78,8 @@ internal sealed class ChannelSet
         }
     }
 
-    /// <summary>A channel changes its state; a terminated one leaves the set.</summary>
-    /// <returns>The state before, or null when there was no change.</returns>
+    /// <summary>Changes a channel's state, and removes the channel if it is terminated.</summary>
+    /// <returns>The previous state, or null if nothing changed.</returns>
     public ChannelState? SetState(ChannelInfo channel, ChannelState state, CloseCode? reason = null)
     {
         lock (_lock)
@@ -104,7 +99,7 @@ internal sealed class ChannelSet
         }
     }
 
-    /// <summary>An entry of a channel's peer has come; conditions go by it unless they know a newer one.</summary>
+    /// <summary>Updates the peer entry that conditions evaluate for a channel, unless a newer entry is already known.</summary>
     public void Renew(ChannelInfo channel, PeerEntry peer)
     {
         lock (_lock)
@@ -118,7 +113,7 @@ internal sealed class ChannelSet
         }
     }
 
-    /// <summary>The stream is closed: all channels terminate, then waits that cannot be met any more fail.</summary>
+    /// <summary>Terminates all channels, and then fails the waits that can no longer be satisfied.</summary>
     public void Close(CloseCode? reason, Func<Exception> error)
     {
         lock (_lock)
@@ -147,7 +142,7 @@ internal sealed class ChannelSet
             return action();
     }
 
-    /// <summary>Counts the channels of now into a tally. Under the lock.</summary>
+    /// <summary>Adds the currently connected channels to a tally. The caller must hold the lock.</summary>
     public void Seed(ChannelTally tally)
     {
         foreach (var channel in _channels.Values)
@@ -155,7 +150,7 @@ internal sealed class ChannelSet
                 tally.OnConnected(channel);
     }
 
-    /// <summary>Tells the condition about every change from now on. Called inside <see cref="Locked{T}"/>.</summary>
+    /// <summary>Subscribes a condition to all later changes. Must be called inside <see cref="Locked{T}"/>.</summary>
     public void Register(ChannelCondition condition)
     {
         if (_conditions.Count >= _pruneAt && !_notifying)
@@ -167,10 +162,10 @@ internal sealed class ChannelSet
         _conditions.Add(new WeakReference<ChannelCondition>(condition));
     }
 
-    /// <summary>Somebody waits on the condition, perhaps without any other reference to it. Under the lock.</summary>
+    /// <summary>Keeps a condition alive while it is being awaited. The caller must hold the lock.</summary>
     public void Hold(ChannelCondition condition) => _awaited.Add(condition);
 
-    /// <summary>Nobody waits on the condition any more. Under the lock.</summary>
+    /// <summary>Undoes <see cref="Hold"/>. The caller must hold the lock.</summary>
     public void LetGo(ChannelCondition condition) => _awaited.Remove(condition);
 
     private static void Apply(ChannelTally tally, ChannelInfo channel, bool wasConnected)
@@ -200,8 +195,8 @@ internal sealed class ChannelSet
 
     private void Notify(Action<ChannelTally> count)
     {
-        // Predicates are user code and may begin a wait of their own, which registers a condition that has counted this
-        // change already: only those of now are told of it.
+        // A predicate is user code and may start a wait, which registers a condition that already includes this change. Notify only the
+        // conditions registered so far.
         var known = _conditions.Count;
         _notifying = true;
         if (_ownTally is { } own)
@@ -211,7 +206,7 @@ internal sealed class ChannelSet
         // A condition may complete waits here: their continuations are posted, so none of them runs under the lock.
         foreach (var condition in Living(known))
         {
-            count(condition.Tally!); // registered conditions have one
+            count(condition.Tally!); // a registered condition has a tally
             condition.OnChanged();
         }
 

@@ -7,10 +7,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Streams.Driver;
 
 /// <content>
-/// Whom to subscribe to: one loop owns the table of candidates. Candidates are the peers
-/// that list the stream; discovery reports them as changes of its index, the catalog is never scanned. Each is judged
-/// when it appears and whenever the outcome may have changed; one that is eligible has a subscription, which reconnects by
-/// itself.
+/// The loop that selects producers. It owns the table of candidates: the peers that list the stream. Discovery reports them incrementally,
+/// so the catalog is never scanned. A candidate is evaluated when it appears and whenever the result may have changed. Each eligible
+/// candidate has a subscription, which reconnects automatically.
 /// </content>
 internal sealed partial class ConsumerDriver<T>
 {
@@ -27,20 +26,17 @@ internal sealed partial class ConsumerDriver<T>
     private volatile bool _wasTaken;
     private bool _hasToldOfOwnNode;
 
-    /// <summary>Whether the application or the network has asked it to stop.</summary>
+    /// <summary>Whether the application or the network has asked the consumer to stop.</summary>
     public bool IsStopping => _stop.IsCancellationRequested;
 
-    /// <summary>Judges all candidates again.</summary>
+    /// <summary>Schedules all candidates for re-evaluation.</summary>
     public void Reevaluate()
     {
         Volatile.Write(ref _reevaluateAll, 1);
         _signal.Set();
     }
 
-    /// <summary>
-    /// The round-trip time of a connection, asked for by the rules and unknown until now, has shown that the producer
-    /// is not eligible. Called by its subscription, which has stopped.
-    /// </summary>
+    /// <summary>Called by a subscription that has stopped because its first round-trip time measurement made the producer ineligible.</summary>
     public void OnUnsuitable(IncomingSubscription<T> subscription)
     {
         _unsuitable.Enqueue(subscription);
@@ -48,7 +44,7 @@ internal sealed partial class ConsumerDriver<T>
     }
 
     /// <summary>
-    /// A subscription has waited for the application, which has taken something: producers are told, at most once a second.
+    /// Called when the application frees queue space that a subscription was waiting for. Producers are notified at most once a second.
     /// </summary>
     public void OnRoomMade()
     {
@@ -70,7 +66,7 @@ internal sealed partial class ConsumerDriver<T>
         }
         finally
         {
-            Close(); // readers wait for it, whatever has failed
+            Close(); // readers wait for the close, so it must run even after a failure
         }
     }
 
@@ -88,9 +84,9 @@ internal sealed partial class ConsumerDriver<T>
                 while (!_stop.IsCancellationRequested)
                 {
                     while (producers.TryTake(out var delta))
-                        Apply(delta!, rtts); // there is one when TryTake returns true
+                        Apply(delta!, rtts); // not null if TryTake succeeds
                     while (mismatched is not null && mismatched.TryTake(out var delta))
-                        ReportMismatch(delta!, Options.Mismatch!); // as above; it is followed only if there is one
+                        ReportMismatch(delta!, Options.Mismatch!); // as above; the follower exists only if Mismatch is set
                     JudgeDue(rtts);
                     if (producers.IsEnded)
                         break;
@@ -100,12 +96,12 @@ internal sealed partial class ConsumerDriver<T>
             }
             catch (OperationCanceledException)
             {
-                // Disposed, or the network stops.
+                // The consumer was disposed, or the network is stopping.
             }
         }
     }
 
-    /// <summary>Tells producers what <see cref="OnRoomMade"/> noted, or when that is due.</summary>
+    /// <summary>Reports pending read progress to the producers. If it is too early, returns the time at which the report is due.</summary>
     private TimeSpan? TellTaken()
     {
         if (!_wasTaken)
@@ -126,7 +122,7 @@ internal sealed partial class ConsumerDriver<T>
                 _due.OnRttChanged(news.PeerId);
         while (_unsuitable.TryDequeue(out var subscription))
         {
-            // One that was replaced meanwhile is gone already.
+            // A subscription that was replaced meanwhile has already been stopped.
             if (_candidates.TryGetValue(subscription.ProducerId, out var current) && current == subscription)
             {
                 _candidates[subscription.ProducerId] = null;
@@ -145,7 +141,7 @@ internal sealed partial class ConsumerDriver<T>
         switch (delta.Kind)
         {
             case StreamPeerDeltaKind.OwnEntryChanged:
-                // What producers answer may depend on our tags and tickets: those that refused are asked again.
+                // Producers may authorize by this node's tags and tickets, so retry those that refused.
                 foreach (var waiting in _candidates.Values)
                     waiting?.Trigger();
                 LookAtOwnNode(rtts);
@@ -163,7 +159,7 @@ internal sealed partial class ConsumerDriver<T>
         }
     }
 
-    /// <summary>Reports once, for as long as it lists the stream, a producer whose datums this consumer does not get because of their format.</summary>
+    /// <summary>Reports a producer that uses a different format, once for as long as it lists the stream.</summary>
     private void ReportMismatch(StreamPeerDelta delta, FormatMismatch mismatch)
     {
         if (delta.Kind == StreamPeerDeltaKind.Removed)
@@ -174,7 +170,9 @@ internal sealed partial class ConsumerDriver<T>
         TellLoss(delta.PeerId, DatumLossCause.Undecodable, $"The producer uses the format {mismatch.Theirs}, and this consumer uses {mismatch.Ours}.");
     }
 
-    /// <summary>The catalog has the others only: this node is a candidate while it lists the stream, if that is wanted.</summary>
+    /// <summary>
+    /// Treats this node as a candidate while it produces the stream, if IncludeOwnNode is set. The catalog contains only other nodes.
+    /// </summary>
     private void LookAtOwnNode(PeerFollower rtts)
     {
         if (_hasToldOfOwnNode || Options.Reading is not null)
@@ -193,10 +191,11 @@ internal sealed partial class ConsumerDriver<T>
         }
     }
 
-    /// <summary>Judges a candidate by its current entry and round-trip time, and acts on the outcome.</summary>
+    /// <summary>Evaluates a candidate's current peer entry and round-trip time, and starts, updates or stops its subscription.</summary>
     private void Judge(PeerId id, bool contentChanged, bool restarted, PeerFollower rtts)
     {
-        // Known, but hidden: farther away than this node allows. Not known: stale, its removal will be told.
+        // A known peer that the catalog hides exceeds the round-trip time limit. An unknown peer is stale, and its removal will be
+        // reported.
         var peer = Context.Find(id);
         var isNear = id == Context.LocalId || Context.Discovery.Catalog.Get(id) is not null;
         var verdict = peer is null ? default : Rules.Judge(peer.Entry, peer.Rtt);
@@ -210,8 +209,8 @@ internal sealed partial class ConsumerDriver<T>
         var subscription = _candidates[id];
         if (peer is not null && isNear && verdict.IsAllowed)
         {
-            // A new run is mostly that of a new process, and the old connection is dead. But it may be the same one, whose clock
-            // was set: then the entry says nothing new, and the connection answers.
+            // An apparent restart usually means a new process, so the old connection is dead. But the same process also appears restarted
+            // after a clock jump. In that case the entry's content is unchanged and the connection answers a liveness check.
             if (subscription is not null && (!restarted || (!contentChanged && !peer.Entry.IsPlain && subscription.TryAsk())))
             {
                 subscription.Update(peer.Entry, contentChanged);
@@ -231,13 +230,13 @@ internal sealed partial class ConsumerDriver<T>
     }
 
     /// <summary>
-    /// Stops a subscription without waiting: a slow end must not delay the deltas of other producers. Its successor waits
-    /// for it.
+    /// Stops a subscription in the background, so that a slow close does not delay updates for other producers. The next subscription to
+    /// the same producer waits for it.
     /// </summary>
-    /// <param name="subscription">The subscription; null = there is none.</param>
+    /// <param name="subscription">The subscription, or null to do nothing.</param>
     /// <param name="patience">
-    /// How long a connected one goes on. A producer that withdraws its stream sends what it has accepted before it
-    /// closes, and its entry may arrive sooner than that.
+    /// How long a connected subscription keeps receiving. A producer that withdraws its stream still sends its accepted messages, and its
+    /// updated peer entry may arrive before they do.
     /// </param>
     private void Leave(IncomingSubscription<T>? subscription, TimeSpan patience = default)
     {
@@ -246,6 +245,6 @@ internal sealed partial class ConsumerDriver<T>
         foreach (var (id, end) in _leaving)
             if (end.IsCompletedSuccessfully)
                 _leaving.Remove(id);
-        _leaving[subscription.ProducerId] = subscription.LeaveAsync(patience, _stop.Token); // ends after its predecessor
+        _leaving[subscription.ProducerId] = subscription.LeaveAsync(patience, _stop.Token); // completes after its predecessor
     }
 }

@@ -11,12 +11,9 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Driver;
 
-/// <summary>
-/// The worker of one consumer: its candidates, one subscription for each, and the queue they deliver into.
-/// </summary>
+/// <summary>The implementation of one consumer. It subscribes to each eligible producer and delivers the messages into one queue.</summary>
 /// <remarks>
-/// <para>This half is what the application and the subscriptions see: the queue, the channels, the counters, the end. The
-/// other half is the loop that decides whom to subscribe to.</para>
+/// This file contains the queue, channels, counters and shutdown. ConsumerDriver.Candidates.cs contains the loop that selects producers.
 /// </remarks>
 internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposable
 {
@@ -59,36 +56,32 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         _onlineWhen = (options.OnlineWhen?.Invoke(fresh) ?? fresh).NewTally();
         When = new StreamWhen(Channels, _onlineSource);
         Channels.Observe(_onlineWhen, OnChannelsChanged);
-        context.Metrics.ConsumerOpened(streamId, Labels); // after the last that may fail
+        context.Metrics.ConsumerOpened(streamId, Labels); // after everything that can throw
         _loop = context.Scheduler.Start(RunAsync);
     }
 
-    /// <summary>What all streams of the node share.</summary>
     public StreamContext Context { get; }
 
-    /// <summary>The stream.</summary>
     public StreamId StreamId { get; }
 
-    /// <summary>What logs and errors call it.</summary>
+    /// <summary>The stream's name in logs and errors.</summary>
     public string Name { get; }
 
-    /// <summary>The id by which a producer knows the stream: the second one if it lists only that.</summary>
+    /// <summary>Returns the stream id to request from a producer: the alias if the producer lists only that.</summary>
     public StreamId IdAt(PeerEntry producer) =>
         _alias is { } alias && !producer.Streams.Contains(StreamId) && producer.Streams.Contains(alias) ? alias : StreamId;
 
-    /// <summary>The settings.</summary>
     public ConsumerOptions<T> Options { get; }
 
-    /// <summary>How datums are decoded.</summary>
     public IDatumCodec<T> Codec { get; }
 
-    /// <summary>Evaluates the criteria for producers that do not; null when everything is wanted.</summary>
+    /// <summary>Applies the filter locally for producers that do not. Null if the filter matches everything.</summary>
     public CriteriaMatcher<T>? Matcher { get; }
 
-    /// <summary>A larger datum ends the connection.</summary>
+    /// <summary>The size limit of a message. A larger message is skipped, or closes the connection if SkipUndecodable is false.</summary>
     public int MaxDatumBytes { get; }
 
-    /// <summary>What waits to be read by the application.</summary>
+    /// <summary>The messages that the application has not read yet.</summary>
     public Mailbox<Delivery<T>> Queue { get; }
 
     /// <summary>The channels to all producers.</summary>
@@ -100,22 +93,22 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     /// <summary>Metric labels, built once.</summary>
     public ref readonly TagList Labels => ref _labels;
 
-    /// <summary>What is asked of producers.</summary>
+    /// <summary>The access rules for producers.</summary>
     public PeerRules Rules { get; }
 
     /// <summary>Whether the online condition holds.</summary>
     public bool IsOnline => _online;
 
-    /// <summary>Datums the application has taken.</summary>
+    /// <summary>The number of messages that the application has read.</summary>
     public long Datums => Volatile.Read(ref _datums);
 
-    /// <summary>Their payload bytes.</summary>
+    /// <summary>The payload bytes that the application has read.</summary>
     public long Bytes => Volatile.Read(ref _bytes);
 
     /// <inheritdoc/>
     public StreamTally Tally => new(StreamId, typeof(T), IsProducer: false, Channels.ConnectedCount, Datums, Bytes, Missed: 0);
 
-    /// <summary>Since when at least one producer has been connected without a break; null while none is.</summary>
+    /// <summary>How long at least one producer has been continuously connected, or null if none is.</summary>
     public TimeSpan? Uptime
     {
         get
@@ -134,13 +127,13 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            // User code: its failure must not leave the producer without a subscription.
+            // The factory is user code, and its failure must not prevent the subscription.
             StreamsLog.BackoffFailed(Context.Logger, Name, error);
             return new ExponentialBackoff();
         }
     }
 
-    /// <summary>The application takes a datum, if one waits.</summary>
+    /// <summary>Dequeues a message for the application, if one is available.</summary>
     public bool TryTake([MaybeNullWhen(false)] out T datum)
     {
         if (!Queue.TryRead(out var delivery))
@@ -168,9 +161,9 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         return count;
     }
 
-    /// <summary>A subscription delivers a datum without waiting; false if it has to.</summary>
-    /// <param name="delivery">The datum.</param>
-    /// <param name="readsAhead">Whether the producer drops those who do not read.</param>
+    /// <summary>Queues a message without waiting. Returns false if there is no space.</summary>
+    /// <param name="delivery">The message.</param>
+    /// <param name="readsAhead">Whether the producer disconnects slow consumers, in which case the queue may exceed its size.</param>
     public bool TryDeliver(Delivery<T> delivery, bool readsAhead)
     {
         if (Queue.TryPost(delivery))
@@ -185,11 +178,11 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     }
 
     /// <summary>
-    /// After <see cref="TryDeliver"/>: while the queue is full the subscription waits, or the oldest datum makes room. False when
-    /// the consumer has ended.
+    /// Queues a message after <see cref="TryDeliver"/> failed, by waiting for space or dropping the oldest message. Returns false if the
+    /// consumer is closed.
     /// </summary>
-    /// <param name="delivery">The datum.</param>
-    /// <param name="cancellationToken">Ends the wait for room.</param>
+    /// <param name="delivery">The message.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     public ValueTask<bool> DeliverAsync(Delivery<T> delivery, CancellationToken cancellationToken)
     {
         if (Options.QueueFullMode == QueueFullMode.Wait)
@@ -205,7 +198,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         return new ValueTask<bool>(true);
     }
 
-    /// <summary>Tells the application that it does not get something.</summary>
+    /// <summary>Invokes the application's loss callback.</summary>
     public void TellLoss(PeerId producer, DatumLossCause cause, string message)
     {
         try
@@ -214,13 +207,13 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            // User code: its failure must not end the subscription.
+            // The callback is user code, and its failure must not stop the subscription.
             if (Context.LogLimiter.TryPass(nameof(TellLoss), out _))
                 StreamsLog.LossCallbackFailed(Context.Logger, Name, error);
         }
     }
 
-    /// <summary>Moves a channel to another state, and the gauge of connected producers with it.</summary>
+    /// <summary>Changes a channel's state and updates the gauge of connected producers.</summary>
     public void SetState(ChannelInfo channel, ChannelState state, CloseCode? reason = null)
     {
         if (Channels.SetState(channel, state, reason) is not { } before)
@@ -231,10 +224,10 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
             Context.Metrics.ProducersConnected(StreamId, Labels, -1);
     }
 
-    /// <summary>What reads at the end fail with.</summary>
+    /// <summary>Creates the exception for reads after the consumer has closed.</summary>
     public ChannelClosedException ClosedException() => StreamClosedException.Of(StreamId, Name, Context.IsStopping, Context.Failure());
 
-    /// <summary>Completes when the consumer has ended and its queue is empty.</summary>
+    /// <summary>Completes when the consumer is closed and its queue is empty.</summary>
     public ValueTask WhenDrainedAsync() => _drained.WaitAsync();
 
     /// <inheritdoc/>
@@ -246,21 +239,21 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         }
         catch (ObjectDisposedException)
         {
-            // The application has disposed the consumer in the same moment.
+            // The application disposed the consumer concurrently.
         }
     }
 
     /// <inheritdoc/>
     public async ValueTask StoppedAsync() => await _loop.ConfigureAwait(false);
 
-    /// <summary>The application is done: stops, and discards what was not read.</summary>
+    /// <summary>Stops the consumer and discards unread messages.</summary>
     public async ValueTask DisposeAsync()
     {
         BeginStop();
         await StoppedAsync().ConfigureAwait(false);
         while (Queue.TryRead(out _))
         {
-            // Discarded: nobody reads any more.
+            // Discard the message.
         }
 
         NoteDrained();
@@ -310,15 +303,15 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
             Volatile.Write(ref _connectedSince, connected ? Context.TimeProvider.GetTimestamp() : NotConnected);
     }
 
-    /// <summary>All subscriptions have stopped.</summary>
+    /// <summary>Closes the channels and the queue after all subscriptions have stopped.</summary>
     private void Close()
     {
         _closed = true;
         Channels.Close(CloseCode.Cancelled, ClosedException);
-        _online = false; // also where the condition holds without channels
+        _online = false; // even if the condition holds without channels
         _onlineSource.Set(false);
         _onlineSource.Fail(ClosedException);
-        Queue.Complete(Context.Failure() is null ? null : ClosedException()); // an end by failure is no end of the data
+        Queue.Complete(Context.Failure() is null ? null : ClosedException()); // a failure must not look like a normal end
         NoteDrained();
         Context.Metrics.ConsumerClosed(Labels);
     }

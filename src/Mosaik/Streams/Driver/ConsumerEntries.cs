@@ -5,17 +5,17 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Driver;
 
-/// <summary>Keeps what the conditions of a producer know of its consumers' nodes up to date. Thread-safe.</summary>
-/// <param name="context">Of the node.</param>
-/// <param name="channels">Of the producer.</param>
-/// <param name="signal">Set when <see cref="Renew"/> has something to do.</param>
+/// <summary>Keeps the peer entries of a producer's consumers current for its channel conditions. Thread-safe.</summary>
+/// <param name="context">The node's stream context.</param>
+/// <param name="channels">The producer's channels.</param>
+/// <param name="signal">Signaled when <see cref="Renew"/> has updates to apply.</param>
 internal sealed class ConsumerEntries(StreamContext context, ChannelSet channels, Signal signal) : IDisposable
 {
     private readonly Lock _lock = new();
     private readonly PeerFollower _follower = context.Discovery.FollowPeers(signal);
     private readonly Dictionary<PeerId, ChannelInfo[]> _channelsOf = [];
 
-    /// <summary>Follows the consumer of a channel.</summary>
+    /// <summary>Starts tracking the peer entry of a channel's consumer.</summary>
     public void Add(ChannelInfo channel)
     {
         var peer = channel.ConsumerId;
@@ -26,10 +26,10 @@ internal sealed class ConsumerEntries(StreamContext context, ChannelSet channels
         }
 
         if (context.Find(peer) is { } known)
-            channels.Renew(channel, known.Entry); // it may have come since the handshake
+            channels.Renew(channel, known.Entry); // the entry may have changed since the handshake
     }
 
-    /// <summary>The channel has ended.</summary>
+    /// <summary>Stops tracking a terminated channel.</summary>
     public void Remove(ChannelInfo channel)
     {
         var peer = channel.ConsumerId;
@@ -42,7 +42,7 @@ internal sealed class ConsumerEntries(StreamContext context, ChannelSet channels
         }
     }
 
-    /// <summary>Hands the entries that have come to the conditions. One caller at a time.</summary>
+    /// <summary>Applies the pending peer entry updates to the channels. Calls must not overlap.</summary>
     public void Renew()
     {
         while (_follower.TryTake(out var news))

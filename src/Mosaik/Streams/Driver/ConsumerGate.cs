@@ -6,16 +6,13 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Driver;
 
-/// <summary>
-/// Who may consume a stream of this node: judges at the subscription and again whenever the outcome may have changed.
-/// </summary>
+/// <summary>Authorizes the consumers of a producer, both when they subscribe and whenever the result may have changed.</summary>
 /// <remarks>
-/// <para>While a peer is inside, newer entries of it, changes of its round-trip time (if a rule asked for it) and the
-/// end of its tickets lead to a new judgement. One that leaves the catalog is judged by its last known entry. Rules are
-/// user code and run without a lock, in the gate's own loop or in the task of the new subscription, never where data
-/// flows.</para>
-/// <para>Order per subscription: <see cref="Enter"/>; if it says yes, register the subscription, then ask
-/// <see cref="IsRevoked"/>; at its end <see cref="Leave"/>.</para>
+/// <para>A subscribed peer is re-evaluated when its peer entry changes, when a ticket expires and, if a rule reads it, when its round-trip
+/// time changes. A peer that leaves the catalog is evaluated against its last known entry. Rules are user code, so they run without a lock,
+/// in the gate's loop or the new subscription's task, and never on the data path.</para> <para>For each subscription, call
+/// <see cref="Enter"/>. If it succeeds, register the subscription, check <see cref="IsRevoked"/>, and call <see cref="Leave"/> when the
+/// subscription closes.</para>
 /// </remarks>
 internal sealed class ConsumerGate
 {
@@ -30,7 +27,7 @@ internal sealed class ConsumerGate
     private readonly Task _loop;
     private bool _stopped;
 
-    /// <summary>Starts the loop; only for rules that are not empty.</summary>
+    /// <summary>Starts the re-evaluation loop. Create a gate only if the rules are not empty.</summary>
     public ConsumerGate(StreamContext context, PeerRules rules, Action<PeerId> revoke)
     {
         _context = context;
@@ -41,7 +38,7 @@ internal sealed class ConsumerGate
         _loop = context.Scheduler.Start(RunAsync);
     }
 
-    /// <summary>Whether a peer may subscribe; if so it counts as inside until it leaves.</summary>
+    /// <summary>Returns whether a peer may subscribe. If so, the gate tracks it until <see cref="Leave"/>.</summary>
     public bool Enter(PeerInfo peer)
     {
         lock (_lock)
@@ -52,24 +49,24 @@ internal sealed class ConsumerGate
                 _inside[peer.Id] = new Inside { Entry = peer.Entry, Subscriptions = 1 };
         }
 
-        _follower.Follow(peer.Id); // before looking at the entry, so that no newer one slips through between
+        _follower.Follow(peer.Id); // subscribe before reading the entry, so that no update is missed
         if (Judge(peer.Id, _context.Find(peer.Id)?.Entry ?? peer.Entry, peer.Rtt))
             return true;
         lock (_lock)
-            _due.Mark(peer.Id); // what keeps this one out concerns those that are inside
+            _due.Mark(peer.Id); // the rejection also applies to the peer's existing subscriptions
         _signal.Set();
         Leave(peer.Id);
         return false;
     }
 
-    /// <summary>Whether the rules have said no meanwhile.</summary>
+    /// <summary>Returns whether the peer's authorization was revoked since <see cref="Enter"/>.</summary>
     public bool IsRevoked(PeerId id)
     {
         lock (_lock)
             return _inside.TryGetValue(id, out var inside) && inside.IsRevoked;
     }
 
-    /// <summary>A subscription of the peer has ended.</summary>
+    /// <summary>Called when one of the peer's subscriptions closes.</summary>
     public void Leave(PeerId id)
     {
         lock (_lock)
@@ -82,7 +79,7 @@ internal sealed class ConsumerGate
         }
     }
 
-    /// <summary>Judges everybody again, for rules that read what the gate cannot watch.</summary>
+    /// <summary>Re-evaluates all peers, for rules that depend on state that the gate cannot observe.</summary>
     public void ReevaluateAll()
     {
         lock (_lock)
@@ -90,7 +87,6 @@ internal sealed class ConsumerGate
         _signal.Set();
     }
 
-    /// <summary>Ends the loop.</summary>
     public async ValueTask StopAsync()
     {
         Volatile.Write(ref _stopped, true);
@@ -139,7 +135,7 @@ internal sealed class ConsumerGate
     private (PeerId Id, PeerEntry Entry)? TakeDue()
     {
         lock (_lock)
-            return _due.TryTakeDue(_context.Now, out var id) ? (id, _inside[id].Entry) : null; // who is due is inside
+            return _due.TryTakeDue(_context.Now, out var id) ? (id, _inside[id].Entry) : null; // only tracked peers become due
     }
 
     private TimeSpan TimeToNext()
@@ -158,16 +154,16 @@ internal sealed class ConsumerGate
             inside.IsRevoked = !verdict.IsAllowed;
             _due.Judged(id, _context.Now, verdict.AskedForRtt, _context.MonotonicOf(verdict.Expiration));
             if (inside.Entry.IsNewerThan(entry))
-                _due.Mark(id); // it came while the rules looked at the one before
+                _due.Mark(id); // a newer entry arrived during the evaluation
         }
 
-        _signal.Set(); // a ticket may end before anything that the loop waits for
+        _signal.Set(); // a ticket may expire before the loop's next deadline
         return verdict.IsAllowed;
     }
 
     private sealed class Inside
     {
-        /// <summary>The newest entry; the last one of a peer that has left the catalog.</summary>
+        /// <summary>The newest known peer entry. It is retained if the peer leaves the catalog.</summary>
         public required PeerEntry Entry { get; set; }
 
         public int Subscriptions { get; set; }

@@ -2,18 +2,16 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Streams.Driver;
 
-/// <summary>
-/// A received datum on its way to the application, with the size that the statistics of its taker count.
-/// </summary>
+/// <summary>A received message in the consumer's queue, with its payload size for statistics.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct Delivery<T>(T Datum, int Bytes)
 {
-    /// <summary>What a datum takes besides its payload, at least.</summary>
+    /// <summary>The minimum memory overhead of a message in bytes.</summary>
     private const int Overhead = 64;
 
-    /// <summary>Whether it was taken in beyond the size of the queue.</summary>
+    /// <summary>Whether the message was queued beyond the queue's size limit.</summary>
     public bool IsAhead { get; init; }
 
-    /// <summary>What it counts for among those.</summary>
+    /// <summary>The bytes charged against the read-ahead limit.</summary>
     public long Cost => Bytes + Overhead;
 }

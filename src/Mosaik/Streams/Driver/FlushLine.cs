@@ -2,36 +2,34 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Driver;
 
-/// <summary>
-/// Who waits until the datums that a subscription was given up to some moment were handed over to its transport.
-/// </summary>
+/// <summary>The pending flushes of a subscription. Each waits until the messages queued before it have been written to the transport.</summary>
 /// <remarks>
-/// Waits for the same datum share one entry, so that there are no more of them than datums in the backlog, however many
-/// waits are begun and given up. Guarded by the producer's lock.
+/// Flushes up to the same message share one entry. The backlog's length therefore bounds the entries, however many flushes are started and
+/// cancelled. Guarded by the producer's lock.
 /// </remarks>
 internal sealed class FlushLine(TaskScheduler scheduler)
 {
-    private readonly Queue<(long Given, Completion HandedOver)> _entries = new();
-    private (long Given, Completion HandedOver) _last;
+    private readonly Queue<(long Position, Completion Written)> _entries = new();
+    private (long Position, Completion Written) _last;
 
-    /// <summary>Moments that are waited for.</summary>
+    /// <summary>The number of distinct positions being waited for.</summary>
     public int Count => _entries.Count;
 
-    /// <summary>Completes when so many datums, counted from the beginning, were handed over.</summary>
+    /// <summary>Completes when the subscription's first <paramref name="given"/> messages have been written.</summary>
     public Completion WaitFor(long given)
     {
-        if (_entries.Count == 0 || _last.Given != given)
+        if (_entries.Count == 0 || _last.Position != given)
             _entries.Enqueue(_last = (given, new Completion(scheduler)));
-        return _last.HandedOver;
+        return _last.Written;
     }
 
-    /// <summary>So many datums were handed over since the beginning.</summary>
+    /// <summary>Completes the flushes that are covered by a total of <paramref name="count"/> written messages.</summary>
     public void OnHandedOver(long count)
     {
-        while (_entries.TryPeek(out var first) && first.Given <= count)
-            _entries.Dequeue().HandedOver.TrySetResult();
+        while (_entries.TryPeek(out var first) && first.Position <= count)
+            _entries.Dequeue().Written.TrySetResult();
     }
 
-    /// <summary>The subscription has ended: nobody is waited for any more.</summary>
+    /// <summary>Completes all flushes when the subscription closes.</summary>
     public void End() => OnHandedOver(long.MaxValue);
 }

@@ -4,19 +4,21 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Driver;
 
-/// <summary>For what is built on a consumer: who has sent a datum, and where a connection has ended. Called from any thread.</summary>
+/// <summary>
+/// Lets a layer above a consumer learn each message's sender and the position of disconnects in the queue. Called from any thread.
+/// </summary>
 internal interface IConnectionReading<T>
 {
-    /// <summary>Decodes what one producer sends.</summary>
+    /// <summary>Returns the codec for one producer's messages.</summary>
     IDatumCodec<T> CodecOf(PeerId producer);
 
-    /// <summary>What is queued behind the last datum of a connection.</summary>
+    /// <summary>Creates the marker that is queued after a connection's last message.</summary>
     T EndOf(PeerId producer);
 
-    /// <summary>What is queued in place of a datum that is too large.</summary>
+    /// <summary>Creates the marker that is queued in place of an oversized message.</summary>
     T LossOf(PeerId producer);
 
-    /// <summary>A connection is established. The layer above sets the signal when it has a message for the producer.</summary>
+    /// <summary>Called when a connection is established. The upper layer sets the signal when it has a message for the producer.</summary>
     IBackChannel OnConnected(Link link, Signal wake);
 }
 
@@ -26,6 +28,6 @@ internal interface IBackChannel
     /// <summary>The next message, which is never empty, or null.</summary>
     byte[]? TakeMessage();
 
-    /// <summary>The connection has ended.</summary>
+    /// <summary>Called when the connection closes.</summary>
     void OnEnded();
 }

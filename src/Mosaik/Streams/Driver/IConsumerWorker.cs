@@ -1,14 +1,14 @@
 namespace Mosaik.Streams.Driver;
 
-/// <summary>A consumer's worker without its type, as the network stops it.</summary>
+/// <summary>The non-generic view of a consumer, which the node uses for statistics and shutdown.</summary>
 internal interface IConsumerWorker
 {
-    /// <summary>What it has counted so far.</summary>
+    /// <summary>The consumer's current counters.</summary>
     StreamTally Tally { get; }
 
-    /// <summary>Asks it to stop.</summary>
+    /// <summary>Starts stopping the consumer.</summary>
     void BeginStop();
 
-    /// <summary>Completes when all its links are closed.</summary>
+    /// <summary>Completes when all of the consumer's links are closed.</summary>
     ValueTask StoppedAsync();
 }

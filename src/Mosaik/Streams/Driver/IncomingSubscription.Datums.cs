@@ -9,45 +9,46 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Driver;
 
-/// <content>What a connected subscription does with the bytes: cut, decode, deliver, and tell what gets lost.</content>
+/// <content>The receive path: decodes and delivers messages, and reports losses.</content>
 internal sealed partial class IncomingSubscription<T>
 {
     /// <summary>
-    /// What waits no longer than it takes to wake another thread. With more to come, the application begins meanwhile.
+    /// The amount of data that decodes in about the time needed to wake a thread. If more is buffered, the application starts reading in
+    /// parallel.
     /// </summary>
     private const int FewBytes = 4 * 1024;
 
-    /// <summary>The most messages that are queued with one lock. A batch also ends once it has <see cref="FewBytes"/>.</summary>
+    /// <summary>The maximum number of messages queued per lock acquisition. A batch also stops at <see cref="FewBytes"/>.</summary>
     private const int MaxBatch = 64;
 
-    /// <summary>How long a producer has to show that it is the process that it was.</summary>
+    /// <summary>The time within which a producer must acknowledge a liveness check.</summary>
     private static readonly TimeSpan AnswerTimeout = TimeSpan.FromSeconds(1);
 
     private readonly List<Delivery<T>> _batch = [];
-    private readonly Signal _word; // there is something to say to the producer
+    private readonly Signal _word; // set when there is a message for the producer
     private int _isInDoubt;
     private int _owesEmptyFrame;
     private long _refused;
-    private int _waits; // beginnings and ends of waits for the application: odd while it waits
+    private int _waits; // incremented before and after each wait for queue space, so it is odd during a wait
     private int _toldWaits;
 
     /// <summary>
-    /// The application has taken something. A producer whose datums had to wait for that is told, since flow control shows it
-    /// only when much has been taken. Called by one loop.
+    /// Notifies the producer that the application is reading, if its messages had to wait for queue space. Flow control would reveal this
+    /// only after a large amount was read. Only the consumer's loop calls this method.
     /// </summary>
     public void TellTaken()
     {
         var waits = Volatile.Read(ref _waits);
         if (!_isHeard || (waits == _toldWaits && waits % 2 == 0))
-            return; // it does not want to know, or had not to wait since the last time
+            return; // the producer does not accept reports, or nothing has waited since the last one
         _toldWaits = waits;
         Volatile.Write(ref _owesEmptyFrame, 1);
         _word.Set();
     }
 
     /// <summary>
-    /// Asks the producer whether it still is the process that it was when the connection was made; if not, the next one is
-    /// made at once. False if there is no connection.
+    /// Starts checking that the connected producer process is still alive. If it is not, the subscription reconnects immediately. Returns
+    /// false if there is no connection.
     /// </summary>
     public bool TryAsk()
     {
@@ -58,7 +59,7 @@ internal sealed partial class IncomingSubscription<T>
         return true;
     }
 
-    /// <summary>Receives until the link ends, and says meanwhile what there is to say.</summary>
+    /// <summary>Receives until the link closes, and sends control messages concurrently.</summary>
     private async ValueTask ReceiveAsync(Link link, ChannelInfo channel)
     {
         using var ended = new CancellationTokenSource();
@@ -78,7 +79,9 @@ internal sealed partial class IncomingSubscription<T>
         }
     }
 
-    /// <summary>Who is dropped for not reading would find that out only by reading on: it is told at once.</summary>
+    /// <summary>
+    /// Reports a TooSlow disconnect immediately. Otherwise, the application would learn of it only after reading all buffered messages.
+    /// </summary>
     private async Task WatchAsync(Link link, ChannelInfo channel, CancellationToken ended)
     {
         try
@@ -91,7 +94,7 @@ internal sealed partial class IncomingSubscription<T>
         }
         catch (OperationCanceledException)
         {
-            // The reading has ended first, and tells how.
+            // The receive loop finished first, and reports the reason.
         }
     }
 
@@ -111,20 +114,20 @@ internal sealed partial class IncomingSubscription<T>
                 if (!inDoubt)
                     continue;
                 using var deadline = new Deadline(
-                    _context.TimeProvider, AnswerTimeout, "Asking", ProducerId, cancellationToken: ended);
+                    _context.TimeProvider, AnswerTimeout, "Checking liveness", ProducerId, cancellationToken: ended);
                 await link.WaitAllAcknowledgedAsync(deadline.Token).ConfigureAwait(false);
                 inDoubt = false;
             }
         }
         catch (Exception error) when (error is OperationCanceledException or MosaikException)
         {
-            // The link has ended, or ends now because nobody has answered.
+            // The link closed, or the liveness check timed out.
             _endedInDoubt = inDoubt;
             link.Abort(CloseCode.Cancelled);
         }
     }
 
-    /// <summary>Cuts, decodes and delivers until the link ends; a full queue stops the reading.</summary>
+    /// <summary>Decodes and delivers messages until the link closes. A full queue pauses reading.</summary>
     private async ValueTask ReceiveAsync(LinkReceiver receiver, ChannelInfo channel)
     {
         receiver.MaxPayload = _consumer.MaxDatumBytes;
@@ -140,7 +143,7 @@ internal sealed partial class IncomingSubscription<T>
                 {
                     if (_consumer.TryDeliver(_batch[i], _readsAhead))
                         continue;
-                    receiver.ReleasePayload(); // the application may take its time
+                    receiver.ReleasePayload(); // the wait for the application may be long
                     Volatile.Write(ref _waits, _waits + 1);
                     if (!await _consumer.DeliverAsync(_batch[i], _stop.Token).ConfigureAwait(false))
                         return;
@@ -155,7 +158,7 @@ internal sealed partial class IncomingSubscription<T>
         }
     }
 
-    /// <summary>Decodes a message and the buffered ones after it, as far as the queue has room for them.</summary>
+    /// <summary>Decodes a message and the buffered messages after it, up to the queue's free space.</summary>
     private void DecodeBatch(LinkReceiver receiver, ChannelInfo channel, ReadOnlyMemory<byte> payload)
     {
         var (limit, count, bytes) = (Math.Min(MaxBatch, _consumer.Queue.Room), 0, 0L);
@@ -191,9 +194,7 @@ internal sealed partial class IncomingSubscription<T>
         _batch.Clear();
     }
 
-    /// <summary>
-    /// False for a datum that is left out because it cannot be decoded; where that is not wanted the link ends.
-    /// </summary>
+    /// <summary>Decodes a message. On failure, returns false if SkipUndecodable is set, and otherwise closes the link and throws.</summary>
     private bool TryDecode(LinkReceiver receiver, ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out T datum)
     {
         Exception? failure = null;
@@ -204,7 +205,7 @@ internal sealed partial class IncomingSubscription<T>
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            failure = error; // user code that should have said no: bytes of a peer must not end the subscription
+            failure = error; // the codec should have returned false; treat this as a decoding failure, not a crash
         }
 
         datum = default;
@@ -235,7 +236,7 @@ internal sealed partial class IncomingSubscription<T>
     private void NoteUndecodable() => _context.Note(
         new NodeEvent(NodeEventKind.Undecodable, ProducerId) { Subject = _consumer.StreamId, SubjectName = _consumer.StreamId.Name ?? "" });
 
-    /// <summary>Why the type does not accept a datum, in its own words where it has some.</summary>
+    /// <summary>Describes why a message could not be decoded, using the codec's own explanation if it has one.</summary>
     private string ReasonOf(Exception? failure, ReadOnlySpan<byte> payload) =>
         failure is not null ? $"the codec failed with {failure.GetType().Name}: {failure.Message}"
         : _consumer.Codec is PostcardDatumCodec<T> postcard

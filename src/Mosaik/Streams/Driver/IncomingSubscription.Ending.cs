@@ -2,16 +2,16 @@ using Mosaik.Networking;
 
 namespace Mosaik.Streams.Driver;
 
-/// <content>Who hears that a connection has ended.</content>
+/// <content>Reports disconnects.</content>
 internal sealed partial class IncomingSubscription<T>
 {
-    /// <summary>A connection that carried datums has ended, and all of them that this node has got are in the queue.</summary>
+    /// <summary>Called when an established connection has closed and all messages received on it are queued.</summary>
     private void OnDisconnected(CloseCode? code)
     {
         if (_consumer.Options.Reading is { } reading)
             Mark(reading.EndOf(ProducerId));
 
-        // Who was too slow is told that.
+        // TooSlow is reported separately.
         if (_consumer.Options.ReportDisconnects && code != CloseCode.GracefulShutdown && code != CloseCode.TooSlow && !_consumer.IsStopping)
         {
             _consumer.TellLoss(
@@ -20,6 +20,8 @@ internal sealed partial class IncomingSubscription<T>
         }
     }
 
-    /// <summary>Also into a full queue: the next datum of this producer waits for room, so there are few of them.</summary>
+    /// <summary>
+    /// Queues a marker even if the queue is full. Markers cannot pile up, because the producer's next message waits for space.
+    /// </summary>
     private void Mark(T mark) => _consumer.Queue.TryPostBeyond(new Delivery<T>(mark, 0));
 }

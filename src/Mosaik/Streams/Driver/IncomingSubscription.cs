@@ -8,13 +8,11 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Driver;
 
-/// <summary>
-/// The consumer's side of one subscription: connects to one producer, receives, and connects again.
-/// </summary>
+/// <summary>The consumer's side of one subscription. It connects to one producer, receives messages, and reconnects after failures.</summary>
 /// <remarks>
-/// One attempt: connect, write the handshake, read StartStream, check it, then receive until the connection ends. How
-/// it ended and how healthy it was decides when the next attempt is made (<see cref="ReconnectCore"/>). Each attempt
-/// uses the producer's current address. The loop lives as long as the producer is a candidate; it never throws.
+/// Each attempt connects to the producer's current address, sends the handshake, validates the StartStream response, and receives until the
+/// connection closes. The close reason and the connection's health determine the next attempt's delay (<see cref="ReconnectCore"/>). The
+/// loop runs while the producer is a candidate, and never throws.
 /// </remarks>
 internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
 {
@@ -31,7 +29,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     private readonly Task _loop;
 
     private PeerEntry _entry;
-    private IDatumCodec<T> _codec; // of this connection
+    private IDatumCodec<T> _codec; // the codec for the current connection
     private volatile ChannelInfo? _channel;
     private CriteriaMatcher<T>? _filter;
     private long _received;
@@ -40,17 +38,16 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     private bool _readsAhead;
     private bool _isHeard;
     private bool _endedInDoubt;
-    private bool _hasToldTooSlow; // of this attempt
+    private bool _hasToldTooSlow; // reset after each attempt
     private StreamId _asked;
-    private volatile Signal? _connected; // while connected; set at the end
+    private volatile Signal? _connected; // non-null while connected; signaled on disconnect
     private volatile bool _isLeaving;
 
-    /// <summary>Starts at once, or when its predecessor for the same producer has closed its link.</summary>
-    /// <param name="consumer">The worker.</param>
-    /// <param name="entry">The producer's entry.</param>
-    /// <param name="previous">The end of the predecessor.</param>
-    /// <param name="checksRtt">The rules asked for the round-trip time and it is unknown: they decide once it is
-    /// measured.</param>
+    /// <summary>Starts the subscription as soon as the previous subscription to the same producer has closed its link.</summary>
+    /// <param name="consumer">The owning consumer.</param>
+    /// <param name="entry">The producer's peer entry.</param>
+    /// <param name="previous">Completes when the previous subscription has stopped.</param>
+    /// <param name="checksRtt">Whether the rules need a round-trip time that is still unknown, so they must run again after connecting.</param>
     public IncomingSubscription(ConsumerDriver<T> consumer, PeerEntry entry, Task previous, bool checksRtt)
     {
         _previous = previous;
@@ -66,25 +63,25 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         _loop = _context.Scheduler.Start(RunAsync);
     }
 
-    /// <summary>The producer's entry has changed; a waiting attempt may be worth making now.</summary>
+    /// <summary>Updates the producer's peer entry. Changed content triggers an early reconnection attempt.</summary>
     public void Update(PeerEntry entry, bool contentChanged)
     {
-        Interlocked.Exchange(ref _entry, entry); // a channel that is not seen here is shown later, and finds it
+        Interlocked.Exchange(ref _entry, entry); // a concurrently created channel that is missed here reads the new entry itself
         if (_channel is { } channel)
             _consumer.Channels.Renew(channel, entry);
         if (contentChanged)
             Trigger();
     }
 
-    /// <summary>Something changed that may end a terminal cause.</summary>
+    /// <summary>Triggers an early attempt, because the cause of a refusal may have changed.</summary>
     public void Trigger() => _trigger.Set();
 
     /// <summary>
-    /// Makes no further attempt, and gives the producer some time to end the connection that there is; then stops for
-    /// good. Called once, instead of disposing it.
+    /// Stops reconnecting, gives the producer time to close the current connection, and then stops permanently. Call this once, instead of
+    /// <see cref="DisposeAsync"/>.
     /// </summary>
-    /// <param name="patience">How long the producer has.</param>
-    /// <param name="consumerStops">Ends the patience.</param>
+    /// <param name="patience">How long to wait for the producer.</param>
+    /// <param name="consumerStops">Cancels the wait.</param>
     public async Task LeaveAsync(TimeSpan patience, CancellationToken consumerStops)
     {
         _isLeaving = true;
@@ -95,13 +92,13 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         }
         catch (OperationCanceledException)
         {
-            // Nobody is left to give anything to.
+            // The consumer is stopping, so the remaining messages are not needed.
         }
 
         await DisposeAsync().ConfigureAwait(false);
     }
 
-    /// <summary>Stops for good; completes when the link is closed. Called once.</summary>
+    /// <summary>Stops permanently, and completes when the link is closed. Call this only once.</summary>
     public async ValueTask DisposeAsync()
     {
         _stop.Cancel();
@@ -109,20 +106,19 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         _stop.Dispose();
     }
 
-    /// <summary>The producer.</summary>
     public PeerId ProducerId => _entry.Id;
 
     private async Task RunAsync()
     {
         await _previous.ConfigureAwait(false);
 
-        // The first channel is visible at once, unless the producer may turn out to be too far away; those of the slow
-        // schedule only when connected, so that producers that refuse do not come and go in the list.
+        // The first channel is listed immediately, unless the round-trip time check may still reject the producer. Channels of the slow
+        // retry schedule are listed only once connected, so that refusing producers do not flap in the list.
         if (!_stop.IsCancellationRequested && !_checksRtt)
             ShowChannel();
         while (!_stop.IsCancellationRequested)
         {
-            await _trigger.WaitAsync(TimeSpan.Zero).ConfigureAwait(false); // what has happened so far is heeded by this attempt
+            await _trigger.WaitAsync(TimeSpan.Zero).ConfigureAwait(false); // clear earlier triggers, which this attempt covers
             var (end, code, healthy) = await AttemptAsync().ConfigureAwait(false);
             var connected = _connected;
             _connected = null;
@@ -161,9 +157,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         HideChannel(CloseCode.Cancelled);
     }
 
-    /// <summary>
-    /// The schedule asks the backoff, which may be user code: where that throws there is none any more.
-    /// </summary>
+    /// <summary>Runs a scheduling decision. The backoff may be user code, and if it throws, it is treated as exhausted.</summary>
     private NextAttempt Decide(Func<NextAttempt> decision)
     {
         try
@@ -220,7 +214,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         }
         catch (LinkException error) when (error.Kind == LinkErrorKind.Decode)
         {
-            // An undecodable datum: the link has closed with 400.
+            // A message could not be decoded, and the link has closed with code 400.
             _context.Metrics.Undecodable(_consumer.Labels);
             StreamsLog.Undecodable(_context.Logger, _consumer.Name, ProducerId, error.Message);
             NoteUndecodable();
@@ -246,9 +240,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         ? _context.OwnLinks.OpenAsync(cancellationToken)
         : _context.OpenLinkAsync(_entry.Address, cancellationToken);
 
-    /// <summary>
-    /// Judges the producer by the round-trip time of its own connection, before it hears what is wanted of it.
-    /// </summary>
+    /// <summary>Evaluates the producer with this connection's round-trip time, before the handshake is sent.</summary>
     private bool IsSuitable(TimeSpan? rtt)
     {
         var smoothed = _context.Discovery.RttWith(ProducerId, rtt);
@@ -266,7 +258,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         return true;
     }
 
-    /// <summary>Reads and checks StartStream; returns the code to close with if it is not ours.</summary>
+    /// <summary>Reads and validates StartStream. Returns the code to close with, or null if it is acceptable.</summary>
     private async ValueTask<CloseCode?> ReadStartAsync(Link link)
     {
         using var deadline = new Deadline(
@@ -288,7 +280,9 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         return CanRead(extension) ? null : CloseCode.NotAllowed;
     }
 
-    /// <summary>Whether the producer's datums would be read correctly. A producer that sends no layout is trusted.</summary>
+    /// <summary>
+    /// Returns whether the producer's message layout is compatible. A producer that sends no layout is assumed to be compatible.
+    /// </summary>
     private bool CanRead(ReadOnlySpan<byte> layoutBlock)
     {
         _codec = _ownCodec;
@@ -340,7 +334,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         }
         catch (OperationCanceledException)
         {
-            // Stopped: the loop sees the token.
+            // The subscription is stopping, which the loop detects from the token.
         }
     }
 

@@ -13,14 +13,12 @@ namespace Mosaik.Streams.Driver;
 /// The producer's side of one subscription: the long-lived loop that writes to one consumer.
 /// </summary>
 /// <remarks>
-/// <para>StartStream first, then: take everything that waits, lay it back to back, one write, until the first reason to
-/// end. A non-empty backlog is never delayed. Statistics are updated before the bytes are handed over, so that a
-/// consumer that has a datum can rely on the counters.</para>
-/// <para>It ends exactly once, whoever is first: lag, the consumer, the connection, the drain. Ending closes the link
-/// with the reason, which is what stops a write that is under way; no write is ever cancelled by token, because that
-/// would close with 102.</para>
-/// <para>While the loop sleeps, a sender whose datum comes after a lull writes it on its own thread, which spares the
-/// datum the way over the loop's thread. What the transport does not take at once is left to the loop.</para>
+/// <para>The loop sends StartStream, and then repeatedly writes all queued messages as one batch. A non-empty backlog is never delayed.
+/// Statistics are updated before the write, so the counters include every message that the consumer has received.</para> <para>The
+/// subscription closes exactly once, for the first reason that occurs: lag, a close by the consumer, a lost connection or a drain. Closing
+/// the link with that reason also aborts a pending write. Writes are never cancelled by token, because that would close the link with code
+/// 102.</para> <para>After an idle period, a sender writes its message inline while the loop sleeps, which avoids a thread switch. The loop
+/// completes any write that the transport does not accept immediately.</para>
 /// </remarks>
 internal sealed class OutgoingSubscription<T> : IBacklogOwner
 {
@@ -34,7 +32,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     private readonly Signal _wake;
     private readonly Completion _ended;
 
-    // A write that a sender began and the transport has not taken yet; for the loop when the flag is set.
+    // An inline write that did not complete synchronously. The loop awaits it when the flag is set.
     private ValueTask _begun;
     private volatile bool _hasBegun;
 
@@ -44,14 +42,14 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     private volatile bool _draining;
     private volatile bool _isDrained;
 
-    /// <summary>Registers the subscription: it is given what is published from now on. Under the producer's lock.</summary>
-    /// <param name="producer">Its producer.</param>
+    /// <summary>Registers the subscription for all later messages. The caller must hold the producer's lock.</summary>
+    /// <param name="producer">The owning producer.</param>
     /// <param name="link">The link to the consumer.</param>
     /// <param name="peer">The consumer's entry.</param>
-    /// <param name="core">Where to register.</param>
-    /// <param name="asked">The id by which the consumer knows the stream.</param>
-    /// <param name="criteria">What the consumer asked for.</param>
-    /// <param name="filter">The place of these criteria in the producer's table, if this end evaluates them.</param>
+    /// <param name="core">The fan-out to register with.</param>
+    /// <param name="asked">The stream id that the consumer requested.</param>
+    /// <param name="criteria">The consumer's filter.</param>
+    /// <param name="filter">The filter's index in the producer's criteria table, if the producer evaluates it.</param>
     public OutgoingSubscription(
         ProducerDriver<T> producer, Link link, PeerEntry peer, FanOutCore core, StreamId asked, Criteria criteria, int filter)
     {
@@ -66,18 +64,17 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         Backlog = core.Add(this, filter);
     }
 
-    /// <summary>The node that consumes.</summary>
     public PeerId ConsumerId => _channel.ConsumerId;
 
-    /// <summary>What waits to be written.</summary>
+    /// <summary>The messages waiting to be written.</summary>
     public Backlog Backlog { get; }
 
-    /// <summary>Who waits for what was given to be handed over.</summary>
+    /// <summary>The pending flushes.</summary>
     public FlushLine Flushes { get; }
 
     /// <summary>
-    /// Whether the stream was closed before this consumer had acknowledged everything that was accepted for it. One that leaves by
-    /// itself, or is sent away by the rules, does not want the rest or may not have it.
+    /// Returns whether the stream closed before this consumer acknowledged all its messages. A consumer that left or lost its authorization
+    /// does not count, because it does not want or may not have the rest.
     /// </summary>
     public bool IsCutShort(CloseCode reason) =>
         _draining && !_isDrained && reason == CloseCode.GracefulShutdown && _link.Connection.CloseInfo?.RemoteCode is null;
@@ -96,7 +93,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         var write = BeginWrite();
         if (!write.IsCompletedSuccessfully)
         {
-            // No room, or the connection has ended: either way the loop sees to it.
+            // The transport is full or the connection has closed. The loop handles both.
             _begun = write;
             _hasBegun = true;
             _wake.Set();
@@ -111,11 +108,11 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     /// <inheritdoc/>
     public void DropLagging() => End(CloseCode.TooSlow);
 
-    /// <summary>The rules do not allow the consumer any more.</summary>
+    /// <summary>Closes the subscription because the consumer is no longer authorized.</summary>
     public void Revoke() => End(CloseCode.NotAllowed);
 
-    /// <summary>Shows in the channel how much the consumer has missed. Under the producer's lock.</summary>
-    /// <returns>How much of that is new.</returns>
+    /// <summary>Copies the backlog's dropped count to the channel. The caller must hold the producer's lock.</summary>
+    /// <returns>The increase since the previous call.</returns>
     public long ShowDropped()
     {
         var more = Backlog.Dropped - _channel.Dropped;
@@ -123,18 +120,18 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         return more;
     }
 
-    /// <summary>Adds what this consumer was sent to sums. Under the producer's lock.</summary>
+    /// <summary>Adds this consumer's counters to running totals. The caller must hold the producer's lock.</summary>
     public (long Datums, long Bytes, long Missed) AddTo(long datums, long bytes, long missed) =>
         (datums + _channel.Datums, bytes + _channel.Bytes, missed + _channel.Dropped);
 
-    /// <summary>The stream is being closed: write what waits, within the drain time, then end with 204.</summary>
+    /// <summary>Starts a graceful close: writes the backlog within the drain timeout, and then closes with code 204.</summary>
     public void BeginDrain()
     {
         _draining = true;
         _wake.Set();
     }
 
-    /// <summary>The drain time is over: ends with 204, whatever still waits.</summary>
+    /// <summary>Closes with code 204 when the drain timeout expires, discarding the backlog.</summary>
     public void EndDrain() => End(CloseCode.GracefulShutdown);
 
     /// <summary>Waits until everything written so far is acknowledged, or the subscription has ended.</summary>
@@ -146,14 +143,14 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         }
         catch (MosaikException)
         {
-            // It has ended: nobody is left to wait for.
+            // The subscription has closed, so there is nothing to wait for.
         }
     }
 
     /// <summary>Completes when the link is closed and the channel has terminated.</summary>
     public ValueTask EndedAsync(CancellationToken cancellationToken = default) => _ended.WaitAsync(cancellationToken);
 
-    /// <summary>Serves the consumer until one side ends.</summary>
+    /// <summary>Serves the consumer until either side closes.</summary>
     public async Task RunAsync(bool isAddressable)
     {
         try
@@ -183,7 +180,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
                 if (_framed is not null)
                     await _link.SendRawAsync(_framed.Close(_producer.HasWithdrawn), CancellationToken.None).ConfigureAwait(false);
 
-                // Everything is written: wait until the consumer has acknowledged it. The end of the drain time ends that too.
+                // Wait until the consumer has acknowledged everything. The drain timeout interrupts this wait.
                 await _link.WaitAllAcknowledgedAsync().ConfigureAwait(false);
                 _isDrained = true;
                 await _link.CloseAsync(CloseCode.GracefulShutdown).ConfigureAwait(false);
@@ -192,13 +189,13 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         }
         catch (Exception error) when (error is OperationCanceledException or MosaikException)
         {
-            // The connection has ended, and its end says why.
+            // The connection has closed, and its close information gives the reason.
             End(ReasonOf(_link.Connection.CloseInfo));
         }
         finally
         {
-            End(CloseCode.UnexpectedClose); // nothing, unless something unforeseen is on its way to the caller
-            await watch.ConfigureAwait(false); // first: between two messages it would find the link disposed
+            End(CloseCode.UnexpectedClose); // has an effect only if an unexpected exception is propagating
+            await watch.ConfigureAwait(false); // before disposing, because the watcher still reads from the link
             await _link.DisposeAsync().ConfigureAwait(false);
         }
     }
@@ -263,9 +260,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
             : WritePartsAsync(bytes);
     }
 
-    /// <summary>
-    /// Hands over a large datum part by part: it may take a slow path longer than the stall timeout, and moves all the same.
-    /// </summary>
+    /// <summary>Writes a large message in parts and reports progress after each, so that a slow path is not mistaken for a stall.</summary>
     private async ValueTask WritePartsAsync(ReadOnlyMemory<byte> frame)
     {
         for (var at = 0; at < frame.Length; at += PartBytes)
@@ -276,7 +271,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         }
     }
 
-    /// <summary>The loop waits for a write, its own or one that a sender began.</summary>
+    /// <summary>Awaits a write that the loop or an inline sender started, and releases its batch.</summary>
     private async ValueTask FinishWriteAsync(ValueTask write)
     {
         try
@@ -291,14 +286,14 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         _producer.HandedOver(this);
     }
 
-    /// <summary>Hears what the consumer says, and ends the subscription when the connection does.</summary>
+    /// <summary>Receives the consumer's control messages, and closes the subscription when the connection closes.</summary>
     private async Task WatchConnectionAsync()
     {
         try
         {
             while (true)
             {
-                // An empty frame says that the application takes datums. Others are for the layer above.
+                // An empty frame reports that the application is reading. Other frames are for the framing layer.
                 var message = await _link.ReceiveAsync().ConfigureAwait(false);
                 if (message.IsEmpty)
                     _producer.Taken(this);
@@ -308,22 +303,22 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         }
         catch (Exception error) when (error is OperationCanceledException or MosaikException)
         {
-            // The connection has ended, and its end says why.
+            // The connection has closed, and its close information gives the reason.
             End(ReasonOf(await _link.Connection.WaitClosedAsync().ConfigureAwait(false)));
         }
         finally
         {
-            End(CloseCode.UnexpectedClose); // as in the loop: nobody would notice the end of the connection any more
+            End(CloseCode.UnexpectedClose); // after an unexpected exception, nothing else would detect the connection's close
         }
     }
 
-    /// <summary>The consumer's code; without one 204 if the stream was being closed anyway, else 103.</summary>
+    /// <summary>Returns the consumer's close code. Without one, returns 204 while draining and 103 otherwise.</summary>
     private CloseCode ReasonOf(TransportCloseInfo? info) =>
         info?.RemoteCode ?? (_draining ? CloseCode.GracefulShutdown : CloseCode.UnexpectedClose);
 
     /// <summary>
-    /// The first reason wins. The channel goes before the place in the fan-out: a sender that finds room because this
-    /// was the last consumer must find the producer offline too.
+    /// Closes the subscription; the first reason wins. The channel terminates before the backlog is removed, so a sender that is unblocked
+    /// by the last consumer's removal also sees the producer offline.
     /// </summary>
     private void End(CloseCode reason)
     {

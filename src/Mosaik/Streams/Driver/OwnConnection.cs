@@ -8,17 +8,17 @@ using Mosaik.Waiting;
 namespace Mosaik.Streams.Driver;
 
 /// <summary>
-/// One end of a connection of a node with itself, and the one stream that a link needs: memory in the place of the network, so that
-/// pace, rules, criteria and the end are those of every other subscription.
+/// One side of an in-memory, single-stream connection from a node to itself. It gives a local subscription the same backpressure, access
+/// rules, filters and close behavior as a remote one.
 /// </summary>
-/// <remarks>What was written has arrived. A link never ends its stream alone, so ending that ends the connection.</remarks>
+/// <remarks>Written data counts as acknowledged. A link never closes only its stream, so closing the stream closes the connection.</remarks>
 internal sealed class OwnConnection : ITransportConnection, ITransportStream
 {
-    private static long LastId; // counts down: those of transports count up
+    private static long LastId; // negative, to avoid the ids of real transports
 
     private readonly OwnPipe _in;
     private readonly OwnPipe _out;
-    private readonly Completion<Closing> _closed; // shared by both ends: the first to close decides
+    private readonly Completion<Closing> _closed; // shared by both sides; the first close wins
     private int _isStreamTaken;
 
     private OwnConnection(PeerId node, bool isDialler, OwnPipe incoming, OwnPipe outgoing, Completion<Closing> closed) =>
@@ -39,7 +39,7 @@ internal sealed class OwnConnection : ITransportConnection, ITransportStream
     /// <inheritdoc/>
     public IPEndPoint RemoteEndPoint => new(IPAddress.Loopback, 0);
 
-    /// <summary>There is nothing to measure.</summary>
+    /// <summary>Always null, because there is no network path.</summary>
     public TimeSpan? Rtt => null;
 
     /// <inheritdoc/>
@@ -48,7 +48,7 @@ internal sealed class OwnConnection : ITransportConnection, ITransportStream
     /// <inheritdoc/>
     public TransportStreamDirection Direction => TransportStreamDirection.Bidirectional;
 
-    /// <summary>Both ends.</summary>
+    /// <summary>Creates both sides of a connection.</summary>
     public static (OwnConnection Dialler, OwnConnection Acceptor) Pair(PeerId node, TaskScheduler scheduler)
     {
         var (there, back, closed) = (new OwnPipe(scheduler), new OwnPipe(scheduler), new Completion<Closing>(scheduler));

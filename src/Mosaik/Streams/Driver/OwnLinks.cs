@@ -4,12 +4,15 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Streams.Driver;
 
-/// <summary>Does for consumers of a node's own streams what transport and router do for others: a link, and a task at its far end.</summary>
+/// <summary>
+/// Replaces the transport and the protocol router for consumers of the node's own streams: opens an in-process link and runs its server
+/// side.
+/// </summary>
 internal sealed class OwnLinks(LinkContext links, PeerId node)
 {
     private readonly TaskSet _serving = new(links.Scheduler);
 
-    /// <summary>Who serves the far ends; given before the first link is opened.</summary>
+    /// <summary>The handler for the server side. Must be set before the first link is opened.</summary>
     public IProtocolHandler? Acceptor { get; set; }
 
     /// <summary>Opens a link to this node's producers.</summary>
@@ -22,6 +25,6 @@ internal sealed class OwnLinks(LinkContext links, PeerId node)
         return Link.OpenAsync(links, WireProtocol.Streams, near, links.Termination, cancellationToken);
     }
 
-    /// <summary>Completes when no far end is served any more.</summary>
+    /// <summary>Completes when all server tasks have finished.</summary>
     public ValueTask WhenEndedAsync() => _serving.WhenEmptyAsync();
 }

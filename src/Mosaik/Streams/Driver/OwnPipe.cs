@@ -2,10 +2,12 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Driver;
 
-/// <summary>One direction of an <see cref="OwnConnection"/>: bytes in a bounded ring. One reader and one writer at a time.</summary>
+/// <summary>
+/// A bounded ring buffer for one direction of an <see cref="OwnConnection"/>. It supports one reader and one writer at a time.
+/// </summary>
 internal sealed class OwnPipe(TaskScheduler scheduler)
 {
-    /// <summary>As much as a stream of QUIC takes before its writer waits.</summary>
+    /// <summary>Matches the send buffer of a QUIC stream.</summary>
     private const int Capacity = 256 * 1024;
 
     private readonly Lock _lock = new();
@@ -17,10 +19,10 @@ internal sealed class OwnPipe(TaskScheduler scheduler)
     private long _taken;
     private bool _isEnded;
 
-    /// <summary>All bytes that were ever put in: the reader gets them, whatever happens.</summary>
+    /// <summary>The total number of bytes written. They remain readable even after the pipe closes.</summary>
     public long Taken => Volatile.Read(ref _taken);
 
-    /// <summary>Takes what there is, waiting for at least one byte; 0 when the pipe has ended and is empty.</summary>
+    /// <summary>Reads the available bytes, waiting for at least one. Returns 0 if the pipe is closed and empty.</summary>
     public async ValueTask<int> ReadAsync(Memory<byte> destination, CancellationToken cancellationToken)
     {
         int read;
@@ -30,7 +32,7 @@ internal sealed class OwnPipe(TaskScheduler scheduler)
         return read;
     }
 
-    /// <summary>Puts everything in, waiting for room; false if the pipe has ended first.</summary>
+    /// <summary>Writes all bytes, waiting for space as needed. Returns false if the pipe closes first.</summary>
     public async ValueTask<bool> WriteAsync(ReadOnlyMemory<byte> data, CancellationToken cancellationToken)
     {
         while (TryWrite(data.Span, out var written))
@@ -47,7 +49,7 @@ internal sealed class OwnPipe(TaskScheduler scheduler)
         return false;
     }
 
-    /// <summary>Takes nothing more; what is in it can still be read.</summary>
+    /// <summary>Rejects further writes. Buffered bytes can still be read.</summary>
     public void End()
     {
         lock (_lock)

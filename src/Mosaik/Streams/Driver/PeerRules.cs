@@ -4,17 +4,16 @@ using Mosaik.Discovery;
 
 namespace Mosaik.Streams.Driver;
 
-/// <summary>What the rules say of a peer, and until when that holds.</summary>
+/// <summary>The result of evaluating the access rules for a peer.</summary>
 /// <param name="IsAllowed">Whether the peer fulfils all rules.</param>
-/// <param name="AskedForRtt">Whether a rule looked at the round-trip time: a change of it may change the
-/// outcome.</param>
+/// <param name="AskedForRtt">Whether a rule read the round-trip time, so that a change in it may change the result.</param>
 /// <param name="Expiration">When the first of the required tickets expires.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct PeerVerdict(bool IsAllowed, bool AskedForRtt, Expiration Expiration);
 
 /// <summary>
-/// The rules of one producer or consumer for its peers: a predicate and required tickets. They
-/// are user code: what throws says no, and is logged.
+/// The access rules of one producer or consumer: a predicate and required tickets. The rules are user code. If one throws, the exception is
+/// logged and the peer is rejected.
 /// </summary>
 internal sealed class PeerRules
 {
@@ -32,10 +31,10 @@ internal sealed class PeerRules
         _tickets = [.. tickets.LogWarnings(context.Logger)];
     }
 
-    /// <summary>Whether everybody is allowed.</summary>
+    /// <summary>Whether there are no rules, so that all peers are allowed.</summary>
     public bool AreEmpty => _predicate is null && _tickets.Length == 0;
 
-    /// <summary>Judges an entry and a round-trip time, as they are now.</summary>
+    /// <summary>Evaluates the rules for a peer entry and a round-trip time.</summary>
     public PeerVerdict Judge(PeerEntry entry, TimeSpan? rtt)
     {
         if (AreEmpty)

@@ -4,11 +4,11 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Driver;
 
-/// <summary>A sender that waits in line for room or for the producer to come online.</summary>
-/// <remarks>All but <see cref="Completion"/> is guarded by the producer's lock.</remarks>
+/// <summary>A queued send that waits for buffer space or for the producer to come online.</summary>
+/// <remarks>All members except <see cref="Completion"/> are guarded by the producer's lock.</remarks>
 internal sealed class PendingSend<T>
 {
-    /// <summary>A sender with its datum and its reference to the encoded one.</summary>
+    /// <summary>Creates a pending send that takes ownership of the frame reference.</summary>
     public PendingSend(T datum, SharedFrame frame, ProducerHandle handle, TaskScheduler scheduler)
         : this(handle, scheduler)
     {
@@ -16,28 +16,28 @@ internal sealed class PendingSend<T>
         Frame = frame;
     }
 
-    /// <summary>Somebody who only wants to know when there is room.</summary>
+    /// <summary>Creates a wait for buffer space, without a message.</summary>
     public PendingSend(ProducerHandle handle, TaskScheduler scheduler)
     {
         Handle = handle;
         Completion = new Completion(scheduler);
     }
 
-    /// <summary>The value, for criteria and for the sink of undelivered datums.</summary>
+    /// <summary>The original message, which filters and the sink for undelivered messages need.</summary>
     public T? Datum { get; }
 
-    /// <summary>The encoded datum; null if there is none to publish.</summary>
+    /// <summary>The encoded message, or null if there is nothing to publish.</summary>
     public SharedFrame? Frame { get; set; }
 
-    /// <summary>The subscriptions that the datum is for; null for all.</summary>
+    /// <summary>The target subscriptions, or null for all.</summary>
     public List<Backlog>? Recipients { get; init; }
 
-    /// <summary>The producer handle it came from.</summary>
+    /// <summary>The producer handle that started the send.</summary>
     public ProducerHandle Handle { get; }
 
-    /// <summary>Its place in the line; null once it was served or withdrawn.</summary>
+    /// <summary>The node in the send queue. Null once the send has completed or been withdrawn.</summary>
     public LinkedListNode<PendingSend<T>>? Node { get; set; }
 
-    /// <summary>Ends the wait.</summary>
+    /// <summary>Completes the sender's wait.</summary>
     public Completion Completion { get; }
 }

@@ -2,14 +2,14 @@ using Mosaik.Streams.Protocol;
 
 namespace Mosaik.Streams.Driver;
 
-/// <content>Datums for some of the subscriptions.</content>
+/// <content>Sends messages to selected subscriptions.</content>
 internal sealed partial class ProducerDriver<T>
 {
     private int _addressedInLine;
 
     /// <summary>
-    /// Completes once the datum is accepted. It overtakes waiting datums if none of them is for one of its recipients, so a consumer with a
-    /// full buffer does not hold up the others.
+    /// Sends a message to selected subscriptions, and completes once it is accepted. It overtakes queued sends that share none of its
+    /// recipients, so a consumer with a full buffer does not block the others.
     /// </summary>
     public ValueTask SendToAsync(List<Backlog> recipients, T datum, ProducerHandle handle)
     {
@@ -46,7 +46,7 @@ internal sealed partial class ProducerDriver<T>
         return isClosed ? ValueTask.FromException(ClosedException()) : ValueTask.CompletedTask;
     }
 
-    /// <summary>Under the lock: a datum has entered or left the line.</summary>
+    /// <summary>Updates the counters after a send enters (+1) or leaves (-1) the send queue. The caller must hold the lock.</summary>
     private void NoteLine(List<Backlog>? recipients, int change)
     {
         if (recipients is not null)

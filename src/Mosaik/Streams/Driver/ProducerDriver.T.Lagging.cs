@@ -4,7 +4,7 @@ using Mosaik.Streams.Protocol;
 
 namespace Mosaik.Streams.Driver;
 
-// Who cannot keep up, for those who watch the network.
+// Tracks slow consumers for monitoring.
 internal sealed partial class ProducerDriver<T>
 {
     private readonly LagBook _lags = new();
@@ -19,7 +19,7 @@ internal sealed partial class ProducerDriver<T>
         }
     }
 
-    /// <summary>Under the lock.</summary>
+    /// <summary>Records messages that a slow consumer missed. The caller must hold the lock.</summary>
     private void NoteMissed(PeerId consumer, long missed)
     {
         if (missed > 0 && _lags.Add(consumer, missed, _context.Now))

@@ -3,10 +3,10 @@ using Mosaik.Streams.Protocol;
 
 namespace Mosaik.Streams.Driver;
 
-// What the producer tells its consumers about the type of its datums.
+// The layout (schema) of the message type, which the producer sends to its consumers.
 internal sealed partial class ProducerDriver<T>
 {
-    /// <summary>The end of the handshake; empty for a codec without a layout.</summary>
+    /// <summary>The encoded message layout that is appended to the handshake. It is empty if the codec has no layout.</summary>
     public byte[] LayoutBlock => field ??= EncodeLayout();
 
     private byte[] EncodeLayout()

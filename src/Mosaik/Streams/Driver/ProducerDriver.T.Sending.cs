@@ -5,12 +5,12 @@ using Mosaik.Streams.Protocol;
 namespace Mosaik.Streams.Driver;
 
 /// <content>
-/// The senders' side: accept a datum now, or wait in line. Encoding is user code and happens before the lock, and not while nobody is
-/// subscribed. Who finds under the lock that the bytes are needed after all leaves it, encodes, and begins again.
+/// The send path: a message is accepted immediately or waits in the send queue. Encoding is user code, so it runs before the lock is taken,
+/// and it is skipped while there are no subscribers. A sender that then needs the bytes releases the lock, encodes and retries.
 /// </content>
 internal sealed partial class ProducerDriver<T>
 {
-    /// <summary>Accepts the datum now or says why not; never waits.</summary>
+    /// <summary>Accepts the message immediately, or returns the reason that it cannot.</summary>
     public SendResult TrySend(T datum, ProducerHandle handle)
     {
         if (_closed || handle.IsClosed)
@@ -37,7 +37,7 @@ internal sealed partial class ProducerDriver<T>
         return result;
     }
 
-    /// <summary>Completes once the datum is accepted; earlier senders come first.</summary>
+    /// <summary>Completes once the message is accepted. Senders are served in FIFO order.</summary>
     public ValueTask SendAsync(T datum, ProducerHandle handle, CancellationToken cancellationToken)
     {
         if (cancellationToken.IsCancellationRequested)
@@ -55,7 +55,7 @@ internal sealed partial class ProducerDriver<T>
                     break;
                 if (frame is not null)
                 {
-                    // The line takes over the frame.
+                    // The send queue takes ownership of the frame.
                     pending = new PendingSend<T>(datum, frame, handle, _context.Scheduler);
                     pending.Node = _line.AddLast(pending);
                     NoteBlocked();
@@ -69,7 +69,7 @@ internal sealed partial class ProducerDriver<T>
             }
             catch (Exception error) when (error is DatumEncodingException or DatumTooLargeException)
             {
-                return ValueTask.FromException(error); // programs that write ahead of their consumers look for it in the task
+                return ValueTask.FromException(error); // callers that send before a consumer subscribes expect the error in the task
             }
         }
 
@@ -80,7 +80,7 @@ internal sealed partial class ProducerDriver<T>
         return result == SendResult.Closed ? ValueTask.FromException(ClosedException()) : ValueTask.CompletedTask;
     }
 
-    /// <summary>Completes, in line with the other senders, when a datum would be accepted; accepts none.</summary>
+    /// <summary>Waits in the send queue until a message would be accepted, without sending one.</summary>
     public ValueTask WaitForRoomAsync(ProducerHandle handle, CancellationToken cancellationToken)
     {
         if (cancellationToken.IsCancellationRequested)
@@ -101,7 +101,7 @@ internal sealed partial class ProducerDriver<T>
         return WaitInLineAsync(pending, cancellationToken);
     }
 
-    /// <summary>Ends the waits of a handle that was disposed.</summary>
+    /// <summary>Fails the pending sends of a disposed handle.</summary>
     public void FailWaitsOf(ProducerHandle handle)
     {
         List<PendingSend<T>> ended = [];
@@ -123,7 +123,7 @@ internal sealed partial class ProducerDriver<T>
         ServeLine();
     }
 
-    /// <summary>Serves as many waiting senders as there is room for, in order. Whoever makes room calls it.</summary>
+    /// <summary>Completes queued sends in order while there is buffer space. Must be called whenever space is freed.</summary>
     private void ServeLine()
     {
         while (true)
@@ -135,7 +135,7 @@ internal sealed partial class ProducerDriver<T>
             {
                 if (_line.First is not { } first || !_online || !_core.HasRoom)
                 {
-                    // Those who go on waiting keep the stall clock running: the room that was made may have stopped it.
+                    // Freeing space may have stopped the stall timer. Restart it for the senders that are still waiting.
                     if (_line.Count > 0 && _online)
                         NoteBlocked();
                     return;
@@ -148,17 +148,17 @@ internal sealed partial class ProducerDriver<T>
                 if (frame is not null && pending.Recipients is { } recipients)
                     _core.PublishTo(recipients, frame, ref effects);
                 else if (frame is not null)
-                    Publish(pending.Datum!, frame, ref effects); // who has a frame has its datum
+                    Publish(pending.Datum!, frame, ref effects); // a send with a frame has a message
             }
 
-            // The sender first: what the effects make room for comes after it.
+            // Complete this send first, because the effects may complete later sends.
             pending.Completion.TrySetResult();
-            Run(ref effects, pending.Datum!); // undelivered is what was published, so there is one
+            Run(ref effects, pending.Datum!); // the message is used only if one was published
             frame?.Release();
         }
     }
 
-    /// <summary>Under the lock: a datum is accepted if nobody is before it and somebody has room.</summary>
+    /// <summary>Accepts a message if no send is queued and the fan-out has space. The caller must hold the lock.</summary>
     private SendResult Admit(ProducerHandle handle) =>
         _closed || handle.IsClosed ? SendResult.Closed
         : !_online ? SendResult.Offline
@@ -166,8 +166,8 @@ internal sealed partial class ProducerDriver<T>
         : SendResult.Full;
 
     /// <summary>
-    /// Under the lock: publishes for a sender that is there in person. False when a consumer has come since the look that decided
-    /// not to encode.
+    /// Publishes on the sender's own thread. Returns false if encoding was skipped but a consumer has since subscribed. The caller must
+    /// hold the lock.
     /// </summary>
     private bool TryPublish(T datum, SharedFrame? frame, ref PublishEffects effects)
     {
@@ -179,7 +179,7 @@ internal sealed partial class ProducerDriver<T>
         return true;
     }
 
-    /// <summary>Under the lock.</summary>
+    /// <summary>Adds a message to the matching backlogs. The caller must hold the lock.</summary>
     private void Publish(T datum, SharedFrame frame, ref PublishEffects effects)
     {
         effects.IsUndelivered = _core.Publish(frame, _criteria.Evaluate(datum), ref effects) == 0;
@@ -188,7 +188,7 @@ internal sealed partial class ProducerDriver<T>
                 NoteMissed(subscription.ConsumerId, subscription.ShowDropped());
     }
 
-    /// <summary>Outside the lock: what a publish asks for.</summary>
+    /// <summary>Applies the side effects of a publish. The caller must not hold the lock.</summary>
     private void Run(ref PublishEffects effects, T datum)
     {
         effects.Run();
@@ -198,7 +198,7 @@ internal sealed partial class ProducerDriver<T>
             Undelivered(datum);
     }
 
-    /// <summary>Nobody wanted the datum.</summary>
+    /// <summary>Handles a message that no consumer received.</summary>
     private void Undelivered(T datum)
     {
         _context.Metrics.Undelivered(Labels);
@@ -211,7 +211,7 @@ internal sealed partial class ProducerDriver<T>
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            // User code: the datum was accepted, so the sender has nothing to do with it.
+            // The sink is user code. The message was already accepted, so the sender must not see this failure.
             if (_undeliveredLog.TryPass("failed", out _))
                 StreamsLog.UndeliveredFailed(_context.Logger, Name, error);
         }
@@ -243,12 +243,12 @@ internal sealed partial class ProducerDriver<T>
                 throw;
             }
 
-            // Served at the same moment: the datum is on its way, so the wait ends as its service did.
+            // The send was served concurrently with the cancellation, so report its real result.
             await pending.Completion.WaitAsync(CancellationToken.None).ConfigureAwait(false);
         }
     }
 
-    /// <summary>Under the lock: takes a sender out of the line and releases what it holds.</summary>
+    /// <summary>Removes a send from the queue and releases its frame. The caller must hold the lock.</summary>
     private PendingSend<T> Withdraw(PendingSend<T> pending)
     {
         if (pending.Node is { } node)

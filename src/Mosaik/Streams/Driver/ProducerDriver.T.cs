@@ -10,18 +10,16 @@ using Mosaik.Waiting;
 namespace Mosaik.Streams.Driver;
 
 /// <summary>
-/// The one fan-out of a stream on this node, shared by all its producer handles.
+/// The implementation of one produced stream, which fans messages out to its subscriptions. All producer handles on the node share it.
 /// </summary>
 /// <remarks>
-/// <para>Publishing happens on the sender's thread: encode, enter the lock, hand a reference to every active
-/// subscription, leave, wake the idle writers, or write in the place of one of them. One writer loop per subscription
-/// (<see cref="OutgoingSubscription{T}"/>) takes what waits and writes it in one piece. Senders that find no room wait in a
-/// first-in-first-out line and are served by whoever makes room. Which subscription gets what is decided by
-/// <see cref="FanOutCore"/>; this class adds the lock, the line of senders, the online flag and the life cycle.</para>
-/// <para>Life: one handle from the beginning; <see cref="MarkClosed"/>, then <see cref="CloseAsync"/>, once
-/// each.</para>
-/// <para>Lock order: the channel set's lock may be held when <see cref="_lock"/> is taken, never the other way
-/// round. No user code and no await under the lock.</para>
+/// <para>Publishing runs on the sender's thread: it encodes the message, adds it to each subscription's backlog under the lock, and then
+/// wakes the idle writers or writes inline for one of them. Each subscription's writer loop (<see cref="OutgoingSubscription{T}"/>) sends
+/// its backlog in batches. When the buffer is full, senders wait in a FIFO send queue, which the thread that frees space processes.
+/// <see cref="FanOutCore"/> decides which subscription gets each message; this class adds the lock, the send queue, the online flag and the
+/// lifecycle.</para> <para>The driver starts with one handle. To close it, call <see cref="MarkClosed"/> and then <see cref="CloseAsync"/>,
+/// once each.</para> <para>Lock order: the channel set's lock, then <see cref="_lock"/>. Do not await or run user callbacks under the
+/// lock.</para>
 /// </remarks>
 internal sealed partial class ProducerDriver<T> : ProducerDriver
 {
@@ -45,9 +43,9 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     private volatile bool _online;
     private volatile bool _closed;
     private int _handles = 1;
-    private (long Datums, long Bytes, long Missed) _past; // of the subscriptions that have ended
+    private (long Datums, long Bytes, long Missed) _past; // totals of closed subscriptions
 
-    /// <summary>A stream with one open handle.</summary>
+    /// <summary>Creates a stream with one open handle.</summary>
     public ProducerDriver(StreamContext context, StreamId streamId, StreamId? alias, ProducerOptions<T> options)
     {
         _context = context;
@@ -71,7 +69,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         Channels.Observe(_onlineWhen, OnChannelsChanged);
         var rules = new PeerRules(context, Name, options.AcceptIf, options.Tickets);
         _gate = rules.AreEmpty ? null : new ConsumerGate(context, rules, Revoke);
-        context.Metrics.BeginProducing(streamId, Labels); // after the last that may fail
+        context.Metrics.BeginProducing(streamId, Labels); // after everything that can throw
         _watch = context.Scheduler.Start(WatchAsync);
     }
 
@@ -108,22 +106,21 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     /// <summary>Whether the online condition holds.</summary>
     public bool IsOnline => _online;
 
-    /// <summary>What conditions know of the consumers.</summary>
+    /// <summary>Tracks the consumers' peer entries for channel conditions.</summary>
     internal ConsumerEntries Entries { get; }
 
     /// <summary>Metric labels, built once.</summary>
     internal TagList Labels { get; }
 
-    /// <summary>What all streams of the node share.</summary>
     internal StreamContext Context => _context;
 
     /// <summary>The conditions to wait for.</summary>
     public StreamWhen When { get; }
 
-    /// <summary>The settings of the one who made the stream.</summary>
+    /// <summary>The options with which the stream was created.</summary>
     public ProducerOptions<T> Options => _options;
 
-    /// <summary>Counts a further handle; false when the last one was closed already.</summary>
+    /// <summary>Adds a handle. Returns false if the last handle has already been closed.</summary>
     public bool TryOpenHandle()
     {
         lock (_lock)
@@ -135,7 +132,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         }
     }
 
-    /// <summary>A handle is gone; true when it was the last one.</summary>
+    /// <summary>Removes a handle. Returns true if it was the last.</summary>
     public bool CloseHandle()
     {
         lock (_lock)
@@ -159,13 +156,13 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         await link.CloseAsync(code).ConfigureAwait(false);
     }
 
-    /// <summary>Judges all consumers again.</summary>
+    /// <summary>Re-evaluates the access rules for all consumers.</summary>
     public void Reevaluate() => _gate?.ReevaluateAll();
 
-    /// <summary>How long consumers have to take what was accepted, once the stream is closed.</summary>
+    /// <summary>How long a closing stream waits for consumers to receive its accepted messages.</summary>
     public TimeSpan DrainTimeout => _options.DrainTimeout ?? _context.Options.DrainTimeout;
 
-    /// <summary>Whether datums that waited for buffer space were discarded when the stream or a handle was closed.</summary>
+    /// <summary>Whether messages that were waiting for buffer space were discarded when the stream or a handle was closed.</summary>
     public bool HasWithdrawn { get; private set; }
 
     /// <summary>Whether the last handle was disposed or the network has stopped.</summary>
@@ -174,13 +171,13 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     /// <summary>Completes when a closed stream has drained and all its links are closed.</summary>
     public ValueTask WhenClosedAsync() => _whenClosed.WaitAsync();
 
-    /// <summary>What calls on a closed stream fail with.</summary>
+    /// <summary>Creates the exception for calls on a closed stream.</summary>
     public ChannelClosedException ClosedException() => StreamClosedException.Of(StreamId, Name, _context.IsStopping, _context.Failure());
 
-    /// <summary>Waits until the consumers subscribed now have acknowledged what was accepted before the call.</summary>
+    /// <summary>Waits until the current consumers have acknowledged all messages accepted before the call.</summary>
     public async ValueTask FlushAsync(CancellationToken cancellationToken)
     {
-        List<(OutgoingSubscription<T> Subscription, Completion? HandedOver)> waits = [];
+        List<(OutgoingSubscription<T> Subscription, Completion? Written)> waits = [];
         lock (_lock)
         {
             foreach (var subscription in _subscriptions)
@@ -230,22 +227,22 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         }
     }
 
-    /// <summary>The writer of a subscription asks for its next batch.</summary>
+    /// <summary>Fills the next batch for a subscription's writer.</summary>
     internal int Take(Backlog backlog, int maxBytes)
     {
         lock (_lock)
             return backlog.Take(maxBytes);
     }
 
-    /// <summary>The writer ends; false while a sender is writing.</summary>
+    /// <summary>Marks a writer as stopped. Returns false while a sender is writing inline.</summary>
     internal bool TryRetire(Backlog backlog)
     {
         lock (_lock)
             return backlog.TryRetire();
     }
 
-    /// <summary>The transport has accepted a batch: there may be room for waiting senders.</summary>
-    /// <returns>Whether more waits for this subscription.</returns>
+    /// <summary>Called when the transport has accepted a batch, which may free space for queued sends.</summary>
+    /// <returns>True if the subscription has more messages to write.</returns>
     internal bool HandedOver(OutgoingSubscription<T> subscription)
     {
         bool hasMore, hasLine;
@@ -261,14 +258,14 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         return hasMore;
     }
 
-    /// <summary>The consumer says that its application takes datums, or the transport has taken a part of one.</summary>
+    /// <summary>Records that the consumer's application is reading, or that the transport accepted part of a large message.</summary>
     internal void Taken(OutgoingSubscription<T> subscription)
     {
         lock (_lock)
             _core.NoteTaken(subscription.Backlog, _context.Now);
     }
 
-    /// <summary>StartStream is written: datums flow.</summary>
+    /// <summary>Marks a channel as connected after StartStream was written.</summary>
     internal void Connected(ChannelInfo channel)
     {
         if (Channels.SetState(channel, ChannelState.Connected) is not null)
@@ -276,7 +273,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     }
 
     /// <summary>
-    /// A subscription has ended: its channel terminates, its place is free, what waited for it is released.
+    /// Terminates a closed subscription's channel, removes its backlog, and releases the flushes and sends that were waiting for it.
     /// </summary>
     internal void Ended(OutgoingSubscription<T> subscription, ChannelInfo channel, CloseCode reason)
     {
@@ -286,14 +283,14 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         {
             missed = _core.Remove(subscription.Backlog);
             if (_options.Lagging != LagPolicy.Skip)
-                missed += subscription.Backlog.Dropped; // skipped ones were counted when they were skipped
+                missed += subscription.Backlog.Dropped; // skipped messages have already been counted
             var lost = reason == CloseCode.TooSlow ? subscription.Backlog.Unacknowledged() : default;
             channel.TakeBack(lost.Count, lost.Bytes);
             missed += lost.Count;
             _criteria.Remove(subscription.Backlog.Filter);
             _subscriptions.Remove(subscription);
             channel.SetDropped(reason == CloseCode.TooSlow ? missed : subscription.Backlog.Dropped);
-            _past = subscription.AddTo(_past.Datums + lost.Count, _past.Bytes + lost.Bytes, _past.Missed); // sums never fall
+            _past = subscription.AddTo(_past.Datums + lost.Count, _past.Bytes + lost.Bytes, _past.Missed); // totals must never decrease
             subscription.Flushes.End();
             if (reason == CloseCode.TooSlow)
                 NoteMissed(channel.ConsumerId, missed);
@@ -317,7 +314,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         ServeLine();
     }
 
-    /// <summary>Gives consumers the drain time to take what was accepted; all have ended afterwards.</summary>
+    /// <summary>Waits up to the drain timeout for consumers to receive the accepted messages, and closes all subscriptions.</summary>
     private async Task DrainAsync()
     {
         OutgoingSubscription<T>[] subscriptions;
@@ -334,7 +331,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             }
             catch (OperationCanceledException)
             {
-                // A consumer that does not take its data in time does not hold up the others' 204.
+                // The drain timed out. Close the remaining subscriptions with code 204.
                 foreach (var subscription in subscriptions)
                     subscription.EndDrain();
             }
@@ -344,7 +341,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             await subscription.EndedAsync().ConfigureAwait(false);
     }
 
-    /// <summary>Ends the loops, and every wait, whatever has failed before.</summary>
+    /// <summary>Stops the loops and completes all waits, even if draining failed.</summary>
     private async Task StopAsync()
     {
         try
@@ -363,8 +360,8 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     }
 
     /// <summary>
-    /// Prepares criteria; null when it can serve them. Those it cannot evaluate are left to the consumer, by not
-    /// confirming them; those that make no sense break the protocol.
+    /// Compiles a consumer's filter. Returns a close code if it is malformed, and otherwise null. An unsupported filter is not confirmed in
+    /// the handshake, so the consumer applies it.
     /// </summary>
     private static CloseCode? Prepare(Criteria criteria, out CriteriaMatcher<T>? matcher)
     {
@@ -375,14 +372,14 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             : null;
     }
 
-    /// <summary>Step 9 and the whole subscription; a code if it was refused for good.</summary>
+    /// <summary>Registers an authorized consumer and runs its subscription. Returns a close code if the consumer is refused.</summary>
     private async Task<CloseCode?> ServeAllowedAsync(
         Link link, PeerEntry peer, StreamId asked, Criteria criteria, CriteriaMatcher<T>? matcher, bool isAddressable)
     {
         OutgoingSubscription<T> subscription;
         lock (_lock)
         {
-            // Life and capacity are checked again, now for good.
+            // Check the state and the capacity again, this time under the lock.
             CloseCode? refusal = _closed ? CloseCode.StreamNotFound
                 : _core.ActiveCount >= _options.MaxConsumers ? CloseCode.NoCapacity
                 : null;
@@ -398,13 +395,13 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
 
         _context.Metrics.SubscriptionAccepted(Labels);
         if (_gate?.IsRevoked(link.RemoteId) == true)
-            subscription.Revoke(); // the rules have said no since they said yes
-        ServeLine(); // the newcomer has room
+            subscription.Revoke(); // revoked between the authorization and the registration
+        ServeLine(); // the new subscription has buffer space
         await subscription.RunAsync(isAddressable).ConfigureAwait(false);
         return null;
     }
 
-    /// <summary>The rules no longer allow a peer: its subscriptions end with 10403.</summary>
+    /// <summary>Closes the subscriptions of a peer that is no longer authorized, with code 10403 (NotAllowed).</summary>
     private void Revoke(PeerId peer)
     {
         OutgoingSubscription<T>[] revoked;
@@ -426,12 +423,12 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             _onlineSource.Set(isMet);
         }
 
-        // Serving runs user code, such as the sink of undelivered datums: not under the channel set's lock.
+        // Processing the send queue can run user code, such as UndeliveredSink, so it must not happen under the channel set's lock.
         if (isMet)
             _attention.Set();
     }
 
-    /// <summary>Under the lock: a sender finds no room, so the stall clock runs.</summary>
+    /// <summary>Starts the stall timer when a sender finds the buffer full. The caller must hold the lock.</summary>
     private void NoteBlocked()
     {
         if (_core.StallDeadline is not null)
@@ -441,7 +438,9 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             _attention.Set();
     }
 
-    /// <summary>Serves the line when the producer comes online, ends stalls, and follows the entries of consumers.</summary>
+    /// <summary>
+    /// The background loop. It processes the send queue when the producer comes online, handles stalls, and applies peer entry updates.
+    /// </summary>
     private async Task WatchAsync()
     {
         while (!_closed)

@@ -5,48 +5,44 @@ using Mosaik.Streams.Protocol;
 
 namespace Mosaik.Streams.Driver;
 
-/// <summary>One produced stream of this node, without its type: what the acceptor needs.</summary>
+/// <summary>The non-generic base of a produced stream, through which the acceptor serves subscriptions.</summary>
 internal abstract class ProducerDriver
 {
-    /// <summary>The stream.</summary>
     public abstract StreamId StreamId { get; }
 
-    /// <summary>What logs and errors call it.</summary>
+    /// <summary>The stream's name in logs and errors.</summary>
     public abstract string Name { get; }
 
     /// <summary>A second id, by which some consumers look for the stream.</summary>
     public abstract StreamId? Alias { get; }
 
-    /// <summary>All its ids.</summary>
+    /// <summary>The stream's id and its alias, if any.</summary>
     public StreamId[] Ids => Alias is { } alias ? [StreamId, alias] : [StreamId];
 
-    /// <summary>The type of its datums, for the mismatch check.</summary>
+    /// <summary>The message type, for detecting a type mismatch.</summary>
     public abstract Type ElementType { get; }
 
-    /// <summary>What it has counted so far, those that have left included.</summary>
+    /// <summary>The stream's counters, including consumers that have left.</summary>
     public abstract StreamTally Tally { get; }
 
-    /// <summary>How its consumers keep up.</summary>
+    /// <summary>The lag of each consumer.</summary>
     public abstract IReadOnlyList<ConsumerLag> Lags { get; }
 
-    /// <summary>
-    /// Decides about a consumer whose handshake was right and, if it is welcome,
-    /// sends to it until one side ends.
-    /// </summary>
+    /// <summary>Authorizes a consumer after a valid handshake, and then sends to it until either side closes.</summary>
     /// <param name="link">The link; closed when the task completes.</param>
     /// <param name="peer">The consumer's node.</param>
-    /// <param name="asked">The id that it asked for, which the answer has to name.</param>
-    /// <param name="criteria">What it asks for.</param>
-    /// <param name="isAddressable">Whether it has announced <see cref="StreamHandshake.AddressedMark"/>.</param>
+    /// <param name="asked">The stream id that the consumer requested, which the response must repeat.</param>
+    /// <param name="criteria">The consumer's filter.</param>
+    /// <param name="isAddressable">Whether the consumer sent <see cref="StreamHandshake.AddressedMark"/>.</param>
     public abstract Task ServeAsync(Link link, PeerInfo peer, StreamId asked, Criteria criteria, bool isAddressable);
 
-    /// <summary>Accepts nothing from now on, neither datums nor consumers; ends all waits of senders.</summary>
+    /// <summary>Rejects further messages and consumers, and fails all waiting sends.</summary>
     public abstract void MarkClosed();
 
-    /// <summary>After <see cref="MarkClosed"/>: drains and closes every link with 204. Called once.</summary>
+    /// <summary>Drains and closes every link with code 204 (GracefulShutdown). Call this once, after <see cref="MarkClosed"/>.</summary>
     /// <param name="unlist">
-    /// Withdraws the stream from the node's entry. Called when every consumer has its data and its 204: some (Rust) hang up as
-    /// soon as the entry does not list the stream any more.
+    /// Removes the stream from the node's peer entry. It is called only after the drain, because Rust consumers disconnect as soon as the
+    /// stream is no longer listed.
     /// </param>
     public abstract Task CloseAsync(Action unlist);
 }

@@ -1,6 +1,6 @@
 namespace Mosaik.Streams.Driver;
 
-/// <summary>One handle of a producer: whose waits end when it is disposed.</summary>
+/// <summary>Identifies one handle of a producer, so that disposing the handle fails only its own pending sends.</summary>
 internal sealed class ProducerHandle
 {
     private int _closed;
@@ -8,6 +8,6 @@ internal sealed class ProducerHandle
     /// <summary>Whether the handle was disposed.</summary>
     public bool IsClosed => Volatile.Read(ref _closed) != 0;
 
-    /// <summary>Closes it; true for the first caller.</summary>
+    /// <summary>Closes the handle. Returns true only for the first call.</summary>
     public bool TryClose() => Interlocked.Exchange(ref _closed, 1) == 0;
 }

@@ -10,7 +10,7 @@ using Mosaik.Streams.Protocol;
 
 namespace Mosaik.Streams.Driver;
 
-/// <summary>What all streams of a node share.</summary>
+/// <summary>The services and state that all streams of a node share.</summary>
 internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) : RoomContext(discovery, WireProtocol.Streams, logger)
 {
     private long _generation;
@@ -23,26 +23,26 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
     /// <inheritdoc cref="NetworkOptions.Format"/>
     public DatumFormat DefaultFormat { get; init; } = DatumFormat.Postcard;
 
-    /// <summary>Where the producers' encoded datums come from.</summary>
+    /// <summary>The frame pool for encoded messages.</summary>
     public FramePool Frames { get; } = new();
 
     public FailureDetector FailureDetector => LazyInitializer.EnsureInitialized(ref field, () => new FailureDetector(this));
 
-    /// <summary>Why the node has failed; null if it has not.</summary>
+    /// <summary>Returns the error that stopped the node, or null.</summary>
     public required Func<Exception?> Failure { get; init; }
 
     /// <summary>Cancelled when the node stops.</summary>
     public required CancellationToken Stopping { get; init; }
 
-    /// <summary>Whether the network is leaving, which is why its streams are closed.</summary>
+    /// <summary>Whether streams are closing because the node is stopping.</summary>
     public bool IsStopping
     {
         get => _isStopping;
         set => _isStopping = value;
     }
 
-    /// <summary>The codec of a stream: the one that was given, else that of the type.</summary>
-    /// <exception cref="NotSupportedException">The type cannot be sent.</exception>
+    /// <summary>Returns the given codec, or the type's default codec if none is given.</summary>
+    /// <exception cref="NotSupportedException">The type cannot be serialized.</exception>
     public static IDatumCodec<T> CodecOf<T>(IDatumCodec<T>? given)
     {
         try
@@ -56,7 +56,7 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
         }
     }
 
-    /// <summary>How long to wait for a moment of <see cref="RoomContext.Now"/>; infinite for none.</summary>
+    /// <summary>Returns the delay until a time on the <see cref="RoomContext.Now"/> clock, or an infinite delay for null.</summary>
     public TimeSpan TimeUntil(TimeSpan? moment)
     {
         if (moment is not { } at)
@@ -65,28 +65,28 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
         return at <= now ? TimeSpan.Zero : at - now;
     }
 
-    /// <summary>When a ticket ends, as a moment of <see cref="RoomContext.Now"/>; null for never.</summary>
+    /// <summary>Converts a ticket's expiration to the <see cref="RoomContext.Now"/> clock. Returns null if it never expires.</summary>
     public TimeSpan? MonotonicOf(Expiration expiration) => Now + expiration.Remaining(TimeProvider.GetUtcNow());
 
     /// <summary>Links from consumers of this node to its own producers.</summary>
     public OwnLinks OwnLinks { get; } = new(discovery.Driver.Node.Links, discovery.Driver.Node.Id);
 
-    /// <summary>A node as rules see it, however far away it is; this one too. Null if it is not known.</summary>
+    /// <summary>Looks up a peer or this node for access rules, ignoring the round-trip time limit. Returns null if it is unknown.</summary>
     public PeerInfo? Find(PeerId id) =>
         id == LocalId ? new PeerInfo(Discovery.Driver.Local.Entry, TimeSpan.Zero) : Discovery.Catalog.GetKnown(id);
 
-    /// <summary>The channels of a producer or consumer, and the source of its online conditions.</summary>
+    /// <summary>Creates the channel set and the online condition source of a producer or consumer.</summary>
     public (ChannelSet Channels, ConditionSource Online) NewConditions(string stream) => (
         new ChannelSet(Scheduler) { Time = TimeProvider, Subject = $"stream {stream}" },
         new ConditionSource(met: false, Scheduler) { Time = TimeProvider, Subject = $"stream {stream}" });
 
-    /// <summary>A channel with a number that no other channel of the node has.</summary>
+    /// <summary>Creates a channel with a generation number that is unique within the node.</summary>
     public ChannelInfo NewChannel(StreamId stream, PeerId producer, PeerId consumer, PeerEntry peer, Criteria criteria) =>
         new(Interlocked.Increment(ref _generation), stream, producer, consumer, peer, TimeProvider, Scheduler, criteria);
 
     /// <summary>
-    /// An online condition as it is now. Its predicates are user code: where one throws the condition is not met, so
-    /// that a failure of theirs never takes down the loop that changed the channels.
+    /// Returns whether an online condition is met. A predicate that threw is logged and treated as not met, so user code cannot crash the
+    /// loop that changed the channels.
     /// </summary>
     public bool IsMet(ChannelTally condition, string stream)
     {

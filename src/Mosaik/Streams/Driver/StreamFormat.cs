@@ -8,7 +8,7 @@ namespace Mosaik.Streams.Driver;
 /// </summary>
 /// <param name="Id">The id on the wire.</param>
 /// <param name="Codec">The format's codec; null for postcard, and for a type that encodes itself.</param>
-/// <param name="Mismatch">What a consumer watches for in order to report producers with another format.</param>
+/// <param name="Mismatch">The alternative stream that a consumer watches, to report producers that use another format.</param>
 internal readonly record struct StreamFormat<T>(StreamId Id, IDatumCodec<T>? Codec, FormatMismatch Mismatch)
 {
     private const int FormatBytes = 8;

@@ -75,7 +75,7 @@ internal sealed class StreamMetrics
 
     public void ProducerOpened() => _producersActive.Add(1, _network);
 
-    /// <summary>The series of a stream that is produced here exist from now on.</summary>
+    /// <summary>Initializes the time series of a produced stream to zero.</summary>
     public void BeginProducing(StreamId stream, in TagList labels)
     {
         GuardedCounter.Initialize(
@@ -103,15 +103,15 @@ internal sealed class StreamMetrics
 
     public void SubscriptionRejected(in TagList labels) => _consumersRejected.Add(1, labels);
 
-    /// <summary>A consumer of a stream of this node has connected (+1) or gone (−1).</summary>
+    /// <summary>Records that a consumer connected to (+1) or disconnected from (−1) a local producer.</summary>
     public void ConsumersConnected(StreamId stream, in TagList labels, int change) =>
         Record(_consumersConnected, _consumers, stream, labels, change);
 
-    /// <summary>A consumer of this node has connected to a producer (+1) or lost it (−1).</summary>
+    /// <summary>Records that a local consumer connected to (+1) or disconnected from (−1) a producer.</summary>
     public void ProducersConnected(StreamId stream, in TagList labels, int change) =>
         Record(_producersConnected, _producers, stream, labels, change);
 
-    /// <summary>Once per batch and consumer.</summary>
+    /// <summary>Counts a batch sent to one consumer.</summary>
     public void Sent(in TagList labels, long items, long bytes)
     {
         _itemsSent.Add(items, labels);
@@ -121,13 +121,13 @@ internal sealed class StreamMetrics
 
     public void Dropped(in TagList labels, long items) => _itemsDropped.Add(items, labels);
 
-    /// <summary>Once per consumer that had not taken everything when the stream was closed.</summary>
+    /// <summary>Counts the messages that one consumer had not been sent when the stream closed.</summary>
     public void CutShort(in TagList labels, long items) => _itemsCutShort.Add(items, labels);
 
-    /// <summary>Once per datum that nobody wanted.</summary>
+    /// <summary>Counts a message that had no recipient.</summary>
     public void Undelivered(in TagList labels) => _itemsUndelivered.Add(1, labels);
 
-    /// <summary>Once per datum that had to make room in a consumer's queue.</summary>
+    /// <summary>Counts a message dropped from a consumer's full queue.</summary>
     public void Discarded(in TagList labels) => _itemsDiscarded.Add(1, labels);
 
     /// <summary>Counts a batch of received messages.</summary>
@@ -135,7 +135,7 @@ internal sealed class StreamMetrics
 
     public void Undecodable(in TagList labels) => _itemsUndecodable.Add(1, labels);
 
-    /// <summary>Once per datum that the application takes.</summary>
+    /// <summary>Counts a message that the application read.</summary>
     public void Received(in TagList labels, long bytes)
     {
         _itemsReceived.Add(1, labels);

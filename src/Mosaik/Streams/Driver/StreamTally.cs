@@ -3,19 +3,19 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Streams.Driver;
 
-/// <summary>What one end of a stream has counted on this node.</summary>
+/// <summary>The counters of a stream's producer or consumer on this node.</summary>
 /// <param name="Stream">The stream.</param>
-/// <param name="Datum">The type of its datums.</param>
-/// <param name="IsProducer">Which end.</param>
-/// <param name="Connected">The other ends that are connected now.</param>
-/// <param name="Datums">Sent, once per consumer; or taken by the application.</param>
-/// <param name="Bytes">Their payload.</param>
-/// <param name="Missed">What consumers of a producer have missed because they were behind.</param>
+/// <param name="Datum">The message type.</param>
+/// <param name="IsProducer">True for a producer, false for a consumer.</param>
+/// <param name="Connected">The number of connected channels.</param>
+/// <param name="Datums">The messages sent (counted once per consumer), or read by the application.</param>
+/// <param name="Bytes">The payload bytes of those messages.</param>
+/// <param name="Missed">The messages that a producer's consumers missed because they lagged.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct StreamTally(
     StreamId Stream, Type Datum, bool IsProducer, int Connected, long Datums, long Bytes, long Missed)
 {
-    /// <summary>Two ends of the same kind as one.</summary>
+    /// <summary>Sums the counters of two producers or two consumers.</summary>
     public static StreamTally Add(StreamTally one, StreamTally other) => one with
     {
         Connected = one.Connected + other.Connected,

@@ -4,14 +4,14 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Streams.Driver;
 
-/// <summary>The spans of streams. Asked for only where somebody listens.</summary>
+/// <summary>Creates the tracing spans of streams. Call it only while tracing is enabled.</summary>
 internal static class StreamTrace
 {
-    /// <summary>From the caller's request until the datum is accepted.</summary>
+    /// <summary>Starts a span that lasts until the message is accepted.</summary>
     public static Activity? Publish<T>(ProducerDriver<T> producer) =>
         Begin("publish", ActivityKind.Producer, producer.Context.NetworkId, producer.StreamId, typeof(T));
 
-    /// <summary>The application takes a datum: a moment.</summary>
+    /// <summary>Records an instantaneous span when the application reads a message.</summary>
     public static void Consume(NetworkId network, StreamId stream, Type datum, int bytes) =>
         Tracing.End(Begin("consume", ActivityKind.Consumer, network, stream, datum)?.SetTag("mosaik.bytes", bytes));
 

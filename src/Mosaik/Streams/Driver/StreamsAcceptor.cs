@@ -7,20 +7,17 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Driver;
 
-/// <summary>
-/// The producer node's side of an inbound subscription, up to the stream's driver.
-/// </summary>
+/// <summary>Validates the handshake of an inbound subscription, and passes the link to the stream's producer.</summary>
 /// <remarks>
-/// Each inbound connection is served by a task of its own with its own deadline. Before a byte is read the caller must
-/// be in the catalog (else 401: it synchronises and comes again) and near enough (else 10403). Whoever passes that waits
-/// for its turn while <see cref="MaxChecks"/> others are being checked; the wait counts against its deadline.
+/// Each connection has its own task and deadline. Before anything is read, the peer must be in the catalog (otherwise code 401, after which
+/// it syncs catalogs and retries) and within the round-trip time limit (otherwise code 10403). If <see cref="MaxChecks"/> handshakes are in
+/// progress, the connection waits, and the wait counts against its deadline.
 /// </remarks>
 internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams streams) : IProtocolHandler
 {
-    /// <summary>How many callers of a node are between their first byte and the decision.</summary>
     internal const int MaxChecks = 256;
 
-    // Who is in it is being checked; a full one keeps the others in line.
+    // A bounded mailbox, used as an async semaphore with one item per handshake in progress.
     private readonly Mailbox<PeerId> _checks = new(MaxChecks, context.Scheduler);
 
     /// <inheritdoc/>
@@ -40,7 +37,7 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
             Task served;
             try
             {
-                served = DecideAsync(inbound, link, payload); // everything is decided before it first waits
+                served = DecideAsync(inbound, link, payload); // the checks finish before its first await
             }
             finally
             {
@@ -51,7 +48,7 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
         }
         catch (LinkException error)
         {
-            // It left while it was being refused.
+            // The peer disconnected while it was being refused.
             StreamsLog.HandshakeFailed(context.Logger, inbound.RemoteId, error.Message);
         }
         finally
@@ -60,7 +57,7 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
         }
     }
 
-    /// <summary>Steps 4 to 9, then the whole subscription.</summary>
+    /// <summary>Validates the handshake, and then runs or refuses the subscription.</summary>
     private async Task DecideAsync(InboundConnection inbound, Link link, ReadOnlyMemory<byte> payload)
     {
         var refusal = Check(payload, out var producer, out var asked, out var criteria);
@@ -73,7 +70,7 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
         }
         else
         {
-            // Without a refusal: it left the catalog while it was shaking hands.
+            // If there is no refusal code, the peer left the catalog during the handshake.
             var code = refusal ?? CloseCode.UnknownPeer;
             Refused(inbound.RemoteId, code);
             await link.CloseAsync(code).ConfigureAwait(false);
@@ -81,8 +78,8 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
     }
 
     /// <summary>
-    /// Steps 1 and 3: null when the consumer left, was too late or broke the framing; the link is closed then. Otherwise
-    /// the caller holds a place among <see cref="_checks"/>.
+    /// Accepts the link and reads the handshake. On success, the caller must release a slot in <see cref="_checks"/>. If the consumer
+    /// disconnects, times out or sends an invalid frame, closes the link and returns null.
     /// </summary>
     private async ValueTask<(Link Link, ReadOnlyMemory<byte> Payload)?> ReadHandshakeAsync(
         InboundConnection inbound, CancellationToken termination)
@@ -94,8 +91,7 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
         {
             hasTurn = await _checks.PostAsync(inbound.RemoteId, deadline.Token).ConfigureAwait(false);
 
-            // A producer ends its subscriptions itself, with 204, while the node leaves: the link's owner is the last
-            // resort.
+            // On shutdown, producers close their links with code 204. The termination token is only a fallback.
             link = await inbound.AcceptLinkAsync(deadline, termination).ConfigureAwait(false);
             return (link, await link.ReceiveAsync(deadline).ConfigureAwait(false));
         }
@@ -108,7 +104,7 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
             if (link is not null)
                 await link.DisposeAsync().ConfigureAwait(false);
             else
-                inbound.Connection.Abort(CloseCode.Cancelled, CloseCode.Cancelled.Name); // nothing, if it has ended
+                inbound.Connection.Abort(CloseCode.Cancelled, CloseCode.Cancelled.Name); // no effect if already closed
             return null;
         }
     }
@@ -126,7 +122,7 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
         if (inbound.Connection.Rtt is not { } rtt)
             return null;
 
-        // Step 2b: this connection's own time counts before it is judged, and it is judged by the smoothed one.
+        // Include this connection's sample in the smoothed round-trip time before checking the limit.
         var smoothed = context.Discovery.RttWith(inbound.RemoteId, rtt);
         context.Discovery.SampleRtt(inbound.RemoteId, rtt);
         return smoothed > context.MaxRtt ? CloseCode.NotAllowed : null;

@@ -4,7 +4,7 @@ using Mosaik.Networking.Protocol;
 
 namespace Mosaik.Streams.Driver;
 
-/// <summary>Streams as a part of a node: registered with its router, drained when it leaves.</summary>
+/// <summary>The subsystem for streams. It registers the stream protocol with the router, and drains the streams when the node leaves.</summary>
 internal sealed class StreamsSubsystem : ISubsystem
 {
     private readonly LocalNode _local;
@@ -20,7 +20,7 @@ internal sealed class StreamsSubsystem : ISubsystem
     /// <inheritdoc/>
     public string Name => "streams";
 
-    /// <summary>The public face.</summary>
+    /// <summary>The public streams API.</summary>
     public NetworkStreams Streams { get; }
 
     /// <inheritdoc/>

@@ -5,41 +5,40 @@ using Mosaik.Waiting;
 namespace Mosaik.Streams.Protocol;
 
 /// <summary>
-/// What one subscription was given and its transport has not yet accepted: a ring of frames that grows up to twice
-/// the buffer size, and the batch that is being written. It decides who may write.
+/// The messages of one subscription that its transport has not yet accepted: a ring of frames that grows to twice the buffer size, and the
+/// batch being written. It also tracks which thread may write.
 /// </summary>
 /// <remarks>
-/// One at a time writes for a subscription: its writer (<see cref="Take"/>), or a sender who found the writer asleep and stands in
-/// for it (<see cref="TryLend"/>), which spares the way over another thread. The writer then gets nothing to take, and sleeps until
-/// it is called. Either of them writes <see cref="Batch"/>, releases it, and says <see cref="HandedOver"/>. The caller serialises all
-/// calls; the batch belongs to who took it, and needs no lock.
+/// Only one thread writes at a time: either the subscription's writer loop (<see cref="Take"/>), or a sender that writes inline while the
+/// writer is idle (<see cref="TryLend"/>), which avoids a thread switch. During an inline write, the writer gets no batch and sleeps until
+/// woken. The writing thread sends <see cref="Batch"/>, releases it, and calls <see cref="HandedOver"/>. The caller must serialize all
+/// calls, but the writing thread owns the batch and may use it without a lock.
 /// </remarks>
 internal sealed class Backlog
 {
     /// <summary>The <see cref="Filter"/> of a subscription without criteria.</summary>
     public const int Everything = -1;
 
-    /// <summary>What <see cref="Take"/> returns while a sender is writing.</summary>
+    /// <summary>The result of <see cref="Take"/> while a sender is writing inline.</summary>
     public const int Lent = -1;
 
     private const int InitialRing = 64;
     private const int MaxBatchFrames = 256;
 
-    /// <summary>A sender writes at most so many bytes for a subscription: what fits into a few packets.</summary>
+    /// <summary>The maximum size of an inline write: a few packets.</summary>
     private const int MaxLentBytes = 4 * 1024;
 
-    /// <summary>The part that one datum has in <see cref="Share"/>.</summary>
+    /// <summary>The weight of one message in the moving average <see cref="Share"/>.</summary>
     private const float Weight = 1f / 1024;
 
     /// <summary>
-    /// How often senders write, on average. Sealing and sending a packet takes about half as long: datums that come
-    /// faster are better gathered by the writer.
+    /// The minimum average interval between inline writes. Encrypting and sending a packet takes about half as long, so faster messages are
+    /// better batched by the writer.
     /// </summary>
     private static readonly TimeSpan LendingInterval = TimeSpan.FromMicroseconds(15);
 
     /// <summary>
-    /// How far ahead of that average they may be: a sender that was held up sends what it owes by itself, as waking the
-    /// writer takes longer.
+    /// The burst allowance for inline writes. A delayed sender catches up inline, because waking the writer would take longer.
     /// </summary>
     private static readonly TimeSpan LendingReserve = LendingInterval * 8;
 
@@ -52,10 +51,10 @@ internal sealed class Backlog
     private int _taken;
     private long _takenBytes;
     private long _waitingBytes;
-    private bool _isIdle; // the writer found nothing to take, and sleeps until it is woken
-    private bool _isLent; // a sender is writing in the writer's place
-    private bool _isRetired; // the writer has ended: nobody writes any more
-    private TimeSpan _lentUntil; // when senders would have written what they have, had they kept to their average
+    private bool _isIdle; // the writer found no messages, and sleeps until woken
+    private bool _isLent; // a sender is writing instead of the writer
+    private bool _isRetired; // the writer has stopped, so no more writes are allowed
+    private TimeSpan _lentUntil; // rate limiter: advances by one interval per inline write
 
     public Backlog(int bufferSize, IBacklogOwner owner, int filter = Everything)
     {
@@ -69,46 +68,44 @@ internal sealed class Backlog
     /// <summary>The writer that empties this backlog.</summary>
     public IBacklogOwner Owner { get; }
 
-    /// <summary>Which of the results of a datum's matching decides about this subscription.</summary>
+    /// <summary>The index of this subscription's filter in a message's match results.</summary>
     public int Filter { get; }
 
-    /// <summary>How much of what was published lately was for this subscription: from 0 to 1, which is all.</summary>
+    /// <summary>The fraction, from 0 to 1, of recently published messages that matched this subscription.</summary>
     public float Share { get; private set; }
 
-    /// <summary>What was taken last, with its references.</summary>
+    /// <summary>The current batch, which owns references to its frames.</summary>
     public FrameBatch Batch { get; } = new();
 
-    /// <summary>Datums that no writer has taken yet.</summary>
+    /// <summary>The number of messages not yet moved into a batch.</summary>
     public int Waiting => _waiting;
 
-    /// <summary>The addressed datums for this subscription whose senders wait for buffer space.</summary>
+    /// <summary>The number of sends addressed to this subscription that are waiting for buffer space.</summary>
     public int InLine { get; set; }
 
-    /// <summary>Datums given and not handed over.</summary>
+    /// <summary>The number of messages that the transport has not yet accepted.</summary>
     public int Count => _waiting + _taken;
 
-    /// <summary>Their bytes, headers included.</summary>
+    /// <summary>The size of those messages in bytes, including headers.</summary>
     public long Bytes => _waitingBytes + _takenBytes;
 
-    /// <summary>Datums given since the beginning; what was handed over is this minus <see cref="Count"/>.</summary>
+    /// <summary>The number of messages ever added. Subtracting <see cref="Count"/> gives the number written.</summary>
     public long Given { get; private set; }
 
-    /// <summary>When the consumer last took something, as far as is known; the beginning of time before that.</summary>
+    /// <summary>The time of the consumer's last known progress, or zero if there was none.</summary>
     public TimeSpan LastProgress { get; private set; }
 
-    /// <summary>Datums this subscription missed for lag.</summary>
+    /// <summary>The number of messages that this subscription missed because it lagged.</summary>
     public long Dropped { get; private set; }
 
-    /// <summary>The datums that were taken and that the consumer has not acknowledged, and their bytes without headers.</summary>
+    /// <summary>Returns the number and payload bytes of the batched messages that the consumer has not acknowledged.</summary>
     public (long Count, long Bytes) Unacknowledged() => _underWay.Acknowledge(Owner.AcknowledgedBytes);
 
-    /// <summary>A datum was published, for this subscription or not.</summary>
+    /// <summary>Updates <see cref="Share"/> for a published message.</summary>
     public void NoteOffer(bool isWanted) => Share += ((isWanted ? 1 : 0) - Share) * Weight;
 
-    /// <summary>A datum was meant for this subscription, which lags.</summary>
     public void NoteMissed() => Dropped++;
 
-    /// <summary>The consumer has taken something.</summary>
     public void NoteProgress(TimeSpan now) => LastProgress = now;
 
     /// <summary>Appends a copy of a frame or a new reference to it. Returns true if the caller must wake the writer.</summary>
@@ -130,9 +127,9 @@ internal sealed class Backlog
     }
 
     /// <summary>
-    /// The writer moves waiting frames into <see cref="Batch"/>: at least one, else at most <paramref name="maxBytes"/>. They count
-    /// until <see cref="HandedOver"/>. 0 = none waits; the owner is woken by the next publish. <see cref="Lent"/> = a sender is
-    /// writing, who will wake the owner if it is needed.
+    /// Moves waiting frames into <see cref="Batch"/> for the writer, up to <paramref name="maxBytes"/> but at least one, and returns their
+    /// number. They stay in <see cref="Count"/> until <see cref="HandedOver"/>. Returns 0 if none is waiting; the next publish wakes the
+    /// writer. Returns <see cref="Lent"/> during an inline write; the sender wakes the writer if necessary.
     /// </summary>
     public int Take(int maxBytes)
     {
@@ -145,9 +142,8 @@ internal sealed class Backlog
     }
 
     /// <summary>
-    /// A sender who was told to wake the writer would rather write itself: moves what waits into <see cref="Batch"/> and lends the
-    /// writer's place. False if the writer is at work or has ended, more waits than a sender should have to write, or datums come so
-    /// fast that they are better written together.
+    /// Moves the waiting frames into <see cref="Batch"/>, so that a sender can write them instead of waking the writer. Returns false if
+    /// the writer is busy or stopped, too much data is waiting, or messages arrive fast enough to benefit from batching.
     /// </summary>
     public bool TryLend(TimeSpan now)
     {
@@ -160,8 +156,8 @@ internal sealed class Backlog
     }
 
     /// <summary>
-    /// The transport has accepted what was taken, and a place that was lent is the writer's again. True if more waits: a sender has
-    /// to wake the writer.
+    /// Called when the transport has accepted the batch. Returns true if more frames are waiting, in which case an inline sender must wake
+    /// the writer.
     /// </summary>
     public bool HandedOver()
     {
@@ -173,7 +169,7 @@ internal sealed class Backlog
         return _waiting > 0;
     }
 
-    /// <summary>The writer ends. False while a sender is writing, who will wake it.</summary>
+    /// <summary>Marks the writer as stopped. Returns false during an inline write, after which the sender wakes the writer.</summary>
     public bool TryRetire() => _isRetired = !_isLent;
 
     /// <summary>Releases the frames that still wait.</summary>
@@ -237,7 +233,7 @@ internal sealed class Backlog
     {
         Invariant.Holds(_waiting <= _ring.Length && Count <= Given);
         Invariant.Holds(_waiting == 0 == (_waitingBytes == 0) && _taken == 0 == (_takenBytes == 0));
-        Invariant.Holds(!_isIdle || _waiting == 0, "nothing waits for a writer that nobody will wake");
-        Invariant.Holds(!_isLent || (_taken > 0 && !_isRetired), "a sender stands in for a living writer, and for one batch");
+        Invariant.Holds(!_isIdle || _waiting == 0, "an idle writer has no waiting frames");
+        Invariant.Holds(!_isLent || (_taken > 0 && !_isRetired), "an inline write has a batch and a running writer");
     }
 }

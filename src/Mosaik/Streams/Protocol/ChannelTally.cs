@@ -5,10 +5,10 @@ using Mosaik.Waiting;
 namespace Mosaik.Streams.Protocol;
 
 /// <summary>
-/// The running value of one condition: how many connected channels match. A change of a channel costs O(1), whatever
-/// the number of channels, because each channel is judged once for each entry of its peer.
+/// Incrementally counts the connected channels that match one condition. A channel change costs O(1), because the predicates run only once
+/// per channel and peer entry.
 /// </summary>
-/// <remarks>Not thread-safe: whoever owns the channels serialises the calls.</remarks>
+/// <remarks>Not thread-safe: the owner of the channels must serialize the calls.</remarks>
 internal sealed class ChannelTally
 {
     private readonly int _minimum;
@@ -18,33 +18,30 @@ internal sealed class ChannelTally
     private int _matching;
     private int _failing;
 
-    /// <summary>A tally of no channel.</summary>
     public ChannelTally(int minimum, bool inverted, ImmutableArray<Func<PeerEntry, bool>> predicates) =>
         (_minimum, _inverted, _predicates) = (minimum, inverted, predicates);
 
-    /// <summary>Whether the condition is met; never while a predicate fails for a connected channel.</summary>
+    /// <summary>Whether the condition is met. It is false while a predicate throws for a connected channel.</summary>
     public bool IsMet => _failing == 0 && _matching >= _minimum != _inverted;
 
-    /// <summary>What a predicate, which is user code, has thrown last.</summary>
+    /// <summary>The last exception that a user's predicate threw.</summary>
     public Exception? Error { get; private set; }
 
-    /// <summary>A channel has been connected.</summary>
     public void OnConnected(ChannelInfo channel) => Count(channel, 1);
 
-    /// <summary>A channel is no longer connected.</summary>
     public void OnDisconnected(ChannelInfo channel) => Count(channel, -1);
 
-    /// <summary>The peer of a channel says something else of itself.</summary>
+    /// <summary>Re-evaluates a channel after its peer entry changed.</summary>
     public void OnRenewed(ChannelInfo channel)
     {
         if (channel.IsConnected)
-            Count(channel, -1); // as it was judged before
+            Count(channel, -1); // subtract the cached result
         _judged.Remove(channel.Generation);
         if (channel.IsConnected)
             Count(channel, 1);
     }
 
-    /// <summary>A channel has left the set; it is not connected.</summary>
+    /// <summary>Discards the cached result of a removed channel, which must already be disconnected.</summary>
     public void OnRemoved(ChannelInfo channel) => _judged.Remove(channel.Generation);
 
     private void Count(ChannelInfo channel, int change)
@@ -65,7 +62,7 @@ internal sealed class ChannelTally
         Invariant.Holds(_matching >= 0 && _failing >= 0 && _matching + _failing <= _judged.Count);
     }
 
-    /// <summary>Null when a predicate fails.</summary>
+    /// <summary>Returns whether all predicates match, or null if one throws.</summary>
     private bool? Judge(PeerEntry peer)
     {
         try

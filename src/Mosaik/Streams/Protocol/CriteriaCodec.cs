@@ -5,28 +5,28 @@ using Mosaik.Primitives;
 namespace Mosaik.Streams.Protocol;
 
 /// <summary>
-/// Criteria on the wire: an extension block behind the ids of the consumer's handshake, where Rust 0.3.18 ignores it
-/// and older producers of ours do.
+/// Encodes a filter as an extension block after the ids in the consumer's handshake. Rust mosaik 0.3.18 and older .NET producers ignore the
+/// block.
 /// </summary>
 /// <remarks>
 /// <code>
 /// "crit" | version 1 | postcard: conditions: [(member: string, form: 0 any of (values: [bytes])
 /// | 1 range (from: Option&lt;bytes&gt;, to: Option&lt;bytes&gt;))]
 /// </code>
-/// A producer that evaluates criteria says so by the first five bytes behind the ids of StartStream; without them the
-/// consumer evaluates by itself. Both are sent only when there are conditions, so that a handshake without criteria is
-/// Rust's to the byte. Another block or version means "everything"; a block of this version that
-/// is malformed or exceeds the limits of <see cref="Criteria"/> breaks the protocol.
+/// A producer confirms that it applies the filter by sending the five-byte prefix after the ids in StartStream. Otherwise, the consumer
+/// applies the filter. Neither is sent for an empty filter, so that the consumer's handshake is then identical to Rust's. An unknown
+/// block or version means no filter. A version 1 block that is malformed or exceeds the limits of <see cref="Criteria"/> is a protocol
+/// violation.
 /// </remarks>
 internal static class CriteriaCodec
 {
     private const uint Forms = 2;
     private const uint AnyOf = 0;
 
-    /// <summary>What starts a block, and by itself confirms one.</summary>
+    /// <summary>The prefix of a block. A producer sends the prefix alone to confirm the filter.</summary>
     public static ReadOnlySpan<byte> Mark => "crit\x01"u8;
 
-    /// <summary>The block; no bytes for no conditions.</summary>
+    /// <summary>Encodes the block. It is empty if there are no conditions.</summary>
     public static byte[] Encode(ImmutableArray<Criterion> conditions)
     {
         if (conditions.IsEmpty)
@@ -39,7 +39,7 @@ internal static class CriteriaCodec
         return writer.Finish();
     }
 
-    /// <summary>Reads what follows the ids of a handshake; false when it is malformed.</summary>
+    /// <summary>Decodes the bytes after the handshake's ids. Returns false if the block is malformed.</summary>
     public static bool TryDecode(ReadOnlySpan<byte> extension, out Criteria criteria)
     {
         criteria = Criteria.Default;

@@ -4,33 +4,33 @@ using PolyType.Abstractions;
 
 namespace Mosaik.Streams.Protocol;
 
-/// <summary>What became of criteria that were prepared for a type of datum.</summary>
+/// <summary>The result of compiling a filter for a message type.</summary>
 internal enum CriteriaOutcome
 {
-    /// <summary>They can be evaluated.</summary>
+    /// <summary>The filter can be evaluated.</summary>
     Prepared,
 
-    /// <summary>The datum has no such member, or one that cannot be compared like that.</summary>
+    /// <summary>The message has no such member, or the member does not support the comparison.</summary>
     Unsupported,
 
-    /// <summary>A value is not one of the member's type.</summary>
+    /// <summary>A value cannot be decoded as the member's type.</summary>
     Malformed,
 }
 
-/// <summary>Criteria prepared for a type of datum. Immutable and thread-safe.</summary>
+/// <summary>A filter compiled for a message type. Immutable and thread-safe.</summary>
 internal sealed class CriteriaMatcher<T>
 {
     private readonly MemberMatcher<T>[] _members;
 
     private CriteriaMatcher(Criteria criteria, MemberMatcher<T>[] members) => (Criteria, _members) = (criteria, members);
 
-    /// <summary>What was prepared.</summary>
+    /// <summary>The source filter.</summary>
     public Criteria Criteria { get; }
 
-    /// <summary>Prepares criteria; they are not empty.</summary>
-    /// <param name="criteria">The criteria, perhaps from a stranger.</param>
-    /// <param name="matcher">The result when they can be evaluated.</param>
-    /// <param name="problem">Otherwise why not, to be read after the option name "Criteria".</param>
+    /// <summary>Compiles a non-empty filter.</summary>
+    /// <param name="criteria">The filter, which may come from an untrusted peer.</param>
+    /// <param name="matcher">The compiled filter, on success.</param>
+    /// <param name="problem">On failure, a phrase that follows the option name "Criteria" in an error message.</param>
     public static CriteriaOutcome TryPrepare(
         Criteria criteria, [NotNullWhen(true)] out CriteriaMatcher<T>? matcher, out string problem)
     {
@@ -54,7 +54,7 @@ internal sealed class CriteriaMatcher<T>
         return CriteriaOutcome.Prepared;
     }
 
-    /// <summary>Whether all conditions hold; a member that cannot be read does not match.</summary>
+    /// <summary>Returns whether all conditions are true. A member whose getter throws does not match.</summary>
     public bool Matches(T datum)
     {
         try
@@ -66,25 +66,24 @@ internal sealed class CriteriaMatcher<T>
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            // A property, which is user code, must not fail the sender for the criteria of a consumer.
+            // A getter is user code. A consumer's filter must not cause the sender to fail.
             return false;
         }
     }
 }
 
-/// <summary>Finds the member of one criterion and makes its matcher.</summary>
+/// <summary>Resolves the member that one condition refers to, and creates its matcher.</summary>
 internal sealed class CriterionPreparation<T>(Criterion criterion) : TypeShapeVisitor
 {
-    /// <summary>The matcher, if it could be made.</summary>
+    /// <summary>The matcher, or null on failure.</summary>
     public MemberMatcher<T>? Matcher { get; private set; }
 
-    /// <summary>What became of it.</summary>
     public CriteriaOutcome Outcome { get; private set; } = CriteriaOutcome.Unsupported;
 
-    /// <summary>Why there is no matcher.</summary>
+    /// <summary>The reason for the failure.</summary>
     public string Problem { get; private set; } = "";
 
-    /// <summary>Fills the properties.</summary>
+    /// <summary>Sets <see cref="Outcome"/> and either <see cref="Matcher"/> or <see cref="Problem"/>.</summary>
     public void Run()
     {
         if (criterion.Member.Length == 0)
@@ -101,7 +100,7 @@ internal sealed class CriterionPreparation<T>(Criterion criterion) : TypeShapeVi
         }
         catch (NotSupportedException)
         {
-            member = null; // a type with a codec of its own needs no shape, but then it has no members to compare
+            member = null; // a type with a custom codec may have no shape, and then has no members to compare
         }
 
         if (member is null)
@@ -142,7 +141,7 @@ internal sealed class CriterionPreparation<T>(Criterion criterion) : TypeShapeVi
 
         var values = new TValue[criterion.AnyOf.Length];
         for (var i = 0; i < values.Length; i++)
-            if (!TryDecode(converter, criterion.AnyOf[i], out values[i]!)) // read only when all were decoded
+            if (!TryDecode(converter, criterion.AnyOf[i], out values[i]!)) // the array is used only if all values decode
                 return;
         Done(new AnyOfMatcher<T, TValue>(getter, values));
     }
@@ -163,7 +162,7 @@ internal sealed class CriterionPreparation<T>(Criterion criterion) : TypeShapeVi
             ? (IComparer<TValue>)(object)StringComparer.Ordinal
             : Comparer<TValue>.Default;
         Done(new RangeMatcher<T, TValue>(
-            getter, (criterion.From is not null, from!), (criterion.To is not null, to!), comparer)); // used where they exist
+            getter, (criterion.From is not null, from!), (criterion.To is not null, to!), comparer)); // a bound is read only if it exists
     }
 
     private bool TryDecode<TValue>(PostcardConverter<TValue> converter, byte[] bytes, [MaybeNullWhen(false)] out TValue value)

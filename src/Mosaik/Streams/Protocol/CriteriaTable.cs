@@ -1,8 +1,6 @@
 namespace Mosaik.Streams.Protocol;
 
-/// <summary>
-/// The different criteria of a stream's consumers, each evaluated once per datum, however many consumers share it.
-/// </summary>
+/// <summary>The distinct filters of a stream's consumers. Each is evaluated once per message, however many consumers share it.</summary>
 /// <remarks>Guarded by the producer's lock.</remarks>
 internal sealed class CriteriaTable<T>
 {
@@ -10,7 +8,7 @@ internal sealed class CriteriaTable<T>
     private bool[] _results = [];
     private int _inUse;
 
-    /// <summary>The place of a consumer's criteria in the results; <see cref="Backlog.Everything"/> for none.</summary>
+    /// <summary>Adds a consumer's filter and returns its index in the results, or <see cref="Backlog.Everything"/> for null.</summary>
     public int Add(CriteriaMatcher<T>? matcher)
     {
         if (matcher is null)
@@ -32,7 +30,7 @@ internal sealed class CriteriaTable<T>
         return index;
     }
 
-    /// <summary>A consumer is gone.</summary>
+    /// <summary>Releases a consumer's reference to a filter.</summary>
     public void Remove(int index)
     {
         if (index == Backlog.Everything)
@@ -41,7 +39,7 @@ internal sealed class CriteriaTable<T>
         _slots[index].Uses--;
     }
 
-    /// <summary>Which criteria the datum matches, by place. Valid until the next call.</summary>
+    /// <summary>Returns whether the message matches each filter, by index. The result is valid until the next call.</summary>
     public ReadOnlySpan<bool> Evaluate(T datum)
     {
         if (_inUse == 0)

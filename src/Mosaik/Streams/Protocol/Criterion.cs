@@ -2,16 +2,14 @@ using System.Collections.Immutable;
 
 namespace Mosaik.Streams.Protocol;
 
-/// <summary>
-/// One condition of <see cref="Criteria"/>: a member's value is one of some, or lies in a range, ends included.
-/// </summary>
-/// <remarks>Values are in postcard, in the form of the member's type. Compared by content.</remarks>
+/// <summary>One condition of a <see cref="Criteria"/> filter: a member equals one of several values, or lies in an inclusive range.</summary>
+/// <remarks>Values are postcard-encoded as the member's type. Instances have value equality.</remarks>
 internal sealed class Criterion : IEquatable<Criterion>
 {
-    /// <summary>The name of the member as the shape of the datum has it; empty for the datum itself.</summary>
+    /// <summary>The member's name in the message's type shape, or empty for the message itself.</summary>
     public required string Member { get; init; }
 
-    /// <summary>The values of which one must be equal; empty for a range.</summary>
+    /// <summary>The matching values. Empty for a range.</summary>
     public ImmutableArray<byte[]> AnyOf { get; init; } = [];
 
     /// <summary>The smallest value of a range, if it has one.</summary>
@@ -20,7 +18,7 @@ internal sealed class Criterion : IEquatable<Criterion>
     /// <summary>The largest value of a range, if it has one.</summary>
     public byte[]? To { get; init; }
 
-    /// <summary>The type the values had where the criterion was written; unknown for one that was received.</summary>
+    /// <summary>The .NET type of the values. Null for a condition received from a peer.</summary>
     public Type? ValueType { get; init; }
 
     /// <inheritdoc/>

@@ -4,27 +4,23 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Protocol;
 
-/// <summary>
-/// The pure heart of a producer: which subscription is given which datum, who has room, who lags.
-/// </summary>
+/// <summary>A producer's fan-out logic, without I/O: it distributes messages to subscriptions, applies backpressure and detects lag.</summary>
 /// <remarks>
-/// <para>Each subscription has a ring of frames that it was given and that its transport has not yet accepted: its
-/// backlog. A datum is published to all active subscriptions at once, by reference. Who sets the pace depends on the
-/// policy: the producer has room while at least one subscription has room (the fastest; those with criteria that seldom
-/// match do not count), or only while all have (the slowest). A subscription whose backlog has reached twice the buffer
-/// size when a datum is published for it is lagging: it is dropped, or the datum is skipped for it alone. When senders
-/// are kept waiting and those who keep them take nothing for the stall timeout, these are lagging too.</para>
-/// <para>Order of calls per subscription: <see cref="Add"/>, then any number of
-/// <see cref="Publish(SharedFrame, ref PublishEffects)"/>, <see cref="Backlog.Take"/> and <see cref="HandedOver"/> (each taken
-/// batch is handed over before the next is taken) and <see cref="NoteTaken"/>, then <see cref="Remove"/>. The caller
-/// serialises all calls; time is passed in. Encoding, waiting senders, links and conditions are not its business.</para>
+/// <para>Each subscription has a backlog of frames that its transport has not yet accepted. A message is added to all active backlogs in
+/// one step. Backpressure depends on the policy: the producer has capacity either while the fastest subscription has (ignoring those whose
+/// filters rarely match), or only while all have. A subscription is lagging if its backlog has reached twice the buffer size when a message
+/// is published, or if it blocks senders without progress for the stall timeout. A lagging subscription is disconnected, or the message is
+/// skipped for it.</para> <para>Call order per subscription: <see cref="Add"/>; then any number of
+/// <see cref="Publish(SharedFrame, ref PublishEffects)"/>, <see cref="NoteTaken"/>, and <see cref="Backlog.Take"/> followed by
+/// <see cref="HandedOver"/>; then <see cref="Remove"/>. The caller serializes all calls, passes the time, and handles encoding, waiting
+/// senders, links and conditions.</para>
 /// </remarks>
 internal sealed class FanOutCore
 {
-    /// <summary>Longer stall times are infinite, so that a moment and one of them can be added.</summary>
+    /// <summary>Longer stall timeouts are treated as infinite, so that adding one to a time cannot overflow.</summary>
     private static readonly TimeSpan LongestStall = TimeSpan.MaxValue / 2;
 
-    /// <summary>An infinite stall time, as <c>Timeout.InfiniteTimeSpan</c> says it: a core does not know that type.</summary>
+    /// <summary>The value of <c>Timeout.InfiniteTimeSpan</c>, a type that protocol cores may not reference.</summary>
     private static readonly TimeSpan Never = TimeSpan.FromMilliseconds(-1);
 
     private readonly int _bufferSize;
@@ -37,22 +33,21 @@ internal sealed class FanOutCore
     private bool _stalled;
     private List<Backlog>? _awaited;
 
-    /// <summary>An empty fan-out.</summary>
     public FanOutCore(int bufferSize, long maxBufferedBytes, LagPolicy policy, TimeSpan stallTimeout)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(bufferSize, 1);
         ArgumentOutOfRangeException.ThrowIfLessThan(maxBufferedBytes, 1);
         _bufferSize = bufferSize;
-        _maxBufferedBytes = Math.Min(maxBufferedBytes, long.MaxValue / 2); // it is doubled
+        _maxBufferedBytes = Math.Min(maxBufferedBytes, long.MaxValue / 2); // the lag check doubles it
         _policy = policy;
         _stallTimeout = stallTimeout > LongestStall ? Never : stallTimeout;
     }
 
-    /// <summary>Number of subscriptions that are given datums now.</summary>
+    /// <summary>The number of subscriptions that currently receive messages.</summary>
     public int ActiveCount => _active.Count;
 
     /// <summary>
-    /// Whether a datum may be published: nobody is subscribed, or who sets the pace has room, or a stall lets senders pass.
+    /// Whether a message may be published: there are no subscriptions, the policy allows it, or stalled subscriptions are being skipped.
     /// </summary>
     public bool HasRoom
     {
@@ -65,8 +60,8 @@ internal sealed class FanOutCore
             if (_policy == LagPolicy.SlowProducer)
                 return AllHaveRoom;
 
-            // Those with room set the pace, if they want a good part of what those without it want: who is sent little is
-            // never behind, however fast datums come.
+            // Subscriptions with capacity count only if their combined match rate is at least half that of any full subscription. A
+            // subscription that matches few messages never falls behind, so it must not disable backpressure.
             var (free, held) = (0f, 0f);
             foreach (var backlog in _active)
             {
@@ -76,11 +71,11 @@ internal sealed class FanOutCore
                     return true;
             }
 
-            return free >= held / 2; // also where nobody is subscribed
+            return free >= held / 2; // also true without subscriptions
         }
     }
 
-    /// <summary>When <see cref="OnStallCheck"/> is due, or null while no sender is kept waiting.</summary>
+    /// <summary>The time at which <see cref="OnStallCheck"/> is due, or null if no sender is blocked.</summary>
     public TimeSpan? StallDeadline
     {
         get
@@ -94,7 +89,7 @@ internal sealed class FanOutCore
                     continue;
                 var own = StalledAt(backlog, since);
 
-                // The slowest sets the pace: each is judged by itself. Otherwise one that moves speaks for all.
+                // With SlowProducer, each subscription can stall on its own. Otherwise, progress by any of them postpones the deadline.
                 if (deadline is null || (_policy == LagPolicy.SlowProducer ? own < deadline : own > deadline))
                     deadline = own;
             }
@@ -103,10 +98,11 @@ internal sealed class FanOutCore
         }
     }
 
-    /// <summary>A new active subscription. It is given what is published from now on.</summary>
-    /// <param name="owner">Whom to wake or drop.</param>
-    /// <param name="filter">Which of the results given to
-    /// <see cref="Publish(SharedFrame, ReadOnlySpan{bool}, ref PublishEffects)"/> is its own.</param>
+    /// <summary>Adds a subscription, which receives all later messages.</summary>
+    /// <param name="owner">The subscription's writer.</param>
+    /// <param name="filter">
+    /// The subscription's index in the match results passed to <see cref="Publish(SharedFrame, ReadOnlySpan{bool}, ref PublishEffects)"/>.
+    /// </param>
     public Backlog Add(IBacklogOwner owner, int filter = Backlog.Everything)
     {
         var backlog = new Backlog(_bufferSize, owner, filter);
@@ -117,9 +113,8 @@ internal sealed class FanOutCore
     }
 
     /// <summary>
-    /// Takes a subscription out, if <see cref="Publish(SharedFrame, ref PublishEffects)"/> has not done so already, and
-    /// releases the frames that wait in it. Returns how many they were; a batch that was taken belongs to its writer,
-    /// and counts as sent.
+    /// Removes a subscription if it is still active, releases its waiting frames, and returns their number. The current batch belongs to
+    /// the writer and counts as sent.
     /// </summary>
     public int Remove(Backlog backlog)
     {
@@ -132,17 +127,17 @@ internal sealed class FanOutCore
     }
 
     /// <summary>
-    /// Gives the frame to every active subscription, adding one reference for each. A lagging subscription leaves the
-    /// active set, or misses this datum. Whom to wake and whom to drop is put into <paramref name="effects"/>.
+    /// Adds a frame to every active backlog. A lagging subscription is removed or misses the message. The writers to wake or disconnect are
+    /// recorded in <paramref name="effects"/>.
     /// </summary>
-    /// <returns>How many subscriptions the datum was meant for; 0 = undelivered.</returns>
+    /// <returns>The number of intended recipients. Zero means that the message is undelivered.</returns>
     public int Publish(SharedFrame frame, ref PublishEffects effects) => Publish(frame, [], ref effects);
 
-    /// <summary>The same where consumers have criteria.</summary>
-    /// <param name="frame">The datum.</param>
-    /// <param name="matches">Which criteria it fulfils, at the places that <see cref="Add"/> was given.</param>
-    /// <param name="effects">Whom to wake and whom to drop.</param>
-    /// <returns>How many subscriptions the datum was meant for; 0 = undelivered.</returns>
+    /// <summary>Adds a frame to every active backlog whose filter matches.</summary>
+    /// <param name="frame">The encoded message.</param>
+    /// <param name="matches">Whether each filter matches, at the indexes passed to <see cref="Add"/>.</param>
+    /// <param name="effects">Receives the writers to wake or disconnect.</param>
+    /// <returns>The number of intended recipients. Zero means that the message is undelivered.</returns>
     public int Publish(SharedFrame frame, ReadOnlySpan<bool> matches, ref PublishEffects effects)
     {
         var matched = 0;
@@ -178,7 +173,7 @@ internal sealed class FanOutCore
         return matched;
     }
 
-    /// <summary>Whether a datum for these subscriptions may be published: one of them has room, or all have ended.</summary>
+    /// <summary>Returns whether a message for these subscriptions may be published: one has capacity, or all have closed.</summary>
     public bool HasRoomFor(List<Backlog> recipients)
     {
         var isHeldUp = false;
@@ -194,7 +189,7 @@ internal sealed class FanOutCore
         return !isHeldUp;
     }
 
-    /// <summary>Names the recipients of the first waiting datum, which then set the pace; null for all subscriptions.</summary>
+    /// <summary>Sets the recipients of the first queued send, which then determine backpressure. Null means all subscriptions.</summary>
     public void Await(List<Backlog>? recipients)
     {
         if (_awaited == recipients)
@@ -203,7 +198,7 @@ internal sealed class FanOutCore
         NoteRoom();
     }
 
-    /// <summary>Gives the frame to some subscriptions. One that lags is dropped, which requires <see cref="LagPolicy.Disconnect"/>.</summary>
+    /// <summary>Adds a frame to selected backlogs, and disconnects lagging recipients. Requires <see cref="LagPolicy.Disconnect"/>.</summary>
     public void PublishTo(List<Backlog> recipients, SharedFrame frame, ref PublishEffects effects)
     {
         Invariant.Holds(_policy == LagPolicy.Disconnect);
@@ -226,8 +221,8 @@ internal sealed class FanOutCore
         Check();
     }
 
-    /// <summary>The transport has accepted everything that was taken; the caller has released the batch.</summary>
-    /// <returns>Whether more waits.</returns>
+    /// <summary>Called after the transport has accepted a batch and the caller has released it.</summary>
+    /// <returns>True if more messages are waiting.</returns>
     public bool HandedOver(Backlog backlog, TimeSpan now)
     {
         var hasMore = backlog.HandedOver();
@@ -237,10 +232,7 @@ internal sealed class FanOutCore
         return hasMore;
     }
 
-    /// <summary>
-    /// The consumer's application takes datums, perhaps so few that the transport accepts nothing yet: it is slow, not
-    /// stalled.
-    /// </summary>
+    /// <summary>Records that a consumer is reading, so it is slow rather than stalled, even if the transport accepts no data yet.</summary>
     public void NoteTaken(Backlog backlog, TimeSpan now)
     {
         backlog.NoteProgress(now);
@@ -249,7 +241,7 @@ internal sealed class FanOutCore
         Check();
     }
 
-    /// <summary>A sender waits, or was told that there is no room: the stall clock runs.</summary>
+    /// <summary>Starts the stall timer when a send waits or is rejected because the buffer is full.</summary>
     public void NoteBlocked(TimeSpan now)
     {
         if (!HasRoom)
@@ -258,8 +250,8 @@ internal sealed class FanOutCore
     }
 
     /// <summary>
-    /// At <see cref="StallDeadline"/>: drops those who keep the senders waiting; where lagging ones are skipped,
-    /// senders pass from now on until one of those who set the pace takes something.
+    /// Disconnects the stalled subscriptions once <see cref="StallDeadline"/> has passed. With the Skip policy, it instead suspends
+    /// backpressure until a subscription that determines backpressure makes progress.
     /// </summary>
     public void OnStallCheck(TimeSpan now, ref PublishEffects effects)
     {
@@ -299,7 +291,10 @@ internal sealed class FanOutCore
         }
     }
 
-    /// <summary>Who is sent little ends no stall: those who hold senders up would do so again at once.</summary>
+    /// <summary>
+    /// Progress by a subscription with a low match rate does not clear a stall, because the full subscriptions would immediately block
+    /// senders again.
+    /// </summary>
     private bool SetsPace(Backlog backlog)
     {
         foreach (var other in _active)
@@ -318,8 +313,8 @@ internal sealed class FanOutCore
         backlog.Count == 0 || (backlog.Count < _bufferSize && backlog.Bytes < _maxBufferedBytes);
 
     /// <summary>
-    /// One datum fills the buffer, however large it is, so it takes two to fill it twice. Otherwise, with datums above
-    /// the byte limit, only the fastest subscription would ever keep up: all others are one datum behind it now and then.
+    /// The byte limit applies only to two or more messages. Otherwise, with messages above that limit, every subscription that is one
+    /// message behind the fastest would count as lagging.
     /// </summary>
     private bool IsLagging(Backlog backlog) =>
         backlog.Count >= 2L * _bufferSize || (backlog.Count > 1 && backlog.Bytes >= 2 * _maxBufferedBytes);
@@ -327,7 +322,7 @@ internal sealed class FanOutCore
     [Conditional("CHECKED")]
     private void Check()
     {
-        Invariant.Holds(!_stalled || _policy == LagPolicy.Skip, "senders pass a stall only where datums may be skipped");
+        Invariant.Holds(!_stalled || _policy == LagPolicy.Skip, "only the Skip policy suspends backpressure on a stall");
         foreach (var backlog in _active)
             Invariant.Holds(backlog.Count <= 2L * _bufferSize && backlog.Share is >= 0 and <= 1);
     }

@@ -3,18 +3,18 @@ using Mosaik.Networking.Frames;
 namespace Mosaik.Streams.Protocol;
 
 /// <summary>
-/// The frames of a subscription that its consumer has not acknowledged whole: what it misses if the connection ends now. The transport
-/// counts bytes, so their lengths are kept, as runs of equal ones. What a transport holds bounds them.
+/// Tracks the frames that a consumer has not fully acknowledged, which it would miss if the connection closed. The transport acknowledges
+/// bytes, so frame lengths are stored, run-length encoded. The transport's buffer bounds their number.
 /// </summary>
 internal sealed class FramesUnderWay
 {
     private readonly Queue<(int Length, int Count)> _runs = new();
     private (int Length, int Count) _newest;
-    private long _begin; // of the oldest run, in bytes of the stream
+    private long _begin; // the stream offset of the oldest run
     private long _end;
     private long _count;
 
-    /// <summary>A frame follows the others.</summary>
+    /// <summary>Appends a frame.</summary>
     public void Add(int length)
     {
         if (length != _newest.Length && _newest.Count > 0)
@@ -28,13 +28,15 @@ internal sealed class FramesUnderWay
         _count++;
     }
 
-    /// <summary>Forgets what lies within the first <paramref name="acknowledged"/> bytes; returns the other frames and their payload.</summary>
+    /// <summary>
+    /// Removes the frames within the first <paramref name="acknowledged"/> bytes, and returns the number and payload bytes of the rest.
+    /// </summary>
     public (long Count, long Bytes) Acknowledge(long acknowledged)
     {
         while (_runs.TryPeek(out var oldest) && ArrivedOf(oldest, acknowledged) == oldest.Count)
             Forget(_runs.Dequeue());
 
-        // A queue lets nobody change its first element: that run stays whole, and what has arrived of it is left out below.
+        // A queue's head cannot be modified, so a partly acknowledged run is kept whole and its acknowledged frames are subtracted below.
         var run = _runs.Count > 0 ? _runs.Peek() : _newest;
         run.Count = ArrivedOf(run, acknowledged);
         if (_runs.Count == 0)

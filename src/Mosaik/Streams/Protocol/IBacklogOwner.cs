@@ -1,17 +1,17 @@
 namespace Mosaik.Streams.Protocol;
 
-/// <summary>The writer of one subscription, as the fan-out core sees it: somebody to wake or to drop.</summary>
+/// <summary>The writer of one subscription, which the fan-out core can wake or disconnect.</summary>
 internal interface IBacklogOwner
 {
-    /// <summary>How many bytes of frames the consumer has acknowledged; <see cref="long.MaxValue"/> where nobody knows.</summary>
+    /// <summary>The number of frame bytes that the consumer has acknowledged, or <see cref="long.MaxValue"/> if unknown.</summary>
     long AcknowledgedBytes => long.MaxValue;
 
-    /// <summary>There is something to take again.</summary>
+    /// <summary>Wakes the writer because its backlog has new messages.</summary>
     void Wake();
 
-    /// <summary>The writer's place was lent to the caller: its thread writes the batch.</summary>
+    /// <summary>Writes the current batch on the calling thread, after <see cref="Backlog.TryLend"/> succeeded.</summary>
     void WriteLent();
 
-    /// <summary>The subscription has left the active set because it lags.</summary>
+    /// <summary>Disconnects a subscription that was removed from the active set for lagging.</summary>
     void DropLagging();
 }

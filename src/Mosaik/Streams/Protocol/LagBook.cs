@@ -2,18 +2,20 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Streams.Protocol;
 
-/// <summary>What the consumers of a producer have missed, and when, beyond the end of a subscription. Not thread-safe.</summary>
+/// <summary>
+/// Records how many messages each consumer of a producer has missed, and when. Records outlive their subscriptions. Not thread-safe.
+/// </summary>
 internal sealed class LagBook
 {
     private const int Capacity = 64;
 
-    /// <summary>Misses with less time between them are one run.</summary>
+    /// <summary>Misses that are closer together than this belong to one episode.</summary>
     private static readonly TimeSpan Gap = TimeSpan.FromMinutes(1);
 
     private readonly Dictionary<PeerId, (long Missed, TimeSpan First, TimeSpan Last)> _lags = [];
 
-    /// <summary>A consumer has missed datums.</summary>
-    /// <returns>Whether that begins a run.</returns>
+    /// <summary>Records that a consumer missed messages.</summary>
+    /// <returns>True if this starts a new episode.</returns>
     public bool Add(PeerId consumer, long missed, TimeSpan now)
     {
         var isKnown = _lags.TryGetValue(consumer, out var lag);
@@ -24,7 +26,7 @@ internal sealed class LagBook
         return begins;
     }
 
-    /// <summary>Those that are subscribed, with what waits for each, and those that were sent away lately; in trouble first.</summary>
+    /// <summary>Returns the lag of the subscribed consumers and of those recently disconnected for lagging, worst first.</summary>
     public IReadOnlyList<ConsumerLag> Read(IEnumerable<(PeerId Peer, long Behind)> subscribed, TimeSpan now) =>
     [
         .. subscribed.Concat(_lags.Where(lag => now - lag.Value.Last < Gap).Select(static lag => (Peer: lag.Key, Behind: 0L)))
@@ -36,10 +38,10 @@ internal sealed class LagBook
     ];
 }
 
-/// <summary>A consumer as its producer sees it.</summary>
-/// <param name="Peer">Its node.</param>
-/// <param name="Behind">Datums that wait for it.</param>
-/// <param name="Missed">Datums that it has missed so far.</param>
-/// <param name="MissingFor">How long ago the first of the latest run of misses was.</param>
-/// <param name="MissedAgo">How long ago the last one was.</param>
+/// <summary>A consumer's lag, as measured by its producer.</summary>
+/// <param name="Peer">The consumer's node.</param>
+/// <param name="Behind">The number of messages in its backlog.</param>
+/// <param name="Missed">The total number of messages that it has missed.</param>
+/// <param name="MissingFor">The time since the latest episode of misses started.</param>
+/// <param name="MissedAgo">The time since the last miss.</param>
 internal sealed record ConsumerLag(PeerId Peer, long Behind, long Missed, TimeSpan MissingFor, TimeSpan MissedAgo);

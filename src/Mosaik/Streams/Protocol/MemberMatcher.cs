@@ -2,14 +2,14 @@ using PolyType.Abstractions;
 
 namespace Mosaik.Streams.Protocol;
 
-/// <summary>One condition on a datum, ready to be evaluated.</summary>
+/// <summary>One compiled filter condition.</summary>
 internal abstract class MemberMatcher<T>
 {
-    /// <summary>Whether the datum fulfils it. Reading the member is user code and may throw.</summary>
+    /// <summary>Returns whether the message satisfies the condition. The member's getter is user code and may throw.</summary>
     public abstract bool Matches(ref T datum);
 }
 
-/// <summary>The member equals one of some values.</summary>
+/// <summary>Matches if the member equals any of the values.</summary>
 internal sealed class AnyOfMatcher<T, TValue>(Getter<T, TValue> getter, TValue[] values) : MemberMatcher<T>
 {
     /// <inheritdoc/>
@@ -23,7 +23,7 @@ internal sealed class AnyOfMatcher<T, TValue>(Getter<T, TValue> getter, TValue[]
     }
 }
 
-/// <summary>The member lies between two values, either of which may be missing.</summary>
+/// <summary>Matches if the member lies in an inclusive range. Both bounds are optional.</summary>
 internal sealed class RangeMatcher<T, TValue>(
     Getter<T, TValue> getter, (bool Exists, TValue Value) from, (bool Exists, TValue Value) to, IComparer<TValue> comparer)
     : MemberMatcher<T>

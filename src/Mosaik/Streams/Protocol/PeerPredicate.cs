@@ -2,17 +2,17 @@ using Mosaik.Discovery;
 
 namespace Mosaik.Streams.Protocol;
 
-/// <summary>Predicates on peers are combined.</summary>
+/// <summary>Combines predicates on peers.</summary>
 internal static class PeerPredicate
 {
-    /// <summary>Both must say yes; null is no condition.</summary>
+    /// <summary>Returns the logical AND of two predicates. A null predicate is ignored.</summary>
     public static Func<PeerInfo, bool> And(Func<PeerInfo, bool>? first, Func<PeerInfo, bool> second)
     {
         ArgumentNullException.ThrowIfNull(second);
         return first is null ? second : peer => first(peer) && second(peer);
     }
 
-    /// <summary>All must say yes; null for none.</summary>
+    /// <summary>Returns the logical AND of all predicates, or null if the list is empty.</summary>
     public static Func<PeerInfo, bool>? All(IReadOnlyList<Func<PeerInfo, bool>> predicates)
     {
         Func<PeerInfo, bool>? all = null;

@@ -3,8 +3,8 @@ using System.Buffers;
 namespace Mosaik.Streams.Protocol;
 
 /// <summary>
-/// What a publish asks for once the lock is left: writers to wake, subscriptions to drop, misses to count. Waking costs
-/// no allocation: what does not fit inside waits in a pooled array. Filled once, run once, never copied.
+/// The side effects of a publish, deferred until the lock is released: writers to wake, subscriptions to disconnect and misses to count.
+/// Waking does not allocate, because writers after the first are stored in a pooled array. Fill and run the struct once, and never copy it.
 /// </summary>
 internal struct PublishEffects
 {
@@ -16,16 +16,15 @@ internal struct PublishEffects
     private int _wakeMoreCount;
     private List<IBacklogOwner>? _drop;
 
-    /// <summary>How many subscriptions miss the datum for lag and stay.</summary>
+    /// <summary>The number of lagging subscriptions that miss the message but stay connected.</summary>
     public int Skipped { get; set; }
 
-    /// <summary>Whether nobody was meant to get the datum.</summary>
+    /// <summary>Whether the message had no recipient.</summary>
     public bool IsUndelivered { get; set; }
 
-    /// <summary>Whether a writer is to be woken.</summary>
     public readonly bool Wakes => _first is not null;
 
-    /// <summary>Notes a writer to wake.</summary>
+    /// <summary>Records a writer to wake.</summary>
     public void Wake(Backlog backlog)
     {
         if (_first is null)
@@ -46,16 +45,16 @@ internal struct PublishEffects
         _wakeMore[_wakeMoreCount++] = backlog.Owner;
     }
 
-    /// <summary>The sender offers to write in the place of one of these writers. Call under the lock of the publish.</summary>
+    /// <summary>Tries to have the sender write inline instead of waking the first writer. The caller must hold the producer's lock.</summary>
     public void StandIn(TimeSpan now) => _isLent = _first?.TryLend(now) == true;
 
-    /// <summary>Notes a subscription to drop.</summary>
+    /// <summary>Records a subscription to disconnect.</summary>
     public void Drop(IBacklogOwner owner) => (_drop ??= []).Add(owner);
 
-    /// <summary>Does it. Call outside the lock.</summary>
+    /// <summary>Applies the effects. The caller must not hold the producer's lock.</summary>
     public void Run()
     {
-        // The others first: they can work while the caller does.
+        // Wake the other writers first, so that they run in parallel with an inline write.
         if (_wakeMore is { } more)
         {
             foreach (var owner in more.AsSpan(0, _wakeMoreCount))

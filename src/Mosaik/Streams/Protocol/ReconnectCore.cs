@@ -6,11 +6,10 @@ using static Mosaik.Primitives.TimeMath;
 
 namespace Mosaik.Streams.Protocol;
 
-/// <summary>What a subscription does next: wait, perhaps synchronise the catalog first, and try again.</summary>
+/// <summary>Describes a subscription's next connection attempt.</summary>
 /// <param name="Delay">How long to wait before the next attempt.</param>
-/// <param name="Terminated">The channel has ended; a later attempt makes a new one, visible once it is
-/// connected.</param>
-/// <param name="SyncFirst">Synchronise the catalog with the producer before the attempt: it does not know us.</param>
+/// <param name="Terminated">Whether the channel terminates. A later attempt creates a new channel, which is listed once it connects.</param>
+/// <param name="SyncFirst">Whether to sync catalogs first, because the producer does not know this node.</param>
 internal readonly record struct NextAttempt(TimeSpan Delay, bool Terminated, bool SyncFirst);
 
 /// <summary>Why an attempt or a connection of a subscription ended.</summary>
@@ -22,12 +21,10 @@ internal enum AttemptEnd
     /// <summary>The producer closed with an application code.</summary>
     ClosedByPeer,
 
-    /// <summary>The producer's StartStream named another network or stream, or a datum could not be decoded.</summary>
+    /// <summary>The producer's StartStream named another network or stream, or a message could not be decoded.</summary>
     Refused,
 
-    /// <summary>
-    /// The round-trip time, now that it is known, excludes the producer: no attempt until it is eligible again.
-    /// </summary>
+    /// <summary>The measured round-trip time makes the producer ineligible. No attempt follows until it is eligible again.</summary>
     Unsuitable,
 }
 
@@ -35,16 +32,13 @@ internal enum AttemptEnd
 /// The retry schedules of one subscription (one consumer, one producer).
 /// </summary>
 /// <remarks>
-/// <para>Four schedules, chosen by the cause of the last end: the <i>normal</i> backoff for what
-/// may pass by itself; one immediate attempt after a catalog sync when the producer does not know us (401); the
-/// <i>capacity</i> schedule while the producer is full (10509), fast enough to take a freed place within two seconds;
-/// the <i>slow</i> schedule, without end, after a terminal cause, with one early attempt after the end of a
-/// producer. A connection that was healthy starts the normal and
-/// the slow schedule over. A trigger (the producer's entry changed) makes the next attempt of a slow schedule due
-/// within a quarter of a second.</para>
-/// <para>Pure: time and randomness are passed in. Calls: <see cref="OnEnded"/> after every attempt, perhaps
-/// followed by <see cref="OnSyncFailed"/> or <see cref="OnBackoffFailed"/>; <see cref="OnTriggered"/> while waiting. It
-/// does not connect, sync or sleep.</para>
+/// <para>The cause of the last failure selects one of four schedules. Transient failures use the <i>normal</i> backoff. UnknownPeer (401)
+/// causes a catalog sync and one immediate attempt. NoCapacity (10509) uses the <i>capacity</i> schedule, which initially claims a freed
+/// slot within two seconds. Terminal causes use the <i>slow</i> schedule indefinitely, with one early attempt after a producer shuts down.
+/// A healthy connection resets the normal and slow schedules. A trigger, such as a change in the producer's peer entry, brings the next
+/// slow attempt forward to within 250 ms.</para> <para>The class performs no I/O and does not sleep: the caller supplies time and
+/// randomness. Call <see cref="OnEnded"/> after every attempt, optionally followed by <see cref="OnSyncFailed"/> or
+/// <see cref="OnBackoffFailed"/>, and <see cref="OnTriggered"/> while waiting.</para>
 /// </remarks>
 internal sealed class ReconnectCore
 {
@@ -65,14 +59,13 @@ internal sealed class ReconnectCore
     private TimeSpan? _fullSince;
     private bool _lastWasUnknownPeer;
 
-    /// <summary>The schedules of a new subscription.</summary>
     public ReconnectCore(IBackoff backoff, RandomSource random) => (_backoff, _random) = (backoff, random);
 
-    /// <summary>An attempt or connection has ended; decides when and how the next one is made.</summary>
+    /// <summary>Schedules the next attempt after an attempt failed or a connection closed.</summary>
     /// <param name="now">Monotonic time.</param>
-    /// <param name="end">What kind of end it was.</param>
+    /// <param name="end">The cause.</param>
     /// <param name="code">The application code, if there was one.</param>
-    /// <param name="healthy">It delivered a datum, or was connected for at least five seconds.</param>
+    /// <param name="healthy">Whether the connection delivered a message or lasted at least five seconds.</param>
     public NextAttempt OnEnded(TimeSpan now, AttemptEnd end, CloseCode? code, bool healthy)
     {
         if (healthy)
@@ -90,7 +83,7 @@ internal sealed class ReconnectCore
             return Slow();
         if (end == AttemptEnd.ClosedByPeer && code is { } reason)
         {
-            // A producer that is made again at once is found by this attempt alone: its entry has not changed.
+            // Retry early, because an immediately recreated producer does not change its peer entry and so causes no trigger.
             if (reason == CloseCode.GracefulShutdown && healthy)
                 return new NextAttempt(Spread(AfterShutdown, 0.25), Terminated: true, SyncFirst: false);
             if (reason == CloseCode.UnknownPeer && !unknownBefore)
@@ -105,14 +98,14 @@ internal sealed class ReconnectCore
         return Normal(now);
     }
 
-    /// <summary>The sync that a 401 asked for has failed: the normal backoff applies.</summary>
+    /// <summary>Falls back to the normal backoff after the catalog sync for UnknownPeer failed.</summary>
     public NextAttempt OnSyncFailed(TimeSpan now) => Normal(now);
 
-    /// <summary>The backoff, user code, has failed: as if it were exhausted.</summary>
+    /// <summary>Treats the user's backoff as exhausted after it threw.</summary>
     public NextAttempt OnBackoffFailed() => Slow();
 
-    /// <summary>Something changed that may end a terminal cause; the slow schedule starts over.</summary>
-    /// <returns>How long from now the next attempt is due.</returns>
+    /// <summary>Resets the slow schedule after a change that may have resolved a terminal cause.</summary>
+    /// <returns>The delay until the next attempt.</returns>
     public TimeSpan OnTriggered()
     {
         _slow = SlowInitial;

@@ -3,17 +3,12 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Protocol;
 
-/// <summary>
-/// When the rules for a peer have to be looked at again: which of many peers, and not before.
-/// </summary>
+/// <summary>Schedules the re-evaluation of access rules, so that each peer is evaluated only when its result may have changed.</summary>
 /// <remarks>
-/// <para>Three causes: something was said about the peer (<see cref="Mark"/>: at once),
-/// its round-trip time changed and the rules asked for it (<see cref="OnRttChanged"/>: at most once per second and
-/// peer), a ticket expires (at the time given to <see cref="Judged"/>). Nothing is due for a peer that was never
-/// judged.</para>
-/// <para>Pure: time is passed in. Calls: <see cref="Judged"/> after each judgement, the causes in between,
-/// <see cref="TryTakeDue"/> until it is false, then a wait until <see cref="NextDue"/>. Costs O(log n) per call. It
-/// judges nothing itself.</para>
+/// <para>A peer becomes due immediately when it is updated (<see cref="Mark"/>), at most once per second when a round-trip time that the
+/// rules read changes (<see cref="OnRttChanged"/>), and when a ticket expires (at the time passed to <see cref="Judged"/>). A peer that was
+/// never evaluated is never due.</para> <para>The caller passes the time and runs the rules. Call <see cref="TryTakeDue"/> until it returns
+/// false, call <see cref="Judged"/> after each evaluation, and then wait until <see cref="NextDue"/>. Each call costs O(log n).</para>
 /// </remarks>
 internal sealed class ReevaluationCore<TKey>
     where TKey : notnull
@@ -25,26 +20,25 @@ internal sealed class ReevaluationCore<TKey>
     private readonly Queue<TKey> _marked = new();
     private long _order;
 
-    /// <summary>When <see cref="TryTakeDue"/> will have something; null for never.</summary>
+    /// <summary>The time at which the next peer is due, or null if none is scheduled.</summary>
     public TimeSpan? NextDue => _marked.Count > 0 ? TimeSpan.MinValue : _timed.Count > 0 ? _timed.Min.At : null;
 
-    /// <summary>A peer was judged now; what was due for it before is settled.</summary>
+    /// <summary>Records an evaluation, replacing any re-evaluation that was pending for the peer.</summary>
     /// <param name="key">The peer.</param>
     /// <param name="now">Monotonic time.</param>
     /// <param name="askedForRtt">Whether a change of the round-trip time matters.</param>
-    /// <param name="expiresAt">When a ticket ends, in the same time.</param>
+    /// <param name="expiresAt">The monotonic time at which a ticket expires, if any.</param>
     public void Judged(TKey key, TimeSpan now, bool askedForRtt, TimeSpan? expiresAt)
     {
         if (!_peers.TryGetValue(key, out var peer))
             _peers[key] = peer = new Peer();
         peer.JudgedAt = now;
         peer.AskedForRtt = askedForRtt;
-        peer.IsMarked = false; // its place among the marked, if it has one, is passed over
+        peer.IsMarked = false; // a stale entry in the marked queue is skipped
         Schedule(key, peer, expiresAt);
         Check();
     }
 
-    /// <summary>Forgets a peer.</summary>
     public void Forget(TKey key)
     {
         if (_peers.Remove(key, out var peer))
@@ -52,7 +46,7 @@ internal sealed class ReevaluationCore<TKey>
         Check();
     }
 
-    /// <summary>Something was said about the peer: it is due at once.</summary>
+    /// <summary>Makes a peer due immediately.</summary>
     public void Mark(TKey key)
     {
         if (!_peers.TryGetValue(key, out var peer) || peer.IsMarked)
@@ -61,14 +55,14 @@ internal sealed class ReevaluationCore<TKey>
         _marked.Enqueue(key);
     }
 
-    /// <summary>All peers are due at once.</summary>
+    /// <summary>Makes all peers due immediately.</summary>
     public void MarkAll()
     {
         foreach (var key in _peers.Keys)
             Mark(key);
     }
 
-    /// <summary>The peer's round-trip time has changed.</summary>
+    /// <summary>Schedules a rate-limited re-evaluation if the peer's result depends on its round-trip time.</summary>
     public void OnRttChanged(TKey key)
     {
         if (!_peers.TryGetValue(key, out var peer) || !peer.AskedForRtt || peer.IsMarked)
@@ -79,7 +73,7 @@ internal sealed class ReevaluationCore<TKey>
         Check();
     }
 
-    /// <summary>Takes a peer that is due. The caller judges it, or forgets it.</summary>
+    /// <summary>Dequeues a peer that is due. The caller must evaluate or remove it.</summary>
     public bool TryTakeDue(TimeSpan now, out TKey key)
     {
         while (_marked.TryDequeue(out var marked))
@@ -93,7 +87,7 @@ internal sealed class ReevaluationCore<TKey>
 
         if (_timed.Count > 0 && _timed.Min is var first && first.At <= now)
         {
-            Unschedule(first.Key, _peers[first.Key]); // what is scheduled is known
+            Unschedule(first.Key, _peers[first.Key]); // every scheduled peer is in the table
             key = first.Key;
             return true;
         }

@@ -4,8 +4,8 @@ namespace Mosaik.Streams.Protocol;
 
 /// <summary>Copies of one subscription's small frames, contiguous in a ring buffer. The producer's lock guards it.</summary>
 /// <remarks>
-/// A shared frame moves to the writer's processor and back, which costs more than copying a small one. The writer also gets a run of
-/// copies as one piece of memory.
+/// Moving a shared frame's cache lines to the writer's core and back costs more than copying a small frame. The writer also gets
+/// consecutive copies as contiguous memory.
 /// </remarks>
 internal sealed class SmallFrameRing
 {

@@ -4,9 +4,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Streams.Protocol;
 
 /// <summary>
-/// The first message of either side: network id ‖ stream id, 64 raw bytes, perhaps followed by an extension: the
-/// consumer's criteria, the producer's confirmation of them (<see cref="CriteriaCodec"/>). Bytes after the known fields
-/// are ignored.
+/// The first message of each side of a subscription: the network id and the stream id (64 bytes), optionally followed by extensions such as
+/// the consumer's filter or the producer's confirmation of it (<see cref="CriteriaCodec"/>). Unknown trailing bytes are ignored.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct StreamHandshake(NetworkId Network, StreamId Stream)
@@ -15,18 +14,20 @@ internal readonly record struct StreamHandshake(NetworkId Network, StreamId Stre
     public const int Size = 2 * UniqueId.Length;
 
     /// <summary>
-    /// Ends the producer's message: it keeps datums for a consumer that does not read, and slows down where it was told to.
-    /// Without it (Rust) the consumer had better go on reading.
+    /// A producer extension: the producer buffers messages for a slow consumer and applies backpressure as configured. Rust producers omit
+    /// it, so the consumer must keep reading from them.
     /// </summary>
     public static ReadOnlySpan<byte> KeepsMark => "keep\x01"u8;
 
     /// <summary>
-    /// Behind <see cref="KeepsMark"/>: the producer reads empty frames, by which a slow consumer says that its application
-    /// takes datums all the same.
+    /// A producer extension that follows <see cref="KeepsMark"/>: the producer accepts empty frames, with which a slow consumer reports
+    /// that its application is still reading.
     /// </summary>
     public static ReadOnlySpan<byte> HearsMark => "took\x01"u8;
 
-    /// <summary>Ends the message of a broadcast's listener: it accepts skipped numbers, so it need not be sent what is for other nodes.</summary>
+    /// <summary>
+    /// A broadcast listener extension: the listener tolerates skipped sequence numbers, so messages for other nodes can be omitted.
+    /// </summary>
     public static ReadOnlySpan<byte> AddressedMark => "addr\x01"u8;
 
     /// <summary>Writes the 64 bytes.</summary>
@@ -42,7 +43,7 @@ internal readonly record struct StreamHandshake(NetworkId Network, StreamId Stre
         return bytes;
     }
 
-    /// <summary>Takes a mark from the front of an extension, if it is there.</summary>
+    /// <summary>Consumes a marker if the extension bytes start with it.</summary>
     public static bool TryTake(ref ReadOnlySpan<byte> extension, ReadOnlySpan<byte> mark)
     {
         if (!extension.StartsWith(mark))

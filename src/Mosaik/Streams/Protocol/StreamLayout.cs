@@ -4,10 +4,13 @@ using Mosaik.Postcard.Layouts;
 
 namespace Mosaik.Streams.Protocol;
 
-/// <summary>The block at the end of a producer's handshake that describes its datums (docs/protocol/layouts.md#streams-broadcasts-and-caches).</summary>
+/// <summary>
+/// Encodes the block at the end of a producer's handshake that describes its message type
+/// (docs/protocol/layouts.md#streams-broadcasts-and-caches).
+/// </summary>
 internal static class StreamLayout
 {
-    // What is left of the 4,096 bytes that consumers accept as a handshake.
+    // The space that remains within the 4,096-byte handshake limit.
     private const int MaxBytes = 3968;
 
     private static ReadOnlySpan<byte> PlainMark => "type\x01"u8;

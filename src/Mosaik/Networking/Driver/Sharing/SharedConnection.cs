@@ -6,28 +6,31 @@ using Mosaik.Waiting;
 namespace Mosaik.Networking.Driver.Sharing;
 
 /// <summary>
-/// A connection whose streams are links, opened by either end (docs/protocol/links.md#shared-connections). It ends when it has carried
-/// none for a while, or when the last one that was heard falls silent. Thread-safe.
+/// A connection that multiplexes links, one per stream, which either side may open (docs/protocol/links.md#shared-connections). It closes
+/// after a period without links, or when the last link that has received data times out. Thread-safe.
 /// </summary>
 internal sealed class SharedConnection
 {
-    /// <summary>Links that the peer may have opened: more than its entry can list groups.</summary>
+    /// <summary>The maximum number of inbound links. It exceeds the number of groups that a peer entry can list.</summary>
     internal const int MaxLinks = 8192;
 
-    /// <summary>Streams that it may have beside those that were admitted. More wait with it, before their time runs.</summary>
+    /// <summary>
+    /// The number of inbound streams allowed in addition to admitted links. Further streams wait at the peer, before their handshake
+    /// timeout starts.
+    /// </summary>
     internal const int MaxHandshakes = 512;
 
-    // What every transport allows, and how few may be left before more are.
+    // The initial stream limit of every transport, and the headroom below which the limit is raised.
     private const int FirstAllowance = 100;
     private const int Reserve = 64;
 
     private static readonly TimeSpan OpenDeadline = TimeSpan.FromSeconds(10);
 
-    // Bytes that a process sent before it exited may be read this long after the report of its closed port.
+    // Bytes that a process sent before it exited may be read this long after its port is reported closed.
     private static readonly TimeSpan ReadLag = TimeSpan.FromMilliseconds(100);
 
     private readonly Lock _lock = new();
-    private readonly SortedDictionary<long, StreamConnection> _links = []; // they end in the same order in every run
+    private readonly SortedDictionary<long, StreamConnection> _links = []; // sorted, so that links close in a deterministic order
     private readonly HashSet<StreamConnection> _admitted = [];
     private readonly TimeSpan _idleAfter;
     private readonly ITimer _idle;
@@ -37,7 +40,7 @@ internal sealed class SharedConnection
     private long _portClosedAt;
     private bool _isOver;
 
-    /// <summary>Takes a connection over; <see cref="RunAsync"/> serves it.</summary>
+    /// <summary>Takes ownership of a connection. Call <see cref="RunAsync"/> to serve it.</summary>
     public SharedConnection(LinkContext context, WireProtocol carried, ITransportConnection connection, TimeSpan idleAfter)
     {
         (Context, Carried, Connection, _idleAfter) = (context, carried, connection, idleAfter);
@@ -54,22 +57,23 @@ internal sealed class SharedConnection
 
     public LinkContext Context { get; }
 
-    /// <summary>The protocol of its links.</summary>
     public WireProtocol Carried { get; }
 
     public ITransportConnection Connection { get; }
 
-    /// <summary>A timestamp of the node's clock.</summary>
+    /// <summary>The creation timestamp, on the node's clock.</summary>
     public long MadeAt { get; }
 
-    /// <summary>When bytes came last on any of its links.</summary>
+    /// <summary>The timestamp at which any of the links last received data.</summary>
     public long HeardAt => Volatile.Read(ref _heardAt);
 
-    /// <summary>Whether links can be opened on it.</summary>
+    /// <summary>Whether new links can be opened.</summary>
     public bool IsOpen => !Volatile.Read(ref _isOver) && Connection.CloseInfo is null;
 
-    /// <summary>Opens a link's stream, as soon as the peer allows one more.</summary>
-    /// <exception cref="LinkException">It has ended; with <see cref="CloseCode.NoCapacity"/>: the peer is there, and allows none.</exception>
+    /// <summary>Opens a stream for a link, waiting until the peer's stream limit allows it.</summary>
+    /// <exception cref="LinkException">
+    /// The connection closed or, with <see cref="CloseCode.NoCapacity"/>, the peer is alive but allows no more streams.
+    /// </exception>
     public async ValueTask<StreamConnection> OpenAsync(CancellationToken cancellationToken)
     {
         var (peer, heardAt) = (Connection.RemoteId, HeardAt);
@@ -101,9 +105,9 @@ internal sealed class SharedConnection
         }
     }
 
-    /// <summary>Serves the links that the peer opens, until the connection has ended.</summary>
-    /// <param name="handler">Of the protocol of the links.</param>
-    /// <param name="used">Told of the first one.</param>
+    /// <summary>Serves inbound links until the connection closes.</summary>
+    /// <param name="handler">The handler of the link protocol.</param>
+    /// <param name="used">Called when the first inbound link arrives.</param>
     public async Task RunAsync(IProtocolHandler handler, Action? used)
     {
         var tasks = new TaskSet(Context.Scheduler);
@@ -121,7 +125,7 @@ internal sealed class SharedConnection
         }
         catch (TransportException)
         {
-            // It has ended, and says how.
+            // The connection closed. WaitClosedAsync returns the reason.
         }
 
         End(await Connection.WaitClosedAsync().ConfigureAwait(false));
@@ -129,10 +133,9 @@ internal sealed class SharedConnection
         await tasks.WhenEmptyAsync().ConfigureAwait(false);
     }
 
-    /// <summary>Bytes have come.</summary>
     public void OnHeard() => Volatile.Write(ref _heardAt, Context.TimeProvider.GetTimestamp());
 
-    /// <summary>A link was closed, by either end.</summary>
+    /// <summary>Called when either side closes a link.</summary>
     public void OnClosed(StreamConnection link, TransportCloseInfo info)
     {
         bool isSilent;
@@ -141,7 +144,7 @@ internal sealed class SharedConnection
             _links.Remove(link.Id);
             _admitted.Remove(link);
 
-            // Links that have heard the peer judge by their own patience. After them a new connection finds it sooner than this one.
+            // Links that have received data apply their own timeouts. Once none is left, reconnecting reaches the peer sooner than waiting.
             isSilent = !info.IsRemote && info.Code == Carried.TimeoutCode && !_links.Values.Any(static other => other.WasHeard);
             WatchIdleness();
         }
@@ -164,7 +167,7 @@ internal sealed class SharedConnection
         lock (_lock)
             _links.Add(link.Id, link);
         if (Connection.CloseInfo is { } ended)
-            link.OnEnded(ended); // the others may have been told already
+            link.OnEnded(ended); // the other links may already have been notified of the close
         return link;
     }
 
@@ -183,7 +186,7 @@ internal sealed class SharedConnection
         }
     }
 
-    // Only links that their handler has kept raise the limit: a stranger gets no more streams than on any connection.
+    // Only links that the handler accepted raise the limit, so an unauthorized peer gets no more streams than on any other connection.
     private void Admit(StreamConnection link)
     {
         int allowed;
@@ -210,7 +213,7 @@ internal sealed class SharedConnection
         }
         catch (TransportException)
         {
-            // The connection has ended, which is what this waits for.
+            // Expected: the connection closed.
         }
     }
 

@@ -6,31 +6,31 @@ using Mosaik.Waiting;
 namespace Mosaik.Networking.Driver.Sharing;
 
 /// <summary>
-/// Opens the links of one protocol on one connection per peer, whoever has dialled it; a peer that does not know how gets a connection
-/// for each (docs/protocol/links.md#shared-connections). Thread-safe.
+/// Multiplexes the links of one protocol over one connection per peer, regardless of which side opened it. A peer that does not support
+/// sharing gets one connection per link (docs/protocol/links.md#shared-connections). Thread-safe.
 /// </summary>
 /// <param name="node">This node.</param>
-/// <param name="sharing">The protocol of the connections.</param>
-/// <param name="carried">That of the links.</param>
-/// <param name="handler">Serves the links that peers open.</param>
+/// <param name="sharing">The protocol of the shared connections.</param>
+/// <param name="carried">The protocol of the links.</param>
+/// <param name="handler">Serves inbound links.</param>
 /// <param name="idleAfter">How long a connection without links is kept.</param>
 internal sealed class SharedConnections(
     LocalNode node, WireProtocol sharing, WireProtocol carried, IProtocolHandler handler, TimeSpan idleAfter) : IProtocolHandler
 {
-    /// <summary>A dial that is older repeats itself ever more rarely, and may lack addresses: nobody joins it.</summary>
+    /// <summary>Callers do not join an older attempt, because its retransmissions have backed off and its addresses may be incomplete.</summary>
     private static readonly TimeSpan FreshDial = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
     private readonly Dictionary<PeerId, List<SharedConnection>> _open = [];
     private readonly Dictionary<PeerId, Dial> _dials = [];
 
-    /// <summary>Told what a link is opened on: a stream, or a connection of its own. For those who watch a simulation.</summary>
+    /// <summary>A simulation hook that receives the stream or dedicated connection on which a link is about to open.</summary>
     public Action<ITransportConnection>? Opening { get; set; }
 
     /// <summary>Opens a link. The caller must send first.</summary>
     /// <param name="address">The peer.</param>
-    /// <param name="mayShare">False where it is known that the peer cannot.</param>
-    /// <param name="cancellationToken">Abandons the attempt.</param>
+    /// <param name="mayShare">False if the peer is known not to support sharing.</param>
+    /// <param name="cancellationToken">Cancels the attempt.</param>
     public async ValueTask<Link> OpenLinkAsync(EndpointAddress address, bool mayShare, CancellationToken cancellationToken)
     {
         var connection = mayShare
@@ -43,7 +43,7 @@ internal sealed class SharedConnections(
     /// <inheritdoc/>
     public async ValueTask ServeAsync(InboundConnection inbound, CancellationToken termination)
     {
-        // It counts from its first link on: until then the peer may drop it for one that this node has dialled.
+        // Register the connection only when its first link arrives. Until then, the peer may drop it in favor of one that this node opened.
         var shared = new SharedConnection(node.Links, carried, inbound.Connection, idleAfter);
         await RunAsync(shared, () =>
         {
@@ -88,10 +88,10 @@ internal sealed class SharedConnections(
         }
     }
 
-    /// <returns>The connection, if the peer takes one for each link; null = there is a shared one now.</returns>
+    /// <returns>A dedicated connection if the peer does not support sharing, or null if a shared connection now exists.</returns>
     private async ValueTask<ITransportConnection?> DialAsync(EndpointAddress address, Dial? dial, CancellationToken cancellationToken)
     {
-        var outcome = new Outcome(IsWorthWaiting: true, null); // if this caller gives up, another one dials
+        var outcome = new Outcome(IsWorthWaiting: true, null); // if this caller cancels, a waiter takes over
         try
         {
             var connection = await node.ConnectAsync(carried, address, rather: sharing, cancellationToken).ConfigureAwait(false);
@@ -133,7 +133,7 @@ internal sealed class SharedConnections(
         }
 
         if (shared is null)
-            connection.Abort(CloseCode.None, ""); // came second
+            connection.Abort(CloseCode.None, ""); // another connection was registered first
         else
             node.Own(() => RunAsync(shared, null));
     }
@@ -163,8 +163,8 @@ internal sealed class SharedConnections(
     }
 
     /// <summary>
-    /// Of two that were dialled at once both ends take that of the smaller id, so that the other one runs dry. One that was not heard
-    /// since a newer one came may be that of a process that is no more.
+    /// Selects the connection for a new link. After a simultaneous open, both sides prefer the connection opened by the lower id, so the
+    /// other becomes idle. A connection that has been silent since a newer one was created is skipped, because its process may have exited.
     /// </summary>
     private SharedConnection? Choose(PeerId peer)
     {
@@ -176,7 +176,7 @@ internal sealed class SharedConnections(
 
     private sealed record Dial(TimeSpan BeganAt, Completion<Outcome> Ended);
 
-    /// <param name="IsWorthWaiting">False: the peer shares nothing, and each dials for itself.</param>
-    /// <param name="Failure">Why it cannot be reached.</param>
+    /// <param name="IsWorthWaiting">False if the peer does not support sharing, so each caller must connect separately.</param>
+    /// <param name="Failure">The error, if the peer is unreachable.</param>
     private sealed record Outcome(bool IsWorthWaiting, MosaikException? Failure);
 }

@@ -8,10 +8,10 @@ using Mosaik.Waiting;
 namespace Mosaik.Networking.Driver.Sharing;
 
 /// <summary>
-/// One stream of a <see cref="SharedConnection"/>, as a link wants it: a connection with this stream alone, a close code and secrets of its
-/// own (docs/protocol/links.md#shared-connections).
+/// Presents one stream of a <see cref="SharedConnection"/> to a link as a single-stream connection with its own close code and keying
+/// material (docs/protocol/links.md#shared-connections).
 /// </summary>
-/// <remarks>It learns that the peer has closed when it is read or written.</remarks>
+/// <remarks>A close by the peer is detected only during a read or write.</remarks>
 internal sealed class StreamConnection(SharedConnection shared, ITransportStream stream, bool isDialler) : ITransportConnection, ITransportStream
 {
     private static long LastId;
@@ -19,13 +19,12 @@ internal sealed class StreamConnection(SharedConnection shared, ITransportStream
     private readonly Completion<TransportCloseInfo> _closed = new(shared.Context.Scheduler);
     private int _isTaken;
 
-    /// <summary>What it is a part of.</summary>
+    /// <summary>The connection that carries this stream.</summary>
     public SharedConnection Shared => shared;
 
-    /// <summary>Whether bytes have come on it.</summary>
     public bool WasHeard { get; private set; }
 
-    /// <summary>Below zero, where no transport counts.</summary>
+    /// <summary>A negative id, which cannot collide with the ids that transports assign.</summary>
     public long Id { get; } = Interlocked.Decrement(ref LastId);
 
     public PeerId RemoteId => Below.RemoteId;
@@ -77,7 +76,7 @@ internal sealed class StreamConnection(SharedConnection shared, ITransportStream
         Below.ExportKeyingMaterial(label, own, output);
     }
 
-    /// <summary>The connection below has ended. What had arrived can still be read.</summary>
+    /// <summary>Called when the underlying connection closes. Data that has already arrived can still be read.</summary>
     public void OnEnded(TransportCloseInfo info) => _closed.TrySetResult(info);
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]

@@ -3,23 +3,26 @@ using System.Net;
 
 namespace Mosaik.Networking.Protocol.Routers;
 
-/// <summary>What each end says before a port is guessed, and who does what then (docs/protocol/routers.md#port-guessing).</summary>
-/// <param name="View">How its router shows it; an address of IPv4.</param>
-/// <param name="Round">Of the dialler: how often it has failed with this peer.</param>
+/// <summary>
+/// The message that both sides exchange before port guessing, a NAT traversal technique in which one side opens many ports and the other
+/// probes for them. The two offers determine the roles (docs/protocol/routers.md#port-guessing).
+/// </summary>
+/// <param name="View">The sender's external IPv4 address and NAT behavior.</param>
+/// <param name="Round">In the client's offer, the number of its failed attempts with this peer.</param>
 internal sealed record GuessOffer(OutsideView View, byte Round)
 {
-    /// <summary>Bytes of it.</summary>
+    /// <summary>The encoded length in bytes.</summary>
     public const int Length = 8;
 
-    /// <summary>Ports that one end opens.</summary>
+    /// <summary>The number of ports that the opening side opens.</summary>
     public const int Ports = 256;
 
-    /// <summary>Guesses of the other one at most: all miss in one of 3,500 attempts.</summary>
+    /// <summary>The maximum number of guesses by the other side. All of them miss in one of 3,500 attempts.</summary>
     public const int Guesses = 2048;
 
     private const int FirstPort = 1024, PortCount = IPEndPoint.MaxPort + 1 - FirstPort;
 
-    /// <summary>Reads it; null if it is none, or names what cannot be the public address of a host.</summary>
+    /// <summary>Decodes an offer. Returns null if it is malformed or its address cannot be a host's public address.</summary>
     public static GuessOffer? Read(ReadOnlySpan<byte> bytes)
     {
         const byte Loopback = 127, FirstMulticast = 224;
@@ -33,7 +36,7 @@ internal sealed record GuessOffer(OutsideView View, byte Round)
     }
 
     /// <summary>
-    /// Whether it is the dialler that opens ports: the end whose router is the less steady one. Null where guessing is of no use.
+    /// Returns whether the client opens the ports, or null if guessing cannot help. The side with the less stable NAT mapping opens them.
     /// </summary>
     public static bool? DiallerOpens(GuessOffer dialler, GuessOffer acceptor)
     {
@@ -43,12 +46,12 @@ internal sealed record GuessOffer(OutsideView View, byte Round)
         return first != second ? first > second : first == Steadiness.Unknown ? dialler.Round % 2 == 0 : null;
     }
 
-    /// <summary>The bytes.</summary>
+    /// <summary>Encodes the offer.</summary>
     public byte[] Write() => [(byte)View.Steadiness, Round, .. View.Address.Address.GetAddressBytes(), (byte)(View.Address.Port >> 8), (byte)View.Address.Port];
 
     /// <summary>
-    /// Where the guess with this number goes, for the end that has made the offer. Even steps from its known port on are as good as
-    /// chance against a router that draws ports, and hit soon at one that counts them.
+    /// Returns the target of the nth guess at the offer's sender. Guesses are evenly spaced from the sender's known port: this is as good
+    /// as random against random port allocation, and succeeds early against sequential allocation.
     /// </summary>
     public IPEndPoint Guess(int number) =>
         new(View.Address.Address, FirstPort + ((View.Address.Port + PortCount - FirstPort + ((number + 1) * (PortCount / Guesses))) % PortCount));

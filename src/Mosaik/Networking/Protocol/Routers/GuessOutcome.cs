@@ -1,17 +1,17 @@
 namespace Mosaik.Networking.Protocol.Routers;
 
-/// <summary>How an attempt to guess a port has ended.</summary>
+/// <summary>The result of a port guessing attempt (NAT traversal).</summary>
 internal enum GuessOutcome
 {
-    /// <summary>There is a direct way.</summary>
+    /// <summary>A direct path was found.</summary>
     Found,
 
-    /// <summary>No guess has hit.</summary>
+    /// <summary>All guesses missed.</summary>
     Missed,
 
-    /// <summary>The peer does not take part, or the routers are of kinds between which it is of no use.</summary>
+    /// <summary>The peer does not participate, or guessing cannot help with this combination of NAT types.</summary>
     Declined,
 
-    /// <summary>The peer is in another attempt, or rests after one.</summary>
+    /// <summary>The peer is in another attempt, or in the cooldown after one.</summary>
     Busy,
 }

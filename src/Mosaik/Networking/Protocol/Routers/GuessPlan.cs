@@ -3,24 +3,22 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Networking.Protocol.Routers;
 
-/// <summary>When a node guesses ports and with whom, and the ways that it has found so.</summary>
+/// <summary>Schedules port guessing attempts (NAT traversal), and stores the direct paths that they find.</summary>
 /// <remarks>
-/// Each datagram of an attempt takes a place in the table of a router for half a minute. So a node is in one attempt at a time, whoever
-/// has begun it, and rests afterwards in proportion to what it has sent.
+/// Each datagram of an attempt occupies a NAT table entry for half a minute. A node therefore runs one attempt at a time, whether inbound
+/// or outbound, followed by a cooldown proportional to the number of datagrams sent.
 /// </remarks>
-/// <param name="self">Decides between two that dial each other.</param>
+/// <param name="self">This node's id, which breaks the tie when two nodes start attempts simultaneously.</param>
 internal sealed class GuessPlan(PeerId self)
 {
-    /// <summary>Peers that are remembered; the one whose turn would come first makes room.</summary>
+    /// <summary>The maximum number of tracked peers. On overflow, the peer whose next attempt is due first is evicted.</summary>
     public const int MaxPeers = 1024;
 
-    /// <summary>The rest for each datagram.</summary>
     public static readonly TimeSpan RestPerDatagram = TimeSpan.FromMilliseconds(10);
 
-    /// <summary>Before the next attempt with the same peer; six times as long after each further failure.</summary>
+    /// <summary>The initial delay before retrying the same peer. It grows sixfold with each failure.</summary>
     public static readonly TimeSpan FirstPause = TimeSpan.FromSeconds(5);
 
-    /// <summary>The same in the end.</summary>
     public static readonly TimeSpan LongestPause = TimeSpan.FromMinutes(30);
 
     private static readonly TimeSpan FirstBusyPause = TimeSpan.FromSeconds(1);
@@ -31,11 +29,11 @@ internal sealed class GuessPlan(PeerId self)
     private bool _isAccepting;
     private TimeSpan _restUntil;
 
-    /// <summary>Where a peer was found last; null if it was not.</summary>
+    /// <summary>Returns the direct path last found to a peer, or null.</summary>
     public IPEndPoint? WayTo(PeerId peer) => _peers.GetValueOrDefault(peer)?.Way;
 
-    /// <summary>Begins an attempt if it is due; <see cref="End"/> follows then.</summary>
-    /// <returns>The round of the offer; null if none begins.</returns>
+    /// <summary>Starts an outbound attempt if one is due. The caller must then call <see cref="End"/>.</summary>
+    /// <returns>The round number for the offer, or null if no attempt is due.</returns>
     public byte? TryDial(TimeSpan now, PeerId peer)
     {
         if (_dialled is not null || _isAccepting || now < _restUntil || now < _peers.GetValueOrDefault(peer)?.NotBefore)
@@ -44,7 +42,10 @@ internal sealed class GuessPlan(PeerId self)
         return EntryOf(peer).Misses;
     }
 
-    /// <summary>Whether the attempt of a peer is taken; <see cref="End"/> follows then. Of two that dial each other the greater one gives in.</summary>
+    /// <summary>
+    /// Tries to accept a peer's attempt. On success, the caller must call <see cref="End"/>. If both sides start simultaneously, the
+    /// greater id accepts.
+    /// </summary>
     public bool TryAccept(TimeSpan now, PeerId peer)
     {
         if (_isAccepting || now < _restUntil || (_dialled is { } dialled && (dialled != peer || self < peer)))
@@ -52,10 +53,10 @@ internal sealed class GuessPlan(PeerId self)
         return _isAccepting = true;
     }
 
-    /// <summary>A direct way to a peer is open.</summary>
+    /// <summary>Records a direct path to a peer.</summary>
     public void OnFound(PeerId peer, IPEndPoint way) => EntryOf(peer).Way = way;
 
-    /// <summary>An attempt is over, in which this node has sent so many datagrams.</summary>
+    /// <summary>Records the outcome of an attempt, and schedules the cooldown and the next attempt.</summary>
     public void End(TimeSpan now, PeerId peer, bool isDialler, GuessOutcome outcome, int sent)
     {
         if (isDialler)
@@ -75,7 +76,7 @@ internal sealed class GuessPlan(PeerId self)
             (entry.Way, entry.Misses) = (null, (byte)(entry.Misses + (isDialler ? 1 : 0)));
     }
 
-    /// <summary>The node is behind another router: nothing holds that was found or has failed.</summary>
+    /// <summary>Discards all paths and failures, after the node has moved behind another NAT.</summary>
     public void Forget() => _peers.Clear();
 
     private static TimeSpan Within(TimeSpan time, TimeSpan least, TimeSpan most) => time < least ? least : time > most ? most : time;

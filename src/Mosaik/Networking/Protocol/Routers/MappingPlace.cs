@@ -2,8 +2,8 @@ using System.Net;
 
 namespace Mosaik.Networking.Protocol.Routers;
 
-/// <summary>Where a port is to be mapped; all of IPv4.</summary>
-/// <param name="Router">Who is asked: the gateway of this host.</param>
-/// <param name="Inside">The node's socket, as the router sees it.</param>
-/// <param name="SeenAt">Where others see the node. A mapping at another address is of a router behind a further one, and of no use.</param>
+/// <summary>The addresses involved in a NAT port mapping. All are IPv4.</summary>
+/// <param name="Router">This host's gateway, which receives the requests.</param>
+/// <param name="Inside">The node's socket address on the local network.</param>
+/// <param name="SeenAt">The node's address as peers observe it. A mapping at any other address indicates double NAT, and is useless.</param>
 internal sealed record MappingPlace(IPAddress Router, IPEndPoint Inside, IPAddress SeenAt);

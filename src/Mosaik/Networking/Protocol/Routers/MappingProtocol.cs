@@ -1,23 +1,25 @@
 namespace Mosaik.Networking.Protocol.Routers;
 
-/// <summary>One way to ask a router for a port: a row of questions, each of which follows from the answer to the one before.</summary>
+/// <summary>
+/// A port mapping protocol, modeled as a sequence of requests to the router in which each request depends on the previous response.
+/// </summary>
 internal abstract class MappingProtocol
 {
-    /// <summary>What people call it.</summary>
+    /// <summary>The protocol's display name.</summary>
     public abstract string Name { get; }
 
-    /// <summary>The question whose turn it is.</summary>
+    /// <summary>The request to send next.</summary>
     public abstract RouterQuestion Question { get; }
 
-    /// <summary>Goes to the first question for a mapping, or for its renewal.</summary>
+    /// <summary>Starts the sequence that creates or renews a mapping.</summary>
     public abstract void BeginAsking(MappingPlace place, uint seconds);
 
-    /// <summary>Goes to the one question that ends the mapping which was granted last.</summary>
+    /// <summary>Starts the single request that deletes the last granted mapping.</summary>
     public abstract void BeginGivingBack();
 
-    /// <summary>A datagram from this port of the router; null if it is no answer to the question.</summary>
+    /// <summary>Handles a datagram from the given port of the router. Returns null if it is not a response to the current request.</summary>
     public abstract MappingStep? Read(int port, ReadOnlySpan<byte> datagram);
 
-    /// <summary>The answer to a request of HTTP; null if none was made.</summary>
+    /// <summary>Handles an HTTP response. Returns null if no HTTP request is pending.</summary>
     public virtual MappingStep? Read(int status, string body) => null;
 }

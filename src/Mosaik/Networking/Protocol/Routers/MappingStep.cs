@@ -2,15 +2,15 @@ using System.Net;
 
 namespace Mosaik.Networking.Protocol.Routers;
 
-/// <summary>What follows from an answer of a router.</summary>
+/// <summary>The result of handling a router's response during port mapping.</summary>
 internal abstract record MappingStep
 {
-    /// <summary>There is a next question.</summary>
+    /// <summary>The protocol has another request to send.</summary>
     internal sealed record Next : MappingStep;
 
-    /// <summary>The router forwards this address, for so long.</summary>
+    /// <summary>The router forwards this external address for the given lifetime.</summary>
     internal sealed record Granted(IPEndPoint Outside, TimeSpan Lifetime) : MappingStep;
 
-    /// <summary>It does not. The reason has no text of the router's.</summary>
+    /// <summary>The mapping failed. The reason never contains text supplied by the router.</summary>
     internal sealed record Refused(string Reason) : MappingStep;
 }

@@ -3,12 +3,12 @@ using System.Net;
 
 namespace Mosaik.Networking.Protocol.Routers;
 
-/// <summary>The NAT Port Mapping Protocol (RFC 6886 §3): first the router's address, then a port of it.</summary>
+/// <summary>The NAT Port Mapping Protocol (RFC 6886 §3). It requests the router's external address, and then a port mapping.</summary>
 internal sealed class NatPmp : MappingProtocol
 {
     private const byte Version = 0, AskAddress = 0, MapUdp = 1, ResponseBit = 0x80;
 
-    private MappingPlace _place = null!; // from BeginAsking on
+    private MappingPlace _place = null!; // set by BeginMapping
     private IPAddress? _outside;
     private int? _grantedPort;
     private uint _seconds;

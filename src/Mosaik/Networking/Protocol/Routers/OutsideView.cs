@@ -2,19 +2,19 @@ using System.Net;
 
 namespace Mosaik.Networking.Protocol.Routers;
 
-/// <summary>How a router shows this node to others.</summary>
-/// <param name="Address">Where the first of them sees it.</param>
-/// <param name="Steadiness">Whether all do.</param>
+/// <summary>This node's external address and NAT behavior, as observed by relays and peers.</summary>
+/// <param name="Address">The address reported by the first observer.</param>
+/// <param name="Steadiness">Whether all observers see the same address.</param>
 internal sealed record OutsideView(IPEndPoint Address, Steadiness Steadiness)
 {
-    /// <summary>What follows from the answers of relays and peers; null if none sees it at another address than its own.</summary>
-    /// <param name="answers">Where each sees the node, relays first; and of a peer, where it was asked.</param>
-    /// <param name="own">Where the node listens.</param>
-    /// <param name="mapped">What its router forwards to it: who has come in there is answered from there.</param>
+    /// <summary>Combines the reports of relays and peers. Returns null if none of them observed a translated address.</summary>
+    /// <param name="answers">The observed addresses, relays first, each with the address of the queried peer (null for a relay).</param>
+    /// <param name="own">The node's local addresses.</param>
+    /// <param name="mapped">The mapped external address, if any. A peer that connected to it also observes it as the source.</param>
     public static OutsideView? Of(IReadOnlyList<(IPEndPoint Seen, IPAddress? Asked)> answers, IReadOnlyList<IPEndPoint> own, IPEndPoint? mapped)
     {
         var translated = answers.Where(a => !IPAddress.IsLoopback(a.Seen.Address) && !own.Contains(a.Seen)).ToList();
-        // A peer that is asked at our own public address is behind the same router, and sees what that does on its inner side.
+        // Ignore peers queried at this node's own public address: they are behind the same NAT and see only its internal translation.
         translated.RemoveAll(a => answers.Any(other => other.Seen.Address.Equals(a.Asked)));
         if (translated.Count == 0)
             return null;

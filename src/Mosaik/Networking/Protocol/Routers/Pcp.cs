@@ -3,21 +3,20 @@ using System.Net;
 
 namespace Mosaik.Networking.Protocol.Routers;
 
-/// <summary>The opcode MAP of the Port Control Protocol (RFC 6887 §7, §11).</summary>
-/// <param name="nonce">Names the mapping: only who knows it can renew or end it.</param>
+/// <summary>The MAP opcode of the Port Control Protocol (RFC 6887 §7, §11).</summary>
+/// <param name="nonce">Identifies the mapping. It is required to renew or delete the mapping.</param>
 internal sealed class Pcp(byte[] nonce) : MappingProtocol
 {
-    /// <summary>Where routers listen, also for NAT-PMP.</summary>
+    /// <summary>The router's port for both PCP and NAT-PMP.</summary>
     public const int Port = 5351;
 
-    /// <summary>Bytes of a nonce.</summary>
     public const int NonceLength = 12;
 
     private const byte Version = 2, Map = 1, ResponseBit = 0x80, Udp = 17;
     private const int Length = 60;
     private const int ResultAt = 3, LifetimeAt = 4, ClientAt = 8, NonceAt = 24, ProtocolAt = 36, InsidePortAt = 40, OutsidePortAt = 42, OutsideAt = 44;
 
-    private MappingPlace _place = null!; // from BeginAsking on
+    private MappingPlace _place = null!; // set by BeginMapping
     private int? _grantedPort;
     private uint _seconds;
 
@@ -27,7 +26,7 @@ internal sealed class Pcp(byte[] nonce) : MappingProtocol
     {
         get
         {
-            // A router that has restarted is to give the same port again. Who gives back suggests nothing (§15.1).
+            // Suggest the previous port, so that a restarted router assigns it again. A delete request suggests no port (§15.1).
             var wish = _seconds == 0 ? 0 : _grantedPort ?? _place.Inside.Port;
             var request = new byte[Length];
             (request[0], request[1], request[ProtocolAt]) = (Version, Map, Udp);
@@ -50,7 +49,7 @@ internal sealed class Pcp(byte[] nonce) : MappingProtocol
         const byte UnsupportedVersion = 1;
         if (port != Port || datagram.Length <= ResultAt)
             return null;
-        // So says a router of NAT-PMP, too (§9).
+        // A router that supports only NAT-PMP also responds with this result (§9).
         if (datagram[0] != Version)
             return datagram[ResultAt] == UnsupportedVersion ? new MappingStep.Refused(
                 "the router does not support this protocol version") : null;

@@ -4,25 +4,23 @@ using Mosaik.Quic;
 namespace Mosaik.Networking.Protocol.Routers;
 
 /// <summary>
-/// Has a router forward a port to this node, by the first of PCP, NAT-PMP and UPnP that it grants one with
-/// (docs/protocol/routers.md#port-mapping).
+/// Obtains and renews a port mapping, trying PCP, NAT-PMP and UPnP until the router grants one (docs/protocol/routers.md#port-mapping).
 /// </summary>
 /// <remarks>
-/// One question is under way at a time: <see cref="Ask"/> gives it, and either an answer or <see cref="OnSilence"/> ends it. A renewal
-/// begins with the protocol that has worked.
+/// One request is pending at a time: <see cref="Ask"/> returns it, and a response or <see cref="OnSilence"/> completes it. A renewal starts
+/// with the protocol that last succeeded.
 /// </remarks>
 internal sealed class PortMappingCore
 {
-    /// <summary>How long a mapping is asked for: so long it outlives a process that is killed.</summary>
+    /// <summary>The requested lifetime of a mapping. A mapping can outlive a killed process by this long.</summary>
     public static readonly TimeSpan Lifetime = TimeSpan.FromMinutes(10);
 
-    /// <summary>Between a refusal and the next attempt; twice as long after each further one.</summary>
+    /// <summary>The delay after the first failed attempt. It doubles with each further failure.</summary>
     public static readonly TimeSpan FirstPause = TimeSpan.FromMinutes(1);
 
-    /// <summary>The same in the end.</summary>
     public static readonly TimeSpan LongestPause = TimeSpan.FromMinutes(30);
 
-    /// <summary>A mapping for less is not worth its renewals.</summary>
+    /// <summary>A shorter mapping is rejected, because it would need too many renewals.</summary>
     private static readonly TimeSpan ShortestLifetime = TimeSpan.FromSeconds(10);
 
     private const int DatagramTries = 3;
@@ -31,14 +29,14 @@ internal sealed class PortMappingCore
     private static readonly TimeSpan WebPatience = TimeSpan.FromSeconds(3);
 
     private readonly MappingProtocol[] _protocols;
-    private readonly List<string> _refusals = [];   // of this attempt
+    private readonly List<string> _refusals = [];   // collected during the current attempt
     private int _turn;
-    private MappingProtocol? _holder;               // by which the router has granted something
+    private MappingProtocol? _holder;               // null while there is no mapping to release
     private Phase _phase;
     private int _silences;
     private TimeSpan _pause;
 
-    /// <summary>Begins with a question that is due.</summary>
+    /// <summary>Creates the state machine. Its first request is due immediately.</summary>
     public PortMappingCore(MappingPlace place, RandomSource random)
     {
         var nonce = new byte[Pcp.NonceLength];
@@ -54,24 +52,22 @@ internal sealed class PortMappingCore
         GivingBack,
     }
 
-    /// <summary>Where it asks.</summary>
     public MappingPlace Place { get; private set; }
 
-    /// <summary>What the router forwards to the node; null if nothing.</summary>
+    /// <summary>The external address that the router forwards to this node, or null.</summary>
     public IPEndPoint? Mapped { get; private set; }
 
-    /// <summary>How the last attempt has ended: the protocol that has worked, or why each has not.</summary>
+    /// <summary>The result of the last attempt: the name of the successful protocol, or each protocol's error.</summary>
     public string Outcome { get; private set; } = "";
 
-    /// <summary>When there is a question again, if there is none now.</summary>
+    /// <summary>The time at which the next attempt or renewal is due.</summary>
     public TimeSpan NextAttempt { get; private set; }
 
-    /// <summary>How long the answer to the question may take.</summary>
     public TimeSpan Patience => Speaker.Question is RouterQuestion.Web ? WebPatience : FirstDatagramPatience * (1 << _silences);
 
-    private MappingProtocol Speaker => _phase == Phase.GivingBack ? _holder! : _protocols[_turn]; // only a holder gives back
+    private MappingProtocol Speaker => _phase == Phase.GivingBack ? _holder! : _protocols[_turn]; // set when releasing
 
-    /// <summary>The question to send now; null if there is none before <see cref="NextAttempt"/>.</summary>
+    /// <summary>Returns the request to send now, or null if none is due before <see cref="NextAttempt"/>.</summary>
     public RouterQuestion? Ask(TimeSpan now)
     {
         if (_phase == Phase.Resting && now >= NextAttempt)
@@ -83,28 +79,29 @@ internal sealed class PortMappingCore
         return _phase == Phase.Resting ? null : Speaker.Question;
     }
 
-    /// <summary>A datagram has come; true if it has answered the question.</summary>
+    /// <summary>Handles a received datagram. Returns true if it answered the pending request.</summary>
     public bool OnDatagram(TimeSpan now, IPEndPoint from, ReadOnlySpan<byte> datagram) =>
         _phase != Phase.Resting && from.Address.Equals(Place.Router) && Take(now, Speaker.Read(from.Port, datagram));
 
-    /// <summary>A request of HTTP is answered.</summary>
     public void OnWebAnswer(TimeSpan now, int status, string body) => Take(now, Speaker.Read(status, body));
 
-    /// <summary>The question could not be sent, or was not answered in time.</summary>
+    /// <summary>Called when the request could not be sent or timed out.</summary>
     public void OnSilence(TimeSpan now)
     {
         if (Speaker.Question is RouterQuestion.Web || ++_silences == DatagramTries)
             Take(now, new MappingStep.Refused("no answer"));
     }
 
-    /// <summary>Between two attempts: others see the node at this address. With another one the router has probably begun anew.</summary>
+    /// <summary>
+    /// Updates the observed address between attempts. A change probably means that the router restarted, so the port is mapped again.
+    /// </summary>
     public void OnSeenAt(IPAddress address)
     {
         if (!address.Equals(Place.SeenAt))
             (Place, Mapped, NextAttempt, _pause) = (Place with { SeenAt = address }, null, TimeSpan.Zero, TimeSpan.Zero);
     }
 
-    /// <summary>The node ends: what is left to ask gives the mapping back.</summary>
+    /// <summary>Called at shutdown. The only remaining request, if any, releases the mapping.</summary>
     public void Leave()
     {
         NextAttempt = TimeSpan.MaxValue;
@@ -154,7 +151,7 @@ internal sealed class PortMappingCore
             return;
         }
 
-        // Another protocol would get no other address.
+        // The other protocols would return the same address.
         Fail(now, $"{_holder.Name}: the router's external address is {outside.Address}, but peers see this node at {Place.SeenAt}");
         GiveBack();
     }
@@ -169,7 +166,7 @@ internal sealed class PortMappingCore
             return;
         }
 
-        // A port of UPnP that has run out may be somebody else's by the time the node ends.
+        // Do not release the mapping later: an expired UPnP port may belong to another host by the time this node stops.
         _holder = null;
         Fail(now, string.Join("; ", _refusals));
     }

@@ -2,12 +2,12 @@ using System.Net;
 
 namespace Mosaik.Networking.Protocol.Routers;
 
-/// <summary>What a router is asked.</summary>
+/// <summary>A port mapping request to a router.</summary>
 internal abstract record RouterQuestion
 {
-    /// <summary>A datagram, sent to each of these.</summary>
+    /// <summary>A UDP datagram that is sent to each of the given endpoints.</summary>
     internal sealed record Datagram(byte[] Bytes, params IPEndPoint[] To) : RouterQuestion;
 
-    /// <summary>A request of HTTP: GET, or POST if it has an action of SOAP and a body.</summary>
+    /// <summary>An HTTP request: POST if it has a SOAP action and a body, otherwise GET.</summary>
     internal sealed record Web(Uri Url, string? Action = null, string Body = "") : RouterQuestion;
 }

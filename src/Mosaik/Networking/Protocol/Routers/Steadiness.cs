@@ -1,14 +1,16 @@
 namespace Mosaik.Networking.Protocol.Routers;
 
-/// <summary>Whether a router shows a socket at the same port to everybody. The numbers are on the wire.</summary>
+/// <summary>
+/// Whether a NAT maps a socket to the same external port for all destinations. The numeric values are part of the wire format.
+/// </summary>
 internal enum Steadiness : byte
 {
-    /// <summary>It does: it has kept the socket's port, or several have seen the same one.</summary>
+    /// <summary>Endpoint-independent mapping: the NAT preserved the socket's port, or several observers saw the same port.</summary>
     Steady = 1,
 
-    /// <summary>It has changed the port, and only one has told.</summary>
+    /// <summary>The NAT changed the port, but only one observer has reported it.</summary>
     Unknown = 2,
 
-    /// <summary>It gives each destination another port: a symmetric router.</summary>
+    /// <summary>Symmetric NAT: each destination gets a different port.</summary>
     Varying = 3,
 }

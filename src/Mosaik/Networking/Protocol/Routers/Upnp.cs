@@ -6,16 +6,16 @@ using Mosaik.Quic;
 namespace Mosaik.Networking.Protocol.Routers;
 
 /// <summary>
-/// The Internet Gateway Device of UPnP: a search by SSDP, the device's description, and calls of SOAP to the service that has the
-/// public address.
+/// Port mapping through a UPnP Internet Gateway Device: an SSDP search, a request for the device description, and SOAP calls to the service
+/// that has the public address.
 /// </summary>
 /// <remarks>
-/// Whatever an answer names, requests go to the router alone. A router that takes only mappings without an end gets none: that of a
-/// killed process would stay open for ever.
+/// HTTP requests go only to the router, whatever URLs a response contains. A router that supports only permanent mappings is not used,
+/// because the mapping of a killed process would stay open indefinitely.
 /// </remarks>
 internal sealed class Upnp(RandomSource random) : MappingProtocol
 {
-    /// <summary>Bytes of the longest answer that is read.</summary>
+    /// <summary>The maximum length of a response in bytes.</summary>
     public const int MaxAnswerLength = 64 * 1024;
 
     private const int SearchPort = 1900, Ok = 200, PortIsTaken = 718;
@@ -30,9 +30,9 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
         "urn:schemas-upnp-org:service:WANPPPConnection:1",
     ];
 
-    private MappingPlace _place = null!;    // from BeginAsking on
-    private Uri _description = null!;       // from Stage.Describing on
-    private Queue<Service> _services = [];  // the first one is called
+    private MappingPlace _place = null!;    // set by BeginMapping
+    private Uri _description = null!;       // set before Stage.Describing
+    private Queue<Service> _services = [];  // the head is the service being tried
     private (Service By, int Port)? _granted;
     private Stage _stage;
     private uint _seconds;
@@ -52,7 +52,7 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
 
     public override RouterQuestion Question => _stage switch
     {
-        // Some routers hear only the one, some only the other.
+        // Some routers respond only to unicast, others only to multicast.
         Stage.Searching => new RouterQuestion.Datagram(
             Encoding.ASCII.GetBytes($"M-SEARCH * HTTP/1.1\r\nHOST: {Everybody}\r\nMAN: \"ssdp:discover\"\r\nMX: 1\r\nST: {Gateway}1\r\n\r\n"),
             new IPEndPoint(_place.Router, SearchPort),
@@ -64,10 +64,10 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
             "AddPortMapping",
             $"{NameOf(_port)}<NewInternalPort>{_place.Inside.Port}</NewInternalPort><NewInternalClient>{_place.Inside.Address}</NewInternalClient>"
             + $"<NewEnabled>1</NewEnabled><NewPortMappingDescription>Mosaik</NewPortMappingDescription><NewLeaseDuration>{_seconds}</NewLeaseDuration>"),
-        _ => Call(_granted!.Value.By, "DeletePortMapping", NameOf(_granted.Value.Port)), // only what was granted is given back
+        _ => Call(_granted!.Value.By, "DeletePortMapping", NameOf(_granted.Value.Port)), // only a granted mapping is released
     };
 
-    /// <summary>Also a renewal begins with the search: a router that has restarted may serve at another port.</summary>
+    /// <summary>A renewal also starts with a search, because a restarted router may listen on another port.</summary>
     public override void BeginAsking(MappingPlace place, uint seconds) =>
         (_place, _seconds, _stage, _port, _portsTried) = (place, seconds, Stage.Searching, _granted?.Port ?? place.Inside.Port, 0);
 
@@ -118,7 +118,7 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
         return _services.Count > 0 ? GoTo(Stage.AskingAddress) : new MappingStep.Refused("the router offers no port mapping service");
     }
 
-    /// <summary>A router lists a service for each kind of line that it could have.</summary>
+    /// <summary>Skips services without the public address, because a router lists one service for each uplink type that it supports.</summary>
     private MappingStep OnAddress(string xml)
     {
         if (IPAddress.TryParse(UpnpText.Value(xml, "NewExternalIPAddress"), out var address) && address.Equals(_place.SeenAt))
@@ -150,7 +150,7 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
         return new MappingStep.Next();
     }
 
-    /// <summary>The URL, if it is one of plain HTTP at the router.</summary>
+    /// <summary>Parses a URL. Returns null unless it is a plain HTTP URL on the router.</summary>
     private Uri? OfRouter(Uri? root, string? text) =>
         text is { Length: > 0 } && (root is null ? Uri.TryCreate(text, UriKind.Absolute, out var url) : Uri.TryCreate(root, text, out url))
         && url.Scheme == Uri.UriSchemeHttp && url.Host == _place.Router.ToString() && url is { UserInfo: "", Port: > 0 }

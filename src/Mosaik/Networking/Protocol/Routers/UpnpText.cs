@@ -2,11 +2,14 @@ using System.Net;
 
 namespace Mosaik.Networking.Protocol.Routers;
 
-/// <summary>Finds the few values that are wanted in what a router of UPnP says, in one pass over it.</summary>
-/// <remarks>No parser of XML: every native program would have to carry one for five names, and a router's flaws elsewhere do not matter.</remarks>
+/// <summary>Extracts values from a router's UPnP responses in a single pass.</summary>
+/// <remarks>
+/// This avoids an XML parser, which every Native AOT application would have to include for just five elements. It also tolerates malformed
+/// XML elsewhere in a response.
+/// </remarks>
 internal static class UpnpText
 {
-    /// <summary>The value of a header in the head of an answer; null if it is not there.</summary>
+    /// <summary>Returns the value of a response header, or null if it is missing.</summary>
     public static string? Header(string head, string name) => head.Split('\n')
         .Select(static line => line.Split(':', 2, StringSplitOptions.TrimEntries))
         .FirstOrDefault(parts => parts.Length == 2 && parts[0].Equals(name, StringComparison.OrdinalIgnoreCase))?[1];
@@ -14,7 +17,7 @@ internal static class UpnpText
     /// <summary>The text of the first element with this name; null if there is none.</summary>
     public static string? Value(string xml, string name) => WebUtility.HtmlDecode(Elements(xml, name).FirstOrDefault())?.Trim();
 
-    /// <summary>What is inside the elements with this name, whatever their prefix.</summary>
+    /// <summary>Returns the contents of all elements with this name, ignoring namespace prefixes.</summary>
     public static IEnumerable<string> Elements(string xml, string name)
     {
         int? begin = null;

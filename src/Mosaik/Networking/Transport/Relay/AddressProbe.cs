@@ -9,26 +9,26 @@ using Mosaik.Waiting;
 namespace Mosaik.Networking.Transport.Relay;
 
 /// <summary>
-/// Asks relays from which address the datagrams of this node come, by STUN (RFC 8489) or by QUIC: a router on the way may have
-/// changed it. Questions leave from the port of the node's connections.
+/// Queries relays for this node's observed address, which a NAT may have translated, using STUN (RFC 8489) or QUIC. Queries are sent from
+/// the same port as the node's connections.
 /// </summary>
 internal sealed class AddressProbe(TransportOptions options)
 {
-    /// <summary>Datagrams get lost: a question is asked so often.</summary>
+    /// <summary>The number of times that a STUN request is sent, to tolerate packet loss.</summary>
     private const int Tries = 3;
 
     private static readonly TimeSpan Patience = TimeSpan.FromMilliseconds(500);
 
     private static readonly TimeSpan QuicPatience = TimeSpan.FromSeconds(3);
 
-    /// <summary>A handshake costs a relay more than STUN: after a failure it is left alone for so long.</summary>
+    /// <summary>The delay after a failed QUIC query, because a handshake costs a relay more than STUN does.</summary>
     private static readonly TimeSpan QuicPause = TimeSpan.FromSeconds(20);
 
     private readonly Lock _lock = new();
     private readonly List<Question> _open = [];
     private long? _quicFailedAt;
 
-    /// <summary>Takes what has come to the port and is no QUIC. On any thread; quick.</summary>
+    /// <summary>Handles a non-QUIC datagram. Thread-safe and non-blocking.</summary>
     public void OnReceived(IPEndPoint from, ReadOnlyMemory<byte> datagram)
     {
         lock (_lock)
@@ -44,12 +44,12 @@ internal sealed class AddressProbe(TransportOptions options)
         }
     }
 
-    /// <summary>Asks one relay.</summary>
-    /// <param name="endpoint">Sends the question.</param>
+    /// <summary>Queries one relay using STUN.</summary>
+    /// <param name="endpoint">The endpoint that sends the query.</param>
     /// <param name="host">The relay's host.</param>
-    /// <param name="port">Where it answers such questions.</param>
-    /// <param name="stop">Ends the wait.</param>
-    /// <returns>Where this node is seen; null if nobody answers.</returns>
+    /// <param name="port">The relay's STUN port.</param>
+    /// <param name="stop">Cancels the query.</param>
+    /// <returns>The observed address, or null if the relay does not respond.</returns>
     public async Task<IPEndPoint?> AskAsync(QuicEndpoint endpoint, string host, int port, CancellationToken stop)
     {
         if (await FindAsync(host, stop).ConfigureAwait(false) is not { } address)
@@ -78,13 +78,13 @@ internal sealed class AddressProbe(TransportOptions options)
         }
     }
 
-    /// <summary>Asks one relay by QUIC, as nodes of iroh do; one call at a time.</summary>
-    /// <param name="endpoint">Sends the question.</param>
-    /// <param name="host">The relay's host, for which it has a certificate.</param>
-    /// <param name="port">Where it answers such questions.</param>
-    /// <param name="logger">Where a failure is told.</param>
-    /// <param name="stop">Ends the wait.</param>
-    /// <returns>Where this node is seen; null if nobody answers who can be believed.</returns>
+    /// <summary>Queries one relay using QUIC, as iroh nodes do. Calls must not overlap.</summary>
+    /// <param name="endpoint">The endpoint that sends the query.</param>
+    /// <param name="host">The relay's host name, which must match its certificate.</param>
+    /// <param name="port">The relay's QUIC port.</param>
+    /// <param name="logger">Logs failures.</param>
+    /// <param name="stop">Cancels the query.</param>
+    /// <returns>The observed address, or null if there is no authenticated response.</returns>
     public async Task<IPEndPoint?> AskByQuicAsync(QuicEndpoint endpoint, string host, int port, ILogger logger, CancellationToken stop)
     {
         var clock = options.TimeProvider;
@@ -108,7 +108,7 @@ internal sealed class AddressProbe(TransportOptions options)
         return answer.Seen;
     }
 
-    /// <summary>An address of a host, of IPv4 if it has one: there routers change addresses.</summary>
+    /// <summary>Resolves a host name. Prefers IPv4, because that is where NAT is used.</summary>
     private static async Task<IPAddress?> FindAsync(string host, CancellationToken stop)
     {
         try
@@ -118,7 +118,7 @@ internal sealed class AddressProbe(TransportOptions options)
         }
         catch (SocketException)
         {
-            return null; // it has just been reached by its name: the next round asks again
+            return null; // probably transient, because the relay was just reached by name; the next round retries
         }
     }
 

@@ -5,16 +5,18 @@ namespace Mosaik.Networking.Transport.Relay;
 /// <summary>A connection to a relay.</summary>
 internal interface IRelayConnection : IAsyncDisposable
 {
-    /// <summary>Whether the relay has let us in and the connection stands.</summary>
+    /// <summary>Whether the connection is established and the relay has admitted this node.</summary>
     bool IsConnected { get; }
 
-    /// <summary>This machine's addresses have changed: finds out whether the relay is still there. Never waits.</summary>
+    /// <summary>Starts checking that the relay is still reachable after the local addresses changed. Does not block.</summary>
     void OnNetworkChanged();
 
-    /// <summary>Has the relay forward datagrams; false if they are dropped for want of room. Never waits.</summary>
+    /// <summary>
+    /// Queues datagrams for the relay to forward. Returns false if they are dropped because the queue is full. Does not block.
+    /// </summary>
     /// <param name="destination">The id of the receiver.</param>
-    /// <param name="ecn">The mark of the datagrams.</param>
+    /// <param name="ecn">The ECN codepoint of the datagrams.</param>
     /// <param name="segmentSize">Length of each datagram but the last.</param>
-    /// <param name="datagrams">The datagrams back to back; copied.</param>
+    /// <param name="datagrams">The concatenated datagrams. They are copied.</param>
     bool TrySend(ReadOnlySpan<byte> destination, Ecn ecn, int segmentSize, ReadOnlySpan<byte> datagrams);
 }

@@ -3,19 +3,19 @@ using Mosaik.Relay;
 
 namespace Mosaik.Networking.Transport.Relay;
 
-/// <summary>What a node needs of relays: connections, and how far each one is. Tests have relays in memory.</summary>
+/// <summary>Connects to relays and measures their latency. Tests use an in-memory implementation.</summary>
 internal interface IRelayNetwork
 {
-    /// <summary>Begins a connection that goes on by itself, again and again if need be, until it is disposed.</summary>
+    /// <summary>Starts a connection that reconnects automatically until it is disposed.</summary>
     /// <param name="url">The relay.</param>
-    /// <param name="identity">Who connects.</param>
-    /// <param name="listener">Hears what arrives.</param>
-    /// <returns>The connection, which is not yet made.</returns>
+    /// <param name="identity">The identity key of the connecting node.</param>
+    /// <param name="listener">Receives datagrams and state changes.</param>
+    /// <returns>The connection, which is not yet established.</returns>
     IRelayConnection Connect(string url, SecretKey identity, IRelayListener listener);
 
-    /// <summary>Asks a relay whether it is there.</summary>
+    /// <summary>Checks whether a relay is reachable.</summary>
     /// <param name="url">The relay.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    /// <returns>How long its answer took, if there was one, and whether it tells nodes where they are seen.</returns>
+    /// <param name="cancellationToken">Cancels the ping.</param>
+    /// <returns>The response time, if the relay responded, and whether it supports address discovery.</returns>
     ValueTask<RelayPing> PingAsync(string url, CancellationToken cancellationToken);
 }

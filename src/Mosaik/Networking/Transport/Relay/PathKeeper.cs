@@ -9,16 +9,16 @@ using static Mosaik.Primitives.TimeMath;
 namespace Mosaik.Networking.Transport.Relay;
 
 /// <summary>
-/// Keeps a connection that this node has dialled on the best path there is: away from the relay when a direct address answers, and
-/// away from a path on which nothing is heard. Both ends move together, and whoever uses the connection notices nothing. A
-/// connection with several paths does most of that by itself; it is told here of addresses that only the catalog has.
+/// Migrates an outbound connection to the best available path: from a relay to a direct address that responds, and away from an
+/// unresponsive path. Both sides migrate together, transparently to the connection's users. A multipath connection does most of this
+/// itself, so this class only supplies it with addresses that are known from the catalog.
 /// </summary>
 /// <param name="connection">The connection.</param>
-/// <param name="peer">Whose addresses are tried.</param>
-/// <param name="ways">The direct addresses of the peer, and its relays, as they are known at the moment.</param>
-/// <param name="options">Clock and scheduler.</param>
-/// <param name="logger">Where moves are told.</param>
-#pragma warning disable CA1001 // its source of cancellation has no timer
+/// <param name="peer">The remote peer.</param>
+/// <param name="ways">Returns the peer's currently known direct addresses and relays.</param>
+/// <param name="options">Provides the clock and the scheduler.</param>
+/// <param name="logger">Logs migrations.</param>
+#pragma warning disable CA1001 // the CancellationTokenSource has no timer, so it needs no disposal
 internal sealed class PathKeeper(
 #pragma warning restore CA1001
     QuicConnection connection,
@@ -27,13 +27,13 @@ internal sealed class PathKeeper(
     TransportOptions options,
     ILogger logger)
 {
-    /// <summary>Unanswered probes in a row that make a path a silent one.</summary>
+    /// <summary>The number of consecutive unanswered probes after which a path is considered unresponsive.</summary>
     private const int SilentProbes = 3;
 
-    /// <summary>How often a relayed connection looks whether there is something new.</summary>
+    /// <summary>The interval at which a relayed connection checks for new addresses.</summary>
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(1);
 
-    /// <summary>Probes through two routers have had their chance after this and three round trips, or after three times this.</summary>
+    /// <summary>Hole punching through two NATs gets this time plus three round trips, up to three times this value in total.</summary>
     private static readonly TimeSpan ProbingTime = TimeSpan.FromMilliseconds(200);
 
     private readonly MovePlan _plan = new();
@@ -41,18 +41,17 @@ internal sealed class PathKeeper(
     private readonly long _epoch = options.TimeProvider.GetTimestamp();
     private CancellationTokenSource _restart = new();
     private int _mustRestart;
-    private TimeSpan _arrivedAt;    // on the path in use
+    private TimeSpan _arrivedAt;    // when the connection started using its current path
 
-    /// <summary>Whose connection it is.</summary>
     public PeerId Peer => peer;
 
-    /// <summary>Called when the connection has moved. On any thread; quick, must not throw.</summary>
+    /// <summary>Called on any thread after the connection migrates. Must not block or throw.</summary>
     public Action? Moved { get; init; }
 
-    /// <summary>Called again and again while probes find no direct path. Likewise.</summary>
+    /// <summary>Called repeatedly, on any thread, while probes find no direct path. Must not block or throw.</summary>
     public Action<RelayEndPoint>? StillRelayed { get; init; }
 
-    /// <summary>There may be ways that were not there before. On any thread.</summary>
+    /// <summary>Restarts the search, because new paths may be available. Thread-safe.</summary>
     public void Restart()
     {
         Volatile.Write(ref _mustRestart, 1);
@@ -60,7 +59,7 @@ internal sealed class PathKeeper(
         _wake.Set();
     }
 
-    /// <summary>Runs until the connection has ended.</summary>
+    /// <summary>Runs until the connection closes.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
         try
@@ -84,7 +83,7 @@ internal sealed class PathKeeper(
         }
         catch (Exception e) when (e is QuicException or OperationCanceledException)
         {
-            // The connection has ended, or the node stops.
+            // The connection closed, or the node is stopping.
         }
     }
 
@@ -99,7 +98,7 @@ internal sealed class PathKeeper(
         var probing = _arrivedAt + ProbingTime + Min(3 * connection.SmoothedRtt, 2 * ProbingTime) - now;
         if (!isSilent && left is RelayEndPoint at && probing <= TimeSpan.Zero)
             StillRelayed?.Invoke(at);
-        // A silent path has nothing to lose: a relay is what most likely works, and another one if it was a relay.
+        // If the current path is unresponsive, try relays first (other than the current one), because they are the most likely to work.
         _plan.Update(now, [.. (isSilent ? relayed.Concat(direct) : direct).Where(e => !e.Equals(left))], isSilent);
         if (!_plan.TryNext(now, out var to, out var patience))
         {
@@ -111,11 +110,11 @@ internal sealed class PathKeeper(
         using var either = CancellationTokenSource.CreateLinkedTokenSource(time.Token, restart, stop);
         try
         {
-            await connection.TryMoveAsync(to!, either.Token).ConfigureAwait(false); // there is one
+            await connection.TryMoveAsync(to!, either.Token).ConfigureAwait(false); // not null if TryNext succeeds
         }
         catch (OperationCanceledException) when (!stop.IsCancellationRequested)
         {
-            // Nobody has answered there in time, or there is a better address.
+            // The attempt timed out, or the search restarted with a better address.
         }
     }
 }

@@ -4,10 +4,10 @@ using Mosaik.Quic;
 
 namespace Mosaik.Networking.Transport.Relay;
 
-/// <summary>Gives QUIC what relays bring, as if the first of its sockets had received it.</summary>
+/// <summary>Delivers relayed datagrams to QUIC as if its first socket had received them.</summary>
 /// <remarks>
-/// Relays and sockets call from threads of their own. QUIC takes that, as it has to from several sockets: who comes while another
-/// one is inside leaves his datagrams in its queue.
+/// Relays and sockets call on their own threads. QUIC supports this, as it does for multiple sockets: a concurrent caller adds its
+/// datagrams to a queue.
 /// </remarks>
 internal sealed class RelayInbox
 {
@@ -26,7 +26,7 @@ internal sealed class RelayInbox
             Volatile.Write(ref _receivers, [.. _receivers.Where(r => !ReferenceEquals(r, receiver))]);
     }
 
-    /// <summary>Hands datagrams over; dropped if no socket is open at the moment.</summary>
+    /// <summary>Delivers datagrams, or drops them if no socket is open.</summary>
     public void Deliver(IPEndPoint source, Ecn ecn, int segmentSize, ReadOnlySpan<byte> datagrams)
     {
         if (Volatile.Read(ref _receivers) is not [var receiver, ..])

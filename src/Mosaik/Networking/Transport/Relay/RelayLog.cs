@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Networking.Transport.Relay;
 
-/// <summary>What a node tells about its relays. Event ids 1200 to 1299.</summary>
+/// <summary>Log messages about a node's relays, event ids 1200 to 1299.</summary>
 internal static partial class RelayLog
 {
     [LoggerMessage(1201, LogLevel.Information, "Peers can reach this node through the relay {Url}")]

@@ -6,7 +6,7 @@ using Mosaik.Relay;
 
 namespace Mosaik.Networking.Transport.Relay;
 
-/// <summary>Relays as they are: reached over WebSockets.</summary>
+/// <summary>The production <see cref="IRelayNetwork"/>, which connects to relays over WebSockets.</summary>
 internal sealed class RelayNetwork(TransportOptions options) : IRelayNetwork
 {
     private readonly ILogger _logger = (ILogger?)options.LoggerFactory?.CreateLogger("Mosaik.Relay") ?? NullLogger.Instance;
@@ -16,7 +16,7 @@ internal sealed class RelayNetwork(TransportOptions options) : IRelayNetwork
         {
             Relay = new Uri(url),
             IdentitySeed = identity.Seed,
-            AccessToken = options.Relay.Urls.Contains(url, StringComparer.Ordinal) ? options.RelayToken : null, // a peer may name any server
+            AccessToken = options.Relay.Urls.Contains(url, StringComparer.Ordinal) ? options.RelayToken : null, // never sent to a relay that only a peer names
             TimeProvider = options.TimeProvider,
             Scheduler = options.Scheduler,
             Random = options.Random,

@@ -9,17 +9,19 @@ using static Mosaik.Primitives.TimeMath;
 
 namespace Mosaik.Networking.Transport.Relay;
 
-/// <summary>The relays of a node: where it can be reached, and the way to peers that are behind others.</summary>
-/// <remarks>Thread-safe. One loop owns it: it measures the relays, and closes the connections that nobody uses.</remarks>
+/// <summary>Manages a node's relays: its home relays, through which peers reach it, and the relays through which it reaches peers.</summary>
+/// <remarks>Thread-safe. A background loop probes the relays and closes idle connections.</remarks>
 internal sealed class RelayPaths : IAsyncDisposable
 {
-    /// <summary>What a relay forwards at once: a frame has 65,536 bytes, and an id and three numbers are in it.</summary>
+    /// <summary>
+    /// The maximum payload of one relay frame. A frame is limited to 65,536 bytes, including a peer id and three header fields.
+    /// </summary>
     private const int MaxBatch = 65_000;
 
-    /// <summary>Relays of a peer that are tried: those it names.</summary>
+    /// <summary>The maximum number of a peer's published relays that are tried.</summary>
     private const int MaxNamed = 3;
 
-    /// <summary>Relays that are asked where this node is seen.</summary>
+    /// <summary>The maximum number of relays that are queried for this node's observed address.</summary>
     private const int MaxAddressServers = 4;
 
     private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(3);
@@ -43,7 +45,7 @@ internal sealed class RelayPaths : IAsyncDisposable
     private bool _isClosed;
     private Task _loop = Task.CompletedTask;
 
-    /// <summary>Makes the relays of a node. Nothing is sent before <see cref="Start"/>.</summary>
+    /// <summary>Creates the manager. Nothing is sent before <see cref="Start"/>.</summary>
     public RelayPaths(TransportOptions options, IRelayNetwork network, IReadOnlyList<string> urls, ILogger logger)
     {
         _options = options;
@@ -56,21 +58,21 @@ internal sealed class RelayPaths : IAsyncDisposable
         _epoch = options.TimeProvider.GetTimestamp();
     }
 
-    /// <summary>Where datagrams from relays go.</summary>
+    /// <summary>Receives the datagrams from all relays.</summary>
     public RelayInbox Inbox { get; } = new();
 
-    /// <summary>The relay at which peers find this node now; null if there is none.</summary>
+    /// <summary>The relay through which peers can currently reach this node, or null.</summary>
     public string? Home => Volatile.Read(ref _home);
 
-    /// <summary>Called when <see cref="Home"/> has changed, on any thread. Quick; must not throw.</summary>
+    /// <summary>Called on any thread when <see cref="Home"/> changes. Must not block or throw.</summary>
     public Action? HomeChanged { get; set; }
 
-    /// <summary>Called when a connection to a relay stands, on any thread. Quick; must not throw.</summary>
+    /// <summary>Called on any thread when a relay connection is established. Must not block or throw.</summary>
     public Action? Connected { get; set; }
 
     /// <summary>
-    /// Hosts and ports of relays that tell nodes where they are seen: those with STUN. If there is none, the node's own by QUIC, which
-    /// costs it a handshake.
+    /// The relays to query for this node's observed address: those that support STUN or, if none does, the home relay over QUIC, which
+    /// costs the relay a handshake.
     /// </summary>
     public IReadOnlyList<(string Host, int Port, bool IsQuic)> AddressServers
     {
@@ -92,12 +94,12 @@ internal sealed class RelayPaths : IAsyncDisposable
 
     private TimeSpan Now => _options.TimeProvider.GetElapsedTime(_epoch);
 
-    /// <summary>Looks for the nearest relay from now on.</summary>
+    /// <summary>Starts probing for the nearest relay.</summary>
     public void Start() => _loop = _options.Scheduler.Start(RunAsync);
 
     /// <summary>
-    /// The ways to a peer that names relays: through these first. A peer that uses the same relays as this node is also tried where
-    /// this node is: if its own has failed, it is there by now. None for a peer that names no relay.
+    /// Returns the relayed paths to a peer, its published relays first, or none if it publishes no relay. If the peer uses one of this
+    /// node's configured relays, this node's home relays are added, because the peer may have failed over to them.
     /// </summary>
     public IReadOnlyList<RelayEndPoint> PathsTo(PeerId peer, IEnumerable<string> named)
     {
@@ -114,7 +116,7 @@ internal sealed class RelayPaths : IAsyncDisposable
         return [.. urls.Union(own, StringComparer.Ordinal).Select(url => new RelayEndPoint(url, peer))];
     }
 
-    /// <summary>Sends datagrams through a relay, or loses them. Never waits.</summary>
+    /// <summary>Sends datagrams through a relay on a best-effort basis. Does not block.</summary>
     public void Send(RelayEndPoint to, in OutgoingDatagrams datagrams)
     {
         IRelayConnection? connection = null;
@@ -131,11 +133,11 @@ internal sealed class RelayPaths : IAsyncDisposable
         {
             var length = Math.Min(batch, datagrams.Payload.Length - at);
             if (!connection.TrySend(to.Peer.AsSpan(), datagrams.Ecn, datagrams.SegmentSize, datagrams.Payload.Slice(at, length)))
-                return; // no room: the rest would find none either
+                return; // the queue is full, so drop the remaining datagrams too
         }
     }
 
-    /// <summary>The machine's addresses have changed: connections may be dead, and another relay the nearest one.</summary>
+    /// <summary>Handles a change of the host's addresses, after which connections may be dead and another relay may be nearest.</summary>
     public void OnNetworkChanged()
     {
         IReadOnlyList<IRelayConnection> all;
@@ -146,7 +148,7 @@ internal sealed class RelayPaths : IAsyncDisposable
         ProbeSoon();
     }
 
-    /// <summary>Ends everything at once, without waiting for it.</summary>
+    /// <summary>Starts closing all connections without waiting.</summary>
     public void Abort() => _stop.Cancel();
 
     /// <summary>Closes all connections.</summary>
@@ -164,14 +166,14 @@ internal sealed class RelayPaths : IAsyncDisposable
             while (true)
             {
                 await ProbeAllAsync(_stop.Token).ConfigureAwait(false);
-                // Without any relay there is nothing to be gentle with.
+                // Without a home relay, probe more often, with exponential backoff.
                 patience = Home is null ? Min(2 * patience, ProbeInterval) : ProbeInterval;
                 await RestAsync(patience * (1 - Jitter + (2 * Jitter * _options.Random.NextDouble()))).ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException)
         {
-            // The node stops.
+            // The node is stopping.
         }
 
         IReadOnlyList<IRelayConnection> all;
@@ -184,7 +186,7 @@ internal sealed class RelayPaths : IAsyncDisposable
         await CloseAsync(all).ConfigureAwait(false);
     }
 
-    /// <summary>Waits for the time of the next probes, and closes what nobody uses meanwhile.</summary>
+    /// <summary>Waits until the next probe round, closing idle connections meanwhile.</summary>
     private async ValueTask RestAsync(TimeSpan time)
     {
         var (begin, end) = (Now, Now + time);
@@ -224,7 +226,7 @@ internal sealed class RelayPaths : IAsyncDisposable
         }
         catch (OperationCanceledException)
         {
-            // Too late, or the node stops.
+            // The probe timed out, or the node is stopping.
         }
 
         RelayLog.Probed(_logger, url, ping.Latency?.TotalMilliseconds);
@@ -232,7 +234,7 @@ internal sealed class RelayPaths : IAsyncDisposable
             return;
         lock (_lock)
             _pings[url] = ping;
-        Change(homes => homes.OnProbed(url, ping.Latency)); // the first who answers need not wait for the others
+        Change(homes => homes.OnProbed(url, ping.Latency)); // use the first responder without waiting for the others
     }
 
     private void Change(Action<HomeRelays> change)
@@ -279,7 +281,7 @@ internal sealed class RelayPaths : IAsyncDisposable
             _pool.OnUsed(url, Now);
     }
 
-    /// <summary>All at once: a relay that does not answer the farewell takes its time.</summary>
+    /// <summary>Closes the connections concurrently, because an unresponsive relay is slow to close.</summary>
     private Task CloseAsync(IEnumerable<IRelayConnection> connections) => Task.WhenAll(connections.Select(CloseAsync));
 
     private async Task CloseAsync(IRelayConnection connection)
@@ -294,19 +296,19 @@ internal sealed class RelayPaths : IAsyncDisposable
         }
     }
 
-    /// <summary>What one relay brings.</summary>
+    /// <summary>Receives the datagrams and state changes of one relay.</summary>
     private sealed class Listener(RelayPaths owner, string url) : IRelayListener
     {
         private const int Places = 64;
 
-        // Each sender has one place, and a newcomer takes it from whoever had it.
+        // A direct-mapped cache of sender endpoints. A colliding sender overwrites the slot.
         private readonly RelayEndPoint?[] _senders = new RelayEndPoint?[Places];
 
         public void OnReceived(ReadOnlySpan<byte> source, Ecn ecn, int segmentSize, ReadOnlySpan<byte> datagrams)
         {
             ref var sender = ref _senders[source[0] % Places];
             if (sender is null || !sender.Peer.AsSpan().SequenceEqual(source))
-                sender = new RelayEndPoint(url, PeerId.FromRawUnchecked(source)); // a label: QUIC has the identity proved
+                sender = new RelayEndPoint(url, PeerId.FromRawUnchecked(source)); // only a label; QUIC authenticates the peer
             owner.OnReceived(url);
             owner.Inbox.Deliver(sender, ecn, segmentSize, datagrams);
         }

@@ -3,37 +3,35 @@ using Mosaik.Primitives;
 namespace Mosaik.Networking.Transport.Relay;
 
 /// <summary>
-/// The connections of a node to relays: those at home stay, others are made when there is something to send, and end when they
-/// were not used for a minute.
+/// A node's relay connections. Connections to home relays stay open. Others are opened on demand and closed after a minute without use.
 /// </summary>
-/// <remarks>Knows no clock: the time is passed in. Not thread-safe: the owner locks.</remarks>
-/// <param name="network">Makes connections.</param>
-/// <param name="identity">Who connects.</param>
-/// <param name="listen">Makes the listener of a relay.</param>
+/// <remarks>The caller passes the time. Not thread-safe: the owner must lock.</remarks>
+/// <param name="network">Opens connections.</param>
+/// <param name="identity">This node's identity key.</param>
+/// <param name="listen">Creates the listener for a relay.</param>
 internal sealed class RelayPool(IRelayNetwork network, SecretKey identity, Func<string, IRelayListener> listen)
 {
-    /// <summary>Relays that are not at home at a time. Peers name them, so there may be any number.</summary>
+    /// <summary>The limit on connections to other than home relays. It is needed because peers can publish any number of relays.</summary>
     internal const int MaxOthers = 32;
 
-    /// <summary>So long one that is not at home stays without use.</summary>
+    /// <summary>The idle timeout of a connection to other than a home relay.</summary>
     internal static readonly TimeSpan IdleTime = TimeSpan.FromSeconds(60);
 
-    /// <summary>Connections of QUIC speak every 5 s: one that was silent for longer may give way to another one.</summary>
+    /// <summary>The idle time after which a full pool may evict a connection. Active QUIC connections send at least every 5 s.</summary>
     internal static readonly TimeSpan YieldTime = TimeSpan.FromSeconds(15);
 
     private readonly Dictionary<string, Entry> _entries = new(StringComparer.Ordinal);
     private readonly List<IRelayConnection> _ended = [];
     private IReadOnlyList<string> _homes = [];
 
-    /// <summary>When the next one may have been idle for too long; null if none can.</summary>
+    /// <summary>The earliest time at which a connection can reach its idle timeout, or null if none can.</summary>
     public TimeSpan? NextExpiry => Others.Select(static e => (TimeSpan?)(e.Value.UsedAt + IdleTime)).Min();
 
     private IEnumerable<KeyValuePair<string, Entry>> Others => _entries.Where(e => !_homes.Contains(e.Key, StringComparer.Ordinal));
 
-    /// <summary>All connections.</summary>
     public IReadOnlyList<IRelayConnection> All => [.. _entries.Values.Select(static e => e.Connection)];
 
-    /// <summary>The connection to a relay, made if there is none; null if there are too many.</summary>
+    /// <summary>Gets or opens the connection to a relay. Returns null if the pool is full.</summary>
     public IRelayConnection? Use(string url, TimeSpan now)
     {
         if (_entries.TryGetValue(url, out var entry))
@@ -53,7 +51,7 @@ internal sealed class RelayPool(IRelayNetwork network, SecretKey identity, Func<
         return Add(url, now).Connection;
     }
 
-    /// <summary>Something has arrived from a relay.</summary>
+    /// <summary>Resets a relay's idle time, for example after data was received from it.</summary>
     public void OnUsed(string url, TimeSpan now)
     {
         if (_entries.TryGetValue(url, out var entry))
@@ -63,7 +61,7 @@ internal sealed class RelayPool(IRelayNetwork network, SecretKey identity, Func<
     /// <summary>The connection to a relay, if there is one.</summary>
     public IRelayConnection? Find(string url) => _entries.GetValueOrDefault(url)?.Connection;
 
-    /// <summary>Names the relays to stay connected to. One that was at home before stays as long as it is used.</summary>
+    /// <summary>Sets the home relays. A former home relay stays connected while it is in use.</summary>
     public void SetHomes(IReadOnlyList<string> urls, TimeSpan now)
     {
         foreach (var left in _homes.Except(urls, StringComparer.Ordinal))
@@ -76,7 +74,7 @@ internal sealed class RelayPool(IRelayNetwork network, SecretKey identity, Func<
         }
     }
 
-    /// <summary>Takes the connections that have to be closed: the owner does that outside of its lock.</summary>
+    /// <summary>Removes and returns the idle and evicted connections, which the owner closes outside its lock.</summary>
     public IReadOnlyList<IRelayConnection> TakeEnded(TimeSpan now)
     {
         foreach (var (url, _) in Others.Where(e => now - e.Value.UsedAt >= IdleTime).ToArray())
@@ -86,7 +84,7 @@ internal sealed class RelayPool(IRelayNetwork network, SecretKey identity, Func<
         return ended;
     }
 
-    /// <summary>Takes all of them.</summary>
+    /// <summary>Removes and returns all connections.</summary>
     public IReadOnlyList<IRelayConnection> TakeAll()
     {
         foreach (var url in _entries.Keys.ToArray())

@@ -4,8 +4,8 @@ using Mosaik.Quic;
 namespace Mosaik.Networking.Transport.Relay;
 
 /// <summary>
-/// The socket of an endpoint for peers behind relays, beside those for UDP, which know nothing of it. To QUIC relays are one more
-/// address family.
+/// A virtual socket for relayed peers, which a QUIC endpoint uses alongside its independent UDP sockets. QUIC treats relays as an
+/// additional address family.
 /// </summary>
 internal sealed class RelaySocket(RelayPaths paths) : IDatagramSocket
 {
@@ -18,12 +18,13 @@ internal sealed class RelaySocket(RelayPaths paths) : IDatagramSocket
     public int MaxSegments => SegmentsPerSend;
 
     /// <summary>
-    /// A socket factory with this socket for <see cref="RelayEndPoint.Local"/>, and what there was before for real addresses.
+    /// Returns a socket factory that creates a relay socket for <see cref="RelayEndPoint.Local"/>, and delegates real addresses to
+    /// <paramref name="others"/>.
     /// </summary>
     public static Func<IPEndPoint, IDatagramSocket> Beside(Func<IPEndPoint, IDatagramSocket>? others, RelayPaths paths) =>
         local => local.Address.Equals(RelayEndPoint.Local.Address)
             ? new RelaySocket(paths)
-            : others?.Invoke(local)!; // null is a socket of the system
+            : others?.Invoke(local)!; // null selects an operating system socket
 
     public void Start(IDatagramReceiver receiver) => paths.Inbox.Add(_receiver = receiver);
 
@@ -32,7 +33,7 @@ internal sealed class RelaySocket(RelayPaths paths) : IDatagramSocket
         if (datagrams.Remote is not RelayEndPoint relayed)
             return DatagramSendResult.Unreachable;
         paths.Send(relayed, datagrams);
-        return DatagramSendResult.Sent; // or lost, as on any path
+        return DatagramSendResult.Sent; // delivery is not guaranteed, as on any path
     }
 
     public void Dispose()

@@ -8,12 +8,12 @@ using Mosaik.Waiting;
 namespace Mosaik.Networking.Transport.Routers;
 
 /// <summary>
-/// One attempt to guess a port, at either end (docs/protocol/routers.md#port-guessing). The end behind a router that gives each destination
-/// another port opens many; the other one writes to ports of that router until it hits one of them.
+/// One side of a port guessing attempt (docs/protocol/routers.md#port-guessing). The side behind a symmetric NAT opens many ports, and the
+/// other side probes that NAT's ports until it hits one.
 /// </summary>
-/// <param name="endpoint">Sends guesses, and takes over the port that is hit.</param>
-/// <param name="local">The address at which ports are opened.</param>
-/// <param name="options">Clock, scheduler and sockets.</param>
+/// <param name="endpoint">The QUIC endpoint, which sends the guesses or adopts the port that was hit.</param>
+/// <param name="local">The local address on which ports are opened.</param>
+/// <param name="options">Provides the clock, the scheduler and the socket factory.</param>
 internal sealed class GuessAttempt(QuicEndpoint endpoint, IPAddress local, TransportOptions options)
 {
     private const int KnockLength = 17, GuessesPerSecond = 2000, MaxGuessesAtOnce = 64, Confirmations = 20;
@@ -21,14 +21,14 @@ internal sealed class GuessAttempt(QuicEndpoint endpoint, IPAddress local, Trans
     private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(10);
     private static readonly TimeSpan ConfirmationPause = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>After the last guess, for the answer to it.</summary>
+    /// <summary>The time to wait for a response after the last guess.</summary>
     private static readonly TimeSpan Afterwards = TimeSpan.FromSeconds(1);
 
     private readonly Signal _wake = new(options.Scheduler, options.TimeProvider);
     private Awaited? _awaited;
     private Hit? _hit;
 
-    /// <summary>The first byte of a datagram; none is one of QUIC or STUN.</summary>
+    /// <summary>The first byte of a probe. The values do not collide with QUIC or STUN.</summary>
     private enum Knock : byte
     {
         Opening = 0x3c,
@@ -36,18 +36,18 @@ internal sealed class GuessAttempt(QuicEndpoint endpoint, IPAddress local, Trans
         Found = 0x3e,
     }
 
-    /// <summary>Datagrams that have taken a place in the table of this node's router.</summary>
+    /// <summary>The number of sent datagrams that created an entry in the local NAT's table.</summary>
     public int Sent { get; private set; }
 
-    /// <summary>Takes what has come to the node's own port and is no QUIC. On any thread; quick.</summary>
+    /// <summary>Handles a non-QUIC datagram on the node's main port. Thread-safe and non-blocking.</summary>
     public void OnReceived(IPEndPoint from, ReadOnlySpan<byte> datagram) => OnReceived(from, datagram, port: null);
 
-    /// <summary>Opens ports and waits for a guess to hit one, which is the endpoint's way to the peer from then on.</summary>
-    /// <param name="connection">To the peer, through a relay. The peer closes it when it has found the way, or gives up.</param>
-    /// <param name="stream">Of the offers.</param>
-    /// <param name="peer">Where the peer is.</param>
-    /// <param name="found">Gets the address of the peer.</param>
-    /// <param name="stop">Ends it.</param>
+    /// <summary>Opens ports and waits for a guess to hit one. The endpoint then uses that port to reach the peer.</summary>
+    /// <param name="connection">The relayed connection to the peer. The peer closes it when it finds a path or gives up.</param>
+    /// <param name="stream">The stream on which the offers were exchanged.</param>
+    /// <param name="peer">The peer's external address.</param>
+    /// <param name="found">Receives the peer's direct address on success.</param>
+    /// <param name="stop">Cancels the attempt.</param>
     public async Task OpenAsync(QuicConnection connection, QuicStream stream, IPEndPoint peer, Action<IPEndPoint> found, CancellationToken stop)
     {
         Volatile.Write(ref _awaited, new Awaited(peer.Address, Write(connection, Knock.Guess), AtOwnPort: false));
@@ -75,12 +75,12 @@ internal sealed class GuessAttempt(QuicEndpoint endpoint, IPAddress local, Trans
         }
     }
 
-    /// <summary>Writes to ports of the peer's router, once the peer has opened its own, until it answers from one.</summary>
-    /// <param name="connection">To the peer, through a relay.</param>
-    /// <param name="stream">Of the offers.</param>
-    /// <param name="peer">What the peer has said.</param>
-    /// <param name="found">Gets the address of the peer.</param>
-    /// <param name="stop">Ends it.</param>
+    /// <summary>Waits until the peer has opened its ports, and then probes the peer's NAT until the peer responds.</summary>
+    /// <param name="connection">The relayed connection to the peer.</param>
+    /// <param name="stream">The stream on which the offers were exchanged.</param>
+    /// <param name="peer">The peer's offer.</param>
+    /// <param name="found">Receives the peer's direct address on success.</param>
+    /// <param name="stop">Cancels the attempt.</param>
     public async Task GuessAsync(QuicConnection connection, QuicStream stream, GuessOffer peer, Action<IPEndPoint> found, CancellationToken stop)
     {
         Volatile.Write(ref _awaited, new Awaited(peer.View.Address.Address, Write(connection, Knock.Found), AtOwnPort: true));
@@ -100,7 +100,7 @@ internal sealed class GuessAttempt(QuicEndpoint endpoint, IPAddress local, Trans
             found(hit.From);
     }
 
-    /// <summary>Only the two ends know it, and one kind tells nothing of another.</summary>
+    /// <summary>Derives a probe from the TLS exporter, so only the two peers know it and one kind reveals nothing about another.</summary>
     private static byte[] Write(QuicConnection connection, Knock kind)
     {
         var knock = new byte[KnockLength];
@@ -109,7 +109,7 @@ internal sealed class GuessAttempt(QuicEndpoint endpoint, IPAddress local, Trans
         return knock;
     }
 
-    /// <summary>What each sends opens a port of the router for the peer.</summary>
+    /// <summary>Opens the sockets and sends one datagram from each, which creates a NAT mapping for the peer.</summary>
     private List<IDatagramSocket> OpenPorts(IPEndPoint peer, byte[] knock)
     {
         var ports = new List<IDatagramSocket>(GuessOffer.Ports);
@@ -126,7 +126,7 @@ internal sealed class GuessAttempt(QuicEndpoint endpoint, IPAddress local, Trans
         }
         catch (SocketException)
         {
-            // The process may open no more. It gets half of them back at once, and the rest has its smaller chance.
+            // The process is out of sockets. Release half of them immediately, and continue with a lower chance of success.
             ports[(ports.Count / 2)..].ForEach(static port => port.Dispose());
             ports = ports[..(ports.Count / 2)];
         }
@@ -161,7 +161,7 @@ internal sealed class GuessAttempt(QuicEndpoint endpoint, IPAddress local, Trans
 
         public void OnFailed(Exception exception)
         {
-            // One port of hundreds.
+            // Ignored, because hundreds of other ports remain.
         }
     }
 }

@@ -9,24 +9,24 @@ using Mosaik.Quic;
 namespace Mosaik.Networking.Transport.Routers;
 
 /// <summary>
-/// Agrees with peers that stay relayed on attempts to guess a port (docs/protocol/routers.md#port-guessing). What is found serves all
-/// connections with that peer.
+/// Negotiates port guessing attempts with peers whose connections remain relayed (docs/protocol/routers.md#port-guessing). A path that is
+/// found serves all connections to that peer.
 /// </summary>
 /// <remarks>Thread-safe.</remarks>
-/// <param name="endpoint">Dials, and sends guesses.</param>
-/// <param name="local">The address at which ports are opened.</param>
-/// <param name="options">Of the node.</param>
-/// <param name="tasks">Where attempts run.</param>
-/// <param name="found">Called when there is a <see cref="WayTo"/> a peer. Quick, must not throw.</param>
-/// <param name="logger">Hears how attempts end.</param>
-/// <param name="stop">Ends all.</param>
+/// <param name="endpoint">The QUIC endpoint that connects and sends guesses.</param>
+/// <param name="local">The local address on which ports are opened.</param>
+/// <param name="options">The node's transport options.</param>
+/// <param name="tasks">Runs the attempts.</param>
+/// <param name="found">Called when <see cref="WayTo"/> has a new path for a peer. Must not block or throw.</param>
+/// <param name="logger">Logs the outcome of each attempt.</param>
+/// <param name="stop">Cancels all attempts.</param>
 internal sealed class PortGuesser(
     QuicEndpoint endpoint, IPAddress local, TransportOptions options, TaskSet tasks, Action<PeerId> found, ILogger logger, CancellationToken stop)
 {
-    /// <summary>The name of the protocol. Rust nodes do not have it.</summary>
+    /// <summary>The protocol name. Rust nodes do not support it.</summary>
     public const string Alpn = "/mosaik/ports/1";
 
-    /// <summary>Codes of the close.</summary>
+    /// <summary>Application close codes.</summary>
     private const ulong Done = 0, Busy = 1;
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(6);
@@ -40,14 +40,14 @@ internal sealed class PortGuesser(
 
     private TimeSpan Now => options.TimeProvider.GetElapsedTime(_epoch);
 
-    /// <summary>Where a peer was found last; null if it was not.</summary>
+    /// <summary>Returns the direct path last found to a peer, or null.</summary>
     public IPEndPoint? WayTo(PeerId peer)
     {
         lock (_lock)
             return _plan.WayTo(peer);
     }
 
-    /// <summary>How the router shows this node; null if that is not known, or there is nothing to guess.</summary>
+    /// <summary>Sets this node's observed NAT behavior. Null means that it is unknown or that guessing is unnecessary.</summary>
     public void SetView(OutsideView? view)
     {
         bool hasMoved;
@@ -63,7 +63,7 @@ internal sealed class PortGuesser(
             endpoint.CloseSideSockets();
     }
 
-    /// <summary>Takes what has come to the node's port and is no QUIC. Quick.</summary>
+    /// <summary>Handles a non-QUIC datagram on the node's main port. Does not block.</summary>
     public void OnReceived(IPEndPoint from, ReadOnlySpan<byte> datagram)
     {
         GuessAttempt[] attempts;
@@ -73,7 +73,7 @@ internal sealed class PortGuesser(
             attempt.OnReceived(from, datagram);
     }
 
-    /// <summary>A connection that this node has dialled has found no direct path by itself. Quick.</summary>
+    /// <summary>Starts an attempt, if one is due, for an outbound connection that has found no direct path. Does not block.</summary>
     public void OnStillRelayed(RelayEndPoint at)
     {
         lock (_lock)
@@ -85,10 +85,12 @@ internal sealed class PortGuesser(
         }
     }
 
-    /// <summary>Takes over a connection that a peer has dialled for <see cref="Alpn"/>; a stranger's is closed. Quick.</summary>
+    /// <summary>
+    /// Takes ownership of an inbound <see cref="Alpn"/> connection, and closes it unless the peer is admitted. Does not block.
+    /// </summary>
     public void Serve(QuicConnection connection, Func<PeerId, bool> isAdmitted)
     {
-        var peer = PeerId.FromRawUnchecked(connection.PeerKey.Span); // proven by the handshake
+        var peer = PeerId.FromRawUnchecked(connection.PeerKey.Span); // authenticated by the handshake
         var isKnown = isAdmitted(peer);
         OutsideView? view;
         lock (_lock)
@@ -129,7 +131,7 @@ internal sealed class PortGuesser(
         }
         catch (Exception e) when (e is QuicException or OperationCanceledException or ObjectDisposedException)
         {
-            // The peer does not know the protocol, has closed or is too slow; the outcome follows from how far it came.
+            // The peer does not support the protocol, closed the connection or timed out. The outcome depends on the progress made.
         }
         finally
         {
@@ -161,7 +163,7 @@ internal sealed class PortGuesser(
             ? connection.OpenStreamAsync(QuicStreamDirection.Bidirectional, token)
             : connection.AcceptStreamAsync(QuicStreamDirection.Bidirectional, token)).ConfigureAwait(false);
         await stream.WriteAsync(own.Write(), token).ConfigureAwait(false);
-        // Nobody out there is to aim our datagrams at the network on this side of the router.
+        // An external peer must not be able to direct probes at this node's private network.
         if (await ReadOfferAsync(stream, token).ConfigureAwait(false) is not { } other
             || (DialOrder.IsPrivate(other.View.Address.Address) && !DialOrder.IsPrivate(own.View.Address.Address))
             || (connection.IsClient ? GuessOffer.DiallerOpens(own, other) : GuessOffer.DiallerOpens(other, own)) is not { } diallerOpens)

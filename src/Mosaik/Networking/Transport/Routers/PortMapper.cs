@@ -5,15 +5,15 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Networking.Transport.Routers;
 
-/// <summary>Keeps a port of the router forwarded to this node, and gives it back at the end.</summary>
-/// <remarks>It sends nothing until others have seen the node at an address that is not its own: without that there is no router to ask.</remarks>
-/// <param name="options">Clock, scheduler and randomness.</param>
-/// <param name="findPlace">The router and the socket on the way to an address; null if there is none.</param>
+/// <summary>Maintains a port mapping on the router, and releases it at shutdown.</summary>
+/// <remarks>Nothing is sent until the node is observed at a translated address, because otherwise there is no NAT to configure.</remarks>
+/// <param name="options">Provides the clock, the scheduler and randomness.</param>
+/// <param name="findPlace">Returns the gateway and the local socket on the route to an address, or null.</param>
 /// <param name="changed">Called when <see cref="Mapped"/> has changed.</param>
-/// <param name="logger">Hears how attempts end.</param>
+/// <param name="logger">Logs the outcome of each attempt.</param>
 internal sealed class PortMapper(TransportOptions options, Func<IPAddress, MappingPlace?> findPlace, Action changed, ILogger logger)
 {
-    /// <summary>A node that ends waits so long for its router.</summary>
+    /// <summary>The maximum time that a stopping node waits for the router.</summary>
     private static readonly TimeSpan FarewellTime = TimeSpan.FromSeconds(1);
 
     private readonly Signal _wake = new(options.Scheduler, options.TimeProvider);
@@ -21,24 +21,24 @@ internal sealed class PortMapper(TransportOptions options, Func<IPAddress, Mappi
     private IPAddress? _seenAt;
     private IPEndPoint? _mapped;
 
-    /// <summary>What the router forwards to this node; null if nothing.</summary>
+    /// <summary>The external address that the router forwards to this node, or null.</summary>
     public IPEndPoint? Mapped => Volatile.Read(ref _mapped);
 
     private TimeSpan Now => options.TimeProvider.GetElapsedTime(_epoch);
 
-    /// <summary>Others see the node at this address, which is not its own; null if nobody tells. On any thread.</summary>
+    /// <summary>Sets the translated address at which the node is observed, or null if none was reported. Thread-safe.</summary>
     public void OnSeenAt(IPAddress? address)
     {
         if (!Equals(Interlocked.Exchange(ref _seenAt, address), address))
             _wake.Set();
     }
 
-    /// <summary>This machine may have another router. On any thread.</summary>
+    /// <summary>Called when the host's gateway may have changed. Thread-safe.</summary>
     public void OnNetworkChanged() => _wake.Set();
 
-    /// <summary>Runs until the node ends.</summary>
-    /// <param name="stop">Ends it, after the port has been given back.</param>
-    /// <param name="abort">Cuts that short.</param>
+    /// <summary>Runs until the node stops.</summary>
+    /// <param name="stop">Releases the mapping and stops the loop.</param>
+    /// <param name="abort">Skips or cancels the release.</param>
     public async Task RunAsync(CancellationToken stop, CancellationToken abort)
     {
         PortMappingCore? core = null;
@@ -50,7 +50,7 @@ internal sealed class PortMapper(TransportOptions options, Func<IPAddress, Mappi
                 Publish(core);
                 var rest = core?.NextAttempt - Now;
                 if (rest <= TimeSpan.Zero)
-                    await AttemptAsync(core!, stop).ConfigureAwait(false); // something is due
+                    await AttemptAsync(core!, stop).ConfigureAwait(false); // a non-null delay implies a core
                 else
                     await _wake.WaitAsync(rest ?? Timeout.InfiniteTimeSpan, stop).ConfigureAwait(false);
             }
@@ -62,7 +62,10 @@ internal sealed class PortMapper(TransportOptions options, Func<IPAddress, Mappi
         }
     }
 
-    /// <summary>The core for where the node is now. What another router has granted runs out: this one may have its address.</summary>
+    /// <summary>
+    /// Returns the core for the node's current network. A previous router's mapping is left to expire, because the new router may have the
+    /// same address.
+    /// </summary>
     private PortMappingCore? Follow(PortMappingCore? core)
     {
         var seenAt = Volatile.Read(ref _seenAt);
@@ -94,7 +97,7 @@ internal sealed class PortMapper(TransportOptions options, Func<IPAddress, Mappi
         }
         catch (OperationCanceledException)
         {
-            // The mapping runs out by itself.
+            // The mapping will expire on its own.
         }
     }
 

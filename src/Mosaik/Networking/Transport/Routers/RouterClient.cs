@@ -5,7 +5,7 @@ using Mosaik.Networking.Protocol.Routers;
 
 namespace Mosaik.Networking.Transport.Routers;
 
-/// <summary>Carries the questions of a <see cref="PortMappingCore"/> to the router, and its answers back.</summary>
+/// <summary>Performs the I/O for a <see cref="PortMappingCore"/>: sends its requests to the router and passes back the responses.</summary>
 internal sealed class RouterClient(PortMappingCore core, TimeProvider clock, Func<TimeSpan> now) : IDisposable
 {
     private const int MaxDatagramLength = 2048;
@@ -13,7 +13,7 @@ internal sealed class RouterClient(PortMappingCore core, TimeProvider clock, Fun
     private Socket? _socket;
     private HttpClient? _web;
 
-    /// <summary>Asks until the core has no question for now.</summary>
+    /// <summary>Sends requests until the core has none due.</summary>
     public async Task ExchangeAsync(CancellationToken stop)
     {
         while (core.Ask(now()) is { } question)
@@ -45,7 +45,8 @@ internal sealed class RouterClient(PortMappingCore core, TimeProvider clock, Fun
         _socket ??= new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
         if (!_socket.IsBound)
         {
-            // From the address that is to be mapped, as routers demand; multicast would else leave wherever the system likes.
+            // Routers require requests to come from the address being mapped. Without this option, the OS would pick the multicast
+            // interface.
             _socket.SetSocketOption(SocketOptionLevel.IP, SocketOptionName.MulticastInterface, core.Place.Inside.Address.GetAddressBytes());
             _socket.Bind(new IPEndPoint(core.Place.Inside.Address, 0));
         }
@@ -64,7 +65,7 @@ internal sealed class RouterClient(PortMappingCore core, TimeProvider clock, Fun
             }
             catch (SocketException e) when (e.SocketErrorCode is SocketError.ConnectionReset or SocketError.MessageSize)
             {
-                // Windows tells so of a closed port, and of a datagram that is too long: the answer may still come.
+                // Windows reports a closed port or an oversized datagram this way. The response may still arrive.
             }
         }
     }
@@ -84,7 +85,7 @@ internal sealed class RouterClient(PortMappingCore core, TimeProvider clock, Fun
         }
 
         using var response = await _web.SendAsync(request, stop).ConfigureAwait(false);
-        // As bytes: routers name character sets that nobody knows.
+        // Read bytes, because some routers declare unknown character sets.
         var body = await response.Content.ReadAsByteArrayAsync(stop).ConfigureAwait(false);
         core.OnWebAnswer(now(), (int)response.StatusCode, Encoding.UTF8.GetString(body));
     }

@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Networking.Transport.Routers;
 
-/// <summary>What a node tells about its router. Event ids 1400 to 1499.</summary>
+/// <summary>Log messages about NAT traversal, event ids 1400 to 1499.</summary>
 internal static partial class RouterLog
 {
     [LoggerMessage(1401, LogLevel.Information, "Port mapping: router {Router} forwards {Outside} to this node ({Protocol})")]

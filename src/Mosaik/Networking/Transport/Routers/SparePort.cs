@@ -4,21 +4,23 @@ using Mosaik.Quic;
 
 namespace Mosaik.Networking.Transport.Routers;
 
-/// <summary>A socket for a few small datagrams. Unlike those of QUIC it has no thread and no buffers, so that there can be hundreds.</summary>
+/// <summary>
+/// A lightweight UDP socket for a few small datagrams. Unlike a QUIC socket, it has no thread or large buffers, so hundreds can be open.
+/// </summary>
 internal sealed class SparePort : IDatagramSocket
 {
     private const int MaxDatagramLength = 64;
 
     private readonly Socket _socket = new(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
 
-    /// <summary>Opens it.</summary>
-    /// <exception cref="SocketException">The address cannot be bound, or the process may open no more.</exception>
+    /// <summary>Binds the socket.</summary>
+    /// <exception cref="SocketException">The address cannot be bound, or the process is out of sockets.</exception>
     public SparePort(IPEndPoint local)
     {
         try
         {
             _socket.Bind(local);
-            LocalEndPoint = (IPEndPoint)_socket.LocalEndPoint!; // it is bound
+            LocalEndPoint = (IPEndPoint)_socket.LocalEndPoint!; // not null after Bind
         }
         catch
         {
@@ -48,7 +50,7 @@ internal sealed class SparePort : IDatagramSocket
 
     public void Dispose() => _socket.Dispose();
 
-    /// <summary>Ends with the socket.</summary>
+    /// <summary>Receives datagrams until the socket is closed.</summary>
     private async Task ReceiveAsync(IDatagramReceiver receiver)
     {
         while (true)
@@ -62,11 +64,11 @@ internal sealed class SparePort : IDatagramSocket
             }
             catch (SocketException e) when (e.SocketErrorCode is SocketError.ConnectionReset or SocketError.MessageSize)
             {
-                // Windows tells so of a closed port, and of a datagram that is too long.
+                // Windows reports a closed port or an oversized datagram this way.
             }
             catch (Exception e) when (e is SocketException or ObjectDisposedException)
             {
-                return; // closed; or it has failed, and is one port of hundreds
+                return; // closed or failed; losing one of hundreds of ports is harmless
             }
         }
     }

@@ -9,8 +9,7 @@ using Mosaik.Quic;
 namespace Mosaik.Networking.Transport.Routers;
 
 /// <summary>
-/// What a node with relays does about the router in front of it: finds out how that shows it, has it forward a port, and guesses ports
-/// (docs/protocol/routers.md).
+/// Coordinates NAT traversal for a node that uses relays: address discovery, port mapping and port guessing (docs/protocol/routers.md).
 /// </summary>
 /// <remarks>Thread-safe.</remarks>
 internal sealed class Traversal : IAsyncDisposable
@@ -24,19 +23,19 @@ internal sealed class Traversal : IAsyncDisposable
     private readonly CancellationTokenSource _abort = new();
     private OutsideView? _view;
 
-    /// <summary>Sends nothing before <see cref="Start"/>.</summary>
-    /// <param name="transport">Whose it is.</param>
-    /// <param name="endpoint">Its endpoint.</param>
-    /// <param name="options">Its options.</param>
-    /// <param name="changed">Called when <see cref="Addresses"/> may have changed. Quick, must not throw.</param>
-    /// <param name="found">Called when a port was guessed with a peer. Likewise.</param>
-    /// <param name="logger">The log.</param>
+    /// <summary>Creates the components. Nothing is sent before <see cref="Start"/>.</summary>
+    /// <param name="transport">The owning transport.</param>
+    /// <param name="endpoint">The transport's QUIC endpoint.</param>
+    /// <param name="options">The transport's options.</param>
+    /// <param name="changed">Called when <see cref="Addresses"/> may have changed. Must not block or throw.</param>
+    /// <param name="found">Called when port guessing finds a path to a peer. Must not block or throw.</param>
+    /// <param name="logger">The logger.</param>
     public Traversal(QuicTransport transport, QuicEndpoint endpoint, TransportOptions options, Action changed, Action<PeerId> found, ILogger logger)
     {
         (_transport, _changed) = (transport, changed);
         _tasks = new TaskSet(options.Scheduler);
         _finder = new AddressFinder(() => transport.Guarded, () => transport.DirectPeers(), transport.AskRelaysAsync, options.TimeProvider, options.Scheduler);
-        // Sockets of the application's own are not those of this host.
+        // Sockets from a custom factory are not this host's sockets, so they cannot be mapped.
         if (options is { PortMapping: true, SocketFactory: null })
             _mapper = new PortMapper(options, FindPlace, Publish, logger);
         if (options.PortGuessing)
@@ -46,17 +45,17 @@ internal sealed class Traversal : IAsyncDisposable
         }
     }
 
-    /// <summary>Null if ports are not guessed.</summary>
+    /// <summary>The port guesser, or null if port guessing is disabled.</summary>
     public PortGuesser? Guesser { get; }
 
     /// <summary>
-    /// Where others may reach the node through its router, the best first. Not where a router shows it to one of them only: that lets
-    /// nobody else in.
+    /// The node's external addresses, best first. A symmetric NAT's address is omitted, because it works only for the peer that observed
+    /// it.
     /// </summary>
     public IReadOnlyList<IPEndPoint> Addresses =>
         [.. new[] { _mapper?.Mapped, Volatile.Read(ref _view) is { Steadiness: not Steadiness.Varying } view ? view.Address : null }.OfType<IPEndPoint>().Distinct()];
 
-    /// <summary>Begins to ask relays.</summary>
+    /// <summary>Starts address discovery and port mapping.</summary>
     public void Start()
     {
         _tasks.Start(() => _finder.RunAsync(OnAnswers, _stop.Token));
@@ -64,27 +63,27 @@ internal sealed class Traversal : IAsyncDisposable
             _tasks.Start(() => _mapper.RunAsync(_stop.Token, _abort.Token));
     }
 
-    /// <summary>There may be a relay to ask.</summary>
+    /// <summary>Called when a relay may have become available for address discovery.</summary>
     public void OnRelayFound() => _finder.AskSoon();
 
-    /// <summary>This machine may be on another network.</summary>
+    /// <summary>Called when the host may have joined another network.</summary>
     public void OnNetworkChanged()
     {
         _finder.OnMoved();
         _mapper?.OnNetworkChanged();
     }
 
-    /// <summary>Begins nothing more, and gives the mapped port back.</summary>
+    /// <summary>Stops all activity and releases the port mapping.</summary>
     public void Stop() => _stop.Cancel();
 
-    /// <summary>The same without a word to the router.</summary>
+    /// <summary>Stops without releasing the port mapping.</summary>
     public void Abort()
     {
         _abort.Cancel();
         Stop();
     }
 
-    /// <summary>Stops, and waits for that.</summary>
+    /// <summary>Stops and waits for the background tasks.</summary>
     public ValueTask DisposeAsync()
     {
         Stop();
@@ -103,7 +102,7 @@ internal sealed class Traversal : IAsyncDisposable
 
     private void Publish()
     {
-        // Everybody gets in at a mapped port.
+        // Guessing is unnecessary with a mapped port, which every peer can reach.
         Guesser?.SetView(_mapper?.Mapped is null && Volatile.Read(ref _view) is { } view && IsIpv4(view.Address.Address) ? view : null);
         _changed();
     }

@@ -14,7 +14,9 @@ internal sealed class FailureDetector(StreamContext context)
     private readonly Lock _lock = new();
     private readonly Dictionary<PeerId, (PeerHealthCore Core, List<Watched> Links)> _peers = [];
 
-    /// <summary>Judges a peer, and probes it if it is silent. Call this at least once per second while waiting for the peer.</summary>
+    /// <summary>
+    /// Returns a peer's health, and probes the peer if it is silent. Call this at least once per second while waiting for the peer.
+    /// </summary>
     public PeerHealth Check(PeerId peer)
     {
         PeerHealth health;
@@ -64,7 +66,10 @@ internal sealed class FailureDetector(StreamContext context)
 
         public Action? Probe => probe;
 
-        /// <summary>The bytes since the previous call. A transport that does not count acknowledgements is trusted until it closes.</summary>
+        /// <summary>
+        /// Returns the bytes received or acknowledged since the previous call. A transport that does not count acknowledgements is assumed
+        /// to be alive until it closes.
+        /// </summary>
         public long TakeBytes()
         {
             var (before, acknowledged) = (_counted, link.Sender.State.Stream.AcknowledgedBytes);

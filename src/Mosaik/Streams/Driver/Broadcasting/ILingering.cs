@@ -1,6 +1,8 @@
 namespace Mosaik.Streams.Driver.Broadcasting;
 
-/// <summary>A broadcast as its node sees it during shutdown.</summary>
+/// <summary>
+/// Lets a stopping node keep a broadcast open briefly (linger), so that peers that are still connecting receive its recent messages.
+/// </summary>
 internal interface ILingering
 {
     bool IsDisposed { get; }
@@ -11,7 +13,7 @@ internal interface ILingering
     /// <summary>Waits while <see cref="MustLinger"/> is true, up to the limit.</summary>
     ValueTask LingerAsync(TimeSpan limit);
 
-    /// <summary>Ends the wait, and logs what was not delivered.</summary>
+    /// <summary>Stops lingering, and logs a warning if messages were not delivered.</summary>
     void End();
 
     /// <summary>Closes the producer, so that the name can be used again.</summary>

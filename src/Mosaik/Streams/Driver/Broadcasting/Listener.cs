@@ -8,8 +8,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Driver.Broadcasting;
 
-/// <summary>The half of a broadcast that hears: a consumer whose queue has the ends of connections in their places among the datums.</summary>
-/// <remarks>The core belongs to the one reader.</remarks>
+/// <summary>
+/// The receiving half of a broadcast. It wraps a consumer whose queue contains both messages and disconnect markers, in order.
+/// </summary>
+/// <remarks>Only the single reader accesses the <see cref="ListenerCore"/>.</remarks>
 internal sealed class Listener<T> : IConnectionReading<Speech<T>>, IAsyncDisposable
 {
     private readonly StreamContext _context;
@@ -39,27 +41,27 @@ internal sealed class Listener<T> : IConnectionReading<Speech<T>>, IAsyncDisposa
             Reading = this,
             Mismatch = mismatch,
 
-            // Whoever is out of reach may say something that this node needs, for as long as it is in the catalog.
+            // Retry for as long as a peer is in the catalog, because it may send messages that this node needs.
             Backoff = static () => new ExponentialBackoff { Cap = TimeSpan.FromSeconds(1.5), MaxElapsed = Timeout.InfiniteTimeSpan },
         });
     }
 
-    /// <summary>The nodes that this one receives from now.</summary>
+    /// <summary>The senders that are currently connected.</summary>
     public IEnumerable<PeerId> Speakers => _consumer.Producers.Where(static channel => channel.IsConnected).Select(static channel => channel.ProducerId);
 
-    /// <summary>Takes the next message, if one waits.</summary>
+    /// <summary>Reads the next message or gap marker, if one is available.</summary>
     public bool TryRead(out BroadcastMessage<T> message)
     {
         while (_consumer.TryRead(out var speech))
         {
             var hearing = speech.Header is { } header ? _core.OnMessage(speech.From, header, speech.IsOld)
                 : !speech.IsEnd ? Hearing.Gap
-                : _isDisposed || _context.IsStopping ? Hearing.Nothing // it is this node that hangs up
+                : _isDisposed || _context.IsStopping ? Hearing.Nothing // this node closed the connection itself
                 : _core.OnEnded(speech.From);
             if (hearing == Hearing.Nothing)
                 continue;
             var isGap = hearing != Hearing.Datum || !speech.HasDatum;
-            message = new(speech.From, (isGap ? default : speech.Datum)!, isGap); // who has no gap has a datum
+            message = new(speech.From, (isGap ? default : speech.Datum)!, isGap); // not null unless this is a gap
             return true;
         }
 
@@ -67,13 +69,13 @@ internal sealed class Listener<T> : IConnectionReading<Speech<T>>, IAsyncDisposa
         return false;
     }
 
-    /// <summary>After <see cref="TryRead"/> has failed: false at the end.</summary>
+    /// <summary>Waits for input after <see cref="TryRead"/> returned false. Returns false once the broadcast is closed.</summary>
     public ValueTask<bool> WaitToReadAsync(CancellationToken cancellationToken) => _consumer.WaitToReadAsync(cancellationToken);
 
     /// <inheritdoc/>
     public IDatumCodec<Speech<T>> CodecOf(PeerId producer)
     {
-        _roster.OnListed(producer); // the consumer asks once for each run of a peer
+        _roster.OnListed(producer); // the consumer calls this once per incarnation of a peer
         return new Decoder(this, producer, _codec);
     }
 
@@ -93,7 +95,7 @@ internal sealed class Listener<T> : IConnectionReading<Speech<T>>, IAsyncDisposa
         return _consumer.DisposeAsync();
     }
 
-    /// <summary>Never refuses: what cannot be read keeps its place in the queue, as a gap.</summary>
+    /// <summary>Decodes a message and never fails: an undecodable message keeps its position in the queue as a gap.</summary>
     private Speech<T> Decode(PeerId from, IDatumCodec<T> codec, ReadOnlySpan<byte> message)
     {
         if (!SpeechHeader.TryRead(ref message, out var header))
@@ -115,7 +117,7 @@ internal sealed class Listener<T> : IConnectionReading<Speech<T>>, IAsyncDisposa
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            TellUndecodable(from, $"the codec failed with {error.GetType().Name}: {error.Message}"); // user code that should have said no
+            TellUndecodable(from, $"the codec failed with {error.GetType().Name}: {error.Message}"); // user code should return false instead
         }
 
         return speech;
@@ -145,7 +147,7 @@ internal sealed class Listener<T> : IConnectionReading<Speech<T>>, IAsyncDisposa
     }
 }
 
-/// <summary>What is logged about broadcasts.</summary>
+/// <summary>Log messages of broadcasts.</summary>
 internal static partial class BroadcastLog
 {
     [LoggerMessage(3040, LogLevel.Warning,

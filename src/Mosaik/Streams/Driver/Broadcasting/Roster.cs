@@ -12,18 +12,18 @@ internal sealed class Roster(StreamContext context, StreamId stream, PeerRules r
     private readonly Lock _lock = new();
     private readonly Dictionary<PeerId, Entry> _entries = [];
 
-    /// <summary>Until this time, the node may not have heard of the other participants yet.</summary>
+    /// <summary>The end of the join period, during which the node may not have discovered the other participants yet.</summary>
     public TimeSpan JoinsUntil { get; } = context.Now + FirstContacts.Patience;
 
-    /// <summary>Whether the node was told of peers, or searches for them, and may still receive its first catalog.</summary>
+    /// <summary>Whether the node has seed nodes or searches for peers, and may still receive its first catalog.</summary>
     public bool AwaitsFirstContact => context.Now < JoinsUntil && Contacts.SinceFirstContact is null && Contacts.TimeLeft() != TimeSpan.Zero;
 
-    /// <summary>Whether the node was told of peers and has reached none of them.</summary>
+    /// <summary>Whether the node has seed nodes and has reached none of them.</summary>
     public bool IsIsolated => Contacts.SinceFirstContact is null && Contacts.TimeLeft() != TimeSpan.Zero;
 
     private FirstContacts Contacts => context.Discovery.Driver.Contacts;
 
-    /// <summary>The peer has started to list the broadcast, or has restarted.</summary>
+    /// <summary>Called when a peer starts to list the broadcast, or restarts.</summary>
     public void OnListed(PeerId peer)
     {
         var listed = Listed().ToHashSet();

@@ -10,7 +10,7 @@ namespace Mosaik.Streams.Driver.Broadcasting;
 /// Owns the connections of one broadcast: selects the recipients of a message, exchanges subscriptions and leases, and registers the
 /// connections with the failure detector. Thread-safe.
 /// </summary>
-/// <remarks>Lock order: the speaker's lock, then this lock.</remarks>
+/// <remarks>Lock order: the broadcast sender's lock, then this lock.</remarks>
 internal sealed class Router
 {
     private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(250);
@@ -39,7 +39,7 @@ internal sealed class Router
 
     private SubscriberCore Subscriber => _subscriber ?? throw new InvalidOperationException("The broadcast was opened without topics.");
 
-    /// <summary>Completes when no sender can omit a message for the topic any more.</summary>
+    /// <summary>Subscribes to a topic. Completes once every sender is guaranteed to send this node the topic's messages.</summary>
     public ValueTask SubscribeAsync(Topic topic)
     {
         lock (_lock)
@@ -63,7 +63,7 @@ internal sealed class Router
         }
     }
 
-    /// <summary>The connections to the given peers, and those of earlier releases, which must receive every message.</summary>
+    /// <summary>Returns the backlogs of the given peers, and of nodes on earlier releases, which must receive every message.</summary>
     public List<Backlog> RecipientsOf(PeerId[] peers)
     {
         List<Backlog> recipients = [];
@@ -79,7 +79,7 @@ internal sealed class Router
         return recipients;
     }
 
-    /// <summary>The connections that may lead to a subscriber of one of the topics.</summary>
+    /// <summary>Returns the backlogs of the peers that may subscribe to one of the topics.</summary>
     public List<Backlog> RecipientsOf(ReadOnlySpan<Topic> topics) => Select(topics, static outlet => outlet.Backlog);
 
     /// <summary>The connected peers that may subscribe to the topic, and whether their last known subscriptions include it.</summary>
@@ -102,7 +102,7 @@ internal sealed class Router
         _context.FailureDetector.Remove(outlet.Link);
     }
 
-    /// <summary>This node has connected to a sender.</summary>
+    /// <summary>Registers this node's connection to a sender.</summary>
     public IBackChannel AddInlet(Link link, Signal wake)
     {
         Inlet inlet;
@@ -141,7 +141,7 @@ internal sealed class Router
         }
     }
 
-    /// <summary>Stops the timer. Nothing is received any more, so no subscription needs to wait.</summary>
+    /// <summary>Stops the timer and completes pending subscriptions, because no more messages will be received.</summary>
     public void Close()
     {
         lock (_lock)
@@ -191,7 +191,10 @@ internal sealed class Router
         CarryOut();
     }
 
-    /// <summary>Under the lock: wakes the writers that have a message, completes confirmed subscriptions and starts the timer.</summary>
+    /// <summary>
+    /// Wakes the writers that have a control message, completes confirmed subscriptions and starts the timer. The caller must hold the
+    /// lock.
+    /// </summary>
     private void CarryOut()
     {
         if (_subscriber is null || _isClosed)

@@ -10,8 +10,8 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Driver.Broadcasting;
 
-/// <summary>The half of a broadcast that sends: a producer of numbered datums.</summary>
-/// <remarks>Lock order: this lock, then the producer's, which never calls the framing under its own.</remarks>
+/// <summary>The sending half of a broadcast. It wraps a producer and adds a sequence number to each message.</summary>
+/// <remarks>Lock order: this lock, then the producer's lock. The producer never calls the framing while it holds its lock.</remarks>
 internal sealed class Speaker<T> : IConnectionFraming, IDatumCodec<byte[]>, ILayoutSource
 {
     private readonly Lock _lock = new();
@@ -68,7 +68,7 @@ internal sealed class Speaker<T> : IConnectionFraming, IDatumCodec<byte[]>, ILay
     }
 
     /// <summary>Sends to some peers, to the subscribers of some topics, or to all nodes if both are null.</summary>
-    /// <remarks>The wait cannot be cancelled, because a withdrawn number would be a gap for listeners of earlier releases.</remarks>
+    /// <remarks>The wait cannot be cancelled, because listeners on earlier releases would see a skipped sequence number as a gap.</remarks>
     public ValueTask SendAsync(T datum, PeerId[]? peers, Topic[]? topics)
     {
         var message = MessageOf(datum);
@@ -107,7 +107,7 @@ internal sealed class Speaker<T> : IConnectionFraming, IDatumCodec<byte[]>, ILay
         return true;
     }
 
-    /// <summary>Frees the larger replay buffer of the first seconds, even if nothing more is sent.</summary>
+    /// <summary>Frees the larger replay buffer of the join period, even if nothing more is sent.</summary>
     private void OnJoined()
     {
         lock (_lock)

@@ -4,19 +4,19 @@ using Mosaik.Streams.Protocol.Broadcasting;
 
 namespace Mosaik.Streams.Driver.Broadcasting;
 
-/// <summary>What waits to be read by a listener.</summary>
-/// <param name="From">The speaker.</param>
-/// <param name="Header">Of its message; null = there is none, or none that can be read.</param>
+/// <summary>An item in a broadcast listener's queue: a received message, a loss marker or a disconnect marker.</summary>
+/// <param name="From">The sender.</param>
+/// <param name="Header">The message's header. Null for a marker, including one for an unreadable header.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct Speech<T>(PeerId From, SpeechHeader? Header)
 {
-    /// <summary>The speaker's connection has ended.</summary>
+    /// <summary>Whether this item marks the close of the sender's connection.</summary>
     public bool IsEnd { get; init; }
 
-    /// <summary>The datum that the header names was said before this node began to listen.</summary>
+    /// <summary>Whether the message that the header refers to was sent before this node started listening.</summary>
     public bool IsOld { get; init; }
 
-    /// <summary>There is a datum, and the type has accepted it.</summary>
+    /// <summary>Whether <see cref="Datum"/> contains a successfully decoded message.</summary>
     public bool HasDatum { get; init; }
 
     public T? Datum { get; init; }

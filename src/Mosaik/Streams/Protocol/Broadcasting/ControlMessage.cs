@@ -22,13 +22,13 @@ internal enum ControlKind : byte
 }
 
 /// <summary>
-/// A message from a listener to the node that it listens to (docs/protocol/streams.md#topics). It travels against the direction of the
+/// A control message from a broadcast listener to a sender (docs/protocol/streams.md#topics). It is sent in the opposite direction to the
 /// data, so it never queues behind a large message.
 /// </summary>
 /// <param name="Kind">The kind.</param>
 /// <param name="Epoch">Identifies the subscriber's connection, so that a late message does not affect its successor.</param>
 /// <param name="Value">Depends on the kind.</param>
-/// <param name="Words">The words of an update.</param>
+/// <param name="Words">The changed 64-bit words of the subscription bitmap, in an update.</param>
 internal sealed record ControlMessage(ControlKind Kind, ulong Epoch, ulong Value, params (ushort Index, ulong Bits)[] Words)
 {
     /// <summary>This many words fit into the 4,096 bytes that a producer accepts from a consumer.</summary>

@@ -3,7 +3,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Protocol.Broadcasting;
 
-/// <summary>What the application is told of a message.</summary>
+/// <summary>What a listener delivers to the application for a received message: nothing, the message, or a gap marker.</summary>
 internal enum Hearing
 {
     Nothing,
@@ -12,27 +12,29 @@ internal enum Hearing
 }
 
 /// <summary>
-/// Knows how far a node has heard each speaker of a broadcast, and so what is new, what it has had, and what is missing
+/// Tracks the last sequence number received from each sender of a broadcast, to discard duplicates and detect gaps
 /// (docs/protocol/streams.md#broadcasts).
 /// </summary>
 internal sealed class ListenerCore
 {
-    /// <summary>How many speakers are remembered whose connection was lost.</summary>
+    /// <summary>The maximum number of disconnected senders whose position is retained.</summary>
     public const int MaxAbsent = 1024;
 
     private readonly Dictionary<PeerId, Position> _present = [];
     private readonly OrderedDictionary<PeerId, Position> _absent = [];
 
-    /// <summary>A message has come.</summary>
-    /// <param name="from">Its speaker.</param>
-    /// <param name="header">Its beginning.</param>
-    /// <param name="isOld">Whether the datum that it names was said before this node began to listen: that is no loss, and no news.</param>
+    /// <summary>Handles a received message.</summary>
+    /// <param name="from">The sender.</param>
+    /// <param name="header">The message's header.</param>
+    /// <param name="isOld">
+    /// Whether the referenced message was sent before this node started listening. It is then neither delivered nor reported as a gap.
+    /// </param>
     public Hearing OnMessage(PeerId from, in SpeechHeader header, bool isOld)
     {
         if (header.Kind == SpeechKind.Opening)
             return OnOpening(from, header, isOld);
         if (!_present.TryGetValue(from, out var position))
-            return Hearing.Gap; // no speaker leaves the opening out
+            return Hearing.Gap; // a correct sender always starts with an Opening header
         if (header.Kind == SpeechKind.Farewell)
         {
             _present.Remove(from);
@@ -47,7 +49,10 @@ internal sealed class ListenerCore
         return isOld ? Hearing.Nothing : Hearing.Datum;
     }
 
-    /// <summary>A connection has ended. Without a farewell nobody knows what was said last, or whether the speaker comes back to tell.</summary>
+    /// <summary>
+    /// Handles a closed connection. Without a Departure header this is a gap, because messages may be missing and the sender may never
+    /// reconnect.
+    /// </summary>
     public Hearing OnEnded(PeerId from)
     {
         if (!_present.Remove(from, out var position))
@@ -74,7 +79,7 @@ internal sealed class ListenerCore
     {
         public ulong Session => session;
 
-        /// <summary>The last datum that was heard, or told as a gap.</summary>
+        /// <summary>The last sequence number that was received or reported as a gap.</summary>
         public ulong Heard { get; set; }
     }
 }

@@ -1,6 +1,8 @@
 namespace Mosaik.Streams.Protocol.Broadcasting;
 
-/// <summary>Judges one connected peer by the bytes that it has sent and acknowledged (docs/protocol/streams.md#failure-detection).</summary>
+/// <summary>
+/// Determines one connected peer's health from the bytes that it has sent and acknowledged (docs/protocol/streams.md#failure-detection).
+/// </summary>
 internal sealed class PeerHealthCore
 {
     /// <summary>How long a probed peer may be silent, in addition to four round trips.</summary>
@@ -11,7 +13,7 @@ internal sealed class PeerHealthCore
     private static readonly TimeSpan ProbeInterval = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan BulkWindow = TimeSpan.FromSeconds(2);
 
-    /// <summary>A longer interval between two samples counts as this much, because this node may have been the one that was paused.</summary>
+    /// <summary>Caps the silence counted between two samples, because this node itself may have been paused.</summary>
     private static readonly TimeSpan MaxStep = TimeSpan.FromSeconds(1);
 
     private TimeSpan? _sampledAt;

@@ -1,8 +1,8 @@
 namespace Mosaik.Streams.Protocol.Broadcasting;
 
 /// <summary>
-/// A sender's copy of the subscriptions behind one connection (docs/protocol/streams.md#topics). The sender may omit a message only
-/// while it holds a lease on the copy. The copy has at most 65,536 words.
+/// A sender's copy of one listener's subscription bitmap, which has at most 65,536 words (docs/protocol/streams.md#topics). The sender may
+/// omit a message only while it holds a lease on the copy.
 /// </summary>
 internal sealed class RouteCore
 {
@@ -53,7 +53,7 @@ internal sealed class RouteCore
             _leaseUntil = TimeSpan.FromTicks((long)grant.Value) + LeaseTime;
     }
 
-    /// <summary>The node sends to topics, so it requests a lease if the previous one is half over.</summary>
+    /// <summary>Requests a new lease once half of the previous one has elapsed. Called while the node publishes to topics.</summary>
     public void Renew(TimeSpan now)
     {
         if (_version > 0 && now >= _renewAt)

@@ -4,31 +4,31 @@ using Mosaik.Waiting;
 namespace Mosaik.Streams.Protocol.Broadcasting;
 
 /// <summary>
-/// Numbers what a node says in a broadcast, and remembers the last of it for listeners that come a moment late, or come back
+/// Assigns sequence numbers to a node's broadcast messages, and keeps a replay buffer for listeners that connect late or reconnect
 /// (docs/protocol/streams.md#broadcasts).
 /// </summary>
-/// <param name="session">Drawn at random.</param>
+/// <param name="session">A random session id.</param>
 internal sealed class SpeakerCore(ulong session)
 {
     public const int MaxRecentDatums = 4096;
     public const int MaxRecentBytes = 1024 * 1024;
 
-    /// <summary>What is older is no news any more.</summary>
+    /// <summary>The maximum age of a message in the replay buffer.</summary>
     public static readonly TimeSpan MaxRecentAge = TimeSpan.FromSeconds(30);
 
-    private readonly Queue<(byte[] Message, TimeSpan SaidAt, PeerId[]? To)> _recent = new();
+    private readonly Queue<(byte[] Message, TimeSpan SentAt, PeerId[]? To)> _recent = new();
     private long _recentBytes;
     private ulong _last;
     private TimeSpan _forgottenSaidAt, _lastSaidAt;
 
-    /// <summary>Higher limits that apply until a given time, because the first listeners may not have connected before it.</summary>
+    /// <summary>Higher replay buffer limits for the join period, during which the first listeners may still be connecting.</summary>
     public (TimeSpan Until, int Datums, long Bytes) Joining { get; init; }
 
-    /// <summary>Whether a datum was sent within <see cref="MaxRecentAge"/>.</summary>
+    /// <summary>Returns whether a message was sent within <see cref="MaxRecentAge"/>.</summary>
     public bool HasRecent(TimeSpan now) => _last > 0 && now - _lastSaidAt <= MaxRecentAge;
 
-    /// <summary>Gives a datum its number.</summary>
-    /// <param name="message">Room for the header, and the datum. It is kept.</param>
+    /// <summary>Assigns the next sequence number to a message, and adds it to the replay buffer.</summary>
+    /// <param name="message">The payload, preceded by space for the header. The array is retained.</param>
     /// <param name="now">The time.</param>
     /// <param name="to">The peers to which it is replayed; null for all.</param>
     public void Say(byte[] message, TimeSpan now, PeerId[]? to = null)
@@ -40,7 +40,7 @@ internal sealed class SpeakerCore(ulong session)
         Forget(now);
     }
 
-    /// <summary>What a new connection begins with.</summary>
+    /// <summary>Returns the preamble for a new connection: an Opening header and the replayed messages.</summary>
     /// <param name="now">The time.</param>
     /// <param name="listener">The listener if it is addressable. Null replays every message, because earlier releases report skipped numbers as gaps.</param>
     public List<byte[]> Open(TimeSpan now, PeerId? listener = null)
@@ -58,8 +58,10 @@ internal sealed class SpeakerCore(ulong session)
         return messages;
     }
 
-    /// <summary>What a connection ends with when nothing more is said.</summary>
-    /// <param name="isComplete">Whether the listener is addressable and was sent all its messages, so that it has no number to compare.</param>
+    /// <summary>Returns the final message of a connection that closes gracefully.</summary>
+    /// <param name="isComplete">
+    /// Whether the listener is addressable and was sent all its messages. The sequence number is then 0, so that it reports no gap.
+    /// </param>
     public byte[] Close(bool isComplete = false) => new SpeechHeader(SpeechKind.Farewell, isComplete ? 0 : _last).Encode();
 
     /// <summary>Discards the messages that exceed the limits.</summary>
@@ -69,11 +71,11 @@ internal sealed class SpeakerCore(ulong session)
             ? (Math.Max(Joining.Datums, MaxRecentDatums), Math.Max(Joining.Bytes, MaxRecentBytes))
             : (MaxRecentDatums, MaxRecentBytes);
         while (_recent.TryPeek(out var oldest)
-            && (_recent.Count > maxDatums || _recentBytes > maxBytes || now - oldest.SaidAt > MaxRecentAge))
+            && (_recent.Count > maxDatums || _recentBytes > maxBytes || now - oldest.SentAt > MaxRecentAge))
         {
             _recent.Dequeue();
             _recentBytes -= oldest.Message.Length;
-            _forgottenSaidAt = oldest.SaidAt;
+            _forgottenSaidAt = oldest.SentAt;
         }
 
         Invariant.Holds((ulong)_recent.Count <= _last && _recentBytes >= 0 && _recentBytes <= maxBytes);

@@ -3,41 +3,41 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Streams.Protocol.Broadcasting;
 
-/// <summary>What a message of a broadcast is.</summary>
+/// <summary>The kind of a broadcast frame.</summary>
 internal enum SpeechKind : byte
 {
-    /// <summary>A datum follows.</summary>
+    /// <summary>A new message follows the header.</summary>
     Datum = 0,
 
-    /// <summary>The first message of a connection: the last datum that does not come on it.</summary>
+    /// <summary>The first frame of a connection. It refers to the last message that will not be replayed.</summary>
     Opening = 1,
 
-    /// <summary>A datum follows that was said before the connection was made.</summary>
+    /// <summary>A message that was sent before the connection opened follows the header.</summary>
     Repetition = 2,
 
-    /// <summary>The last message of a speaker that ends in good order: its last datum.</summary>
+    /// <summary>The last frame of a sender that closes gracefully. It refers to the sender's last message.</summary>
     Farewell = 3,
 }
 
-/// <summary>The beginning of each message of a broadcast (docs/protocol/streams.md#broadcasts).</summary>
-/// <param name="Kind">What the message is.</param>
-/// <param name="Number">Of a datum; a speaker counts from 1.</param>
-/// <param name="Age">Opening and repetition: how long ago that datum was said.</param>
-/// <param name="Session">Opening: tells a speaker from the earlier ones of its node.</param>
+/// <summary>The header of each broadcast frame (docs/protocol/streams.md#broadcasts).</summary>
+/// <param name="Kind">The kind of frame.</param>
+/// <param name="Number">The message's sequence number. Each sender starts at 1.</param>
+/// <param name="Age">For Opening and Replay: the time since that message was sent.</param>
+/// <param name="Session">For Opening: distinguishes this sender from earlier senders on the same node.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct SpeechHeader(SpeechKind Kind, ulong Number, TimeSpan Age = default, ulong Session = 0)
 {
-    /// <summary>The length before a datum, and of a farewell.</summary>
+    /// <summary>The length of a Datum or Departure header.</summary>
     public const int DatumLength = 1 + sizeof(ulong);
 
-    /// <summary>The length before a datum that is repeated.</summary>
+    /// <summary>The length of a Replay header.</summary>
     public const int RepetitionLength = DatumLength + sizeof(uint);
 
     private const int OpeningLength = RepetitionLength + sizeof(ulong);
 
     private int Length => LengthOf(Kind);
 
-    /// <summary>Takes it off a message.</summary>
+    /// <summary>Parses a header and advances <paramref name="message"/> past it.</summary>
     public static bool TryRead(ref ReadOnlySpan<byte> message, out SpeechHeader header)
     {
         header = default;
@@ -52,7 +52,7 @@ internal readonly record struct SpeechHeader(SpeechKind Kind, ulong Number, Time
         return true;
     }
 
-    /// <summary>Writes it over the beginning of a message.</summary>
+    /// <summary>Writes the header at the start of a buffer.</summary>
     public void Write(Span<byte> message)
     {
         message[0] = (byte)Kind;
@@ -63,7 +63,7 @@ internal readonly record struct SpeechHeader(SpeechKind Kind, ulong Number, Time
             BinaryPrimitives.WriteUInt64LittleEndian(message[RepetitionLength..], Session);
     }
 
-    /// <summary>A whole message.</summary>
+    /// <summary>Encodes the header followed by a payload.</summary>
     public byte[] Encode(ReadOnlySpan<byte> datum = default)
     {
         var message = new byte[Length + datum.Length];

@@ -3,8 +3,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Streams.Protocol.Broadcasting;
 
 /// <summary>
-/// The topics to which a node subscribes, and how far each sender knows them (docs/protocol/streams.md#topics). A subscription is
-/// confirmed once no sender can omit a message for it: each has acknowledged it, or holds no lease from before it.
+/// A node's topic subscriptions, and the version that each sender has acknowledged (docs/protocol/streams.md#topics). A subscription is
+/// confirmed once no sender can omit its messages: every sender has either acknowledged it or holds no lease that predates it.
 /// </summary>
 /// <param name="lastEpoch">A random number, so that epochs differ from those of the node's earlier runs.</param>
 internal sealed class SubscriberCore(ulong lastEpoch)
@@ -25,7 +25,7 @@ internal sealed class SubscriberCore(ulong lastEpoch)
     /// <summary>Whether <see cref="OnTick"/> has anything to do.</summary>
     public bool NeedsTicks => _unconfirmed.Count > 0 || _feeds.Exists(static feed => feed.Changed.Count > 0);
 
-    /// <summary>Counts a subscription, and returns the version that confirms it.</summary>
+    /// <summary>Adds a reference to a subscription, and returns the version that must be confirmed for it.</summary>
     public ulong Add(Topic topic, TimeSpan now)
     {
         if (!_topics.TryGetValue(topic, out var entry))
@@ -56,7 +56,7 @@ internal sealed class SubscriberCore(ulong lastEpoch)
         SetWord(topic.Word, _words[topic.Word] & ~topic.Bit);
     }
 
-    /// <summary>This node has connected to a sender, which first receives the whole bitmap.</summary>
+    /// <summary>Registers a connection to a sender, which first receives the whole bitmap.</summary>
     public Feed Open()
     {
         var feed = new Feed(unchecked(++_lastEpoch), [.. _words.Keys]);
@@ -64,7 +64,7 @@ internal sealed class SubscriberCore(ulong lastEpoch)
         return feed;
     }
 
-    /// <summary>The connection has ended. Its successor starts without a lease, and replays what was omitted meanwhile.</summary>
+    /// <summary>Removes a closed connection. The next connection starts without a lease, and replays the messages omitted meanwhile.</summary>
     public void Close(Feed feed, TimeSpan now)
     {
         _feeds.Remove(feed);
@@ -83,7 +83,7 @@ internal sealed class SubscriberCore(ulong lastEpoch)
         Advance(now);
     }
 
-    /// <summary>Sends the changes that no subscription waits for, and lets leases expire.</summary>
+    /// <summary>Schedules the non-urgent bitmap changes for sending, and expires leases.</summary>
     public void OnTick(TimeSpan now)
     {
         foreach (var feed in _feeds)
@@ -128,7 +128,7 @@ internal sealed class SubscriberCore(ulong lastEpoch)
                 known = Math.Min(known, feed.Acknowledged);
         }
 
-        // After the hold time, only leases remain that were granted behind the change.
+        // After the hold time, all remaining leases were granted after the change.
         while (_unconfirmed.TryPeek(out var oldest) && (oldest.Version <= known || now >= oldest.At + HoldTime))
             Confirmed = _unconfirmed.Dequeue().Version;
         Invariant.Holds(Confirmed + (ulong)_unconfirmed.Count == _version);
