@@ -8,32 +8,30 @@ namespace Mosaik.Mainline;
 /// <summary>Settings of a <see cref="Driver.DhtNode"/>.</summary>
 internal sealed record DhtOptions
 {
-    /// <summary>Nodes to ask first, <c>host:port</c> each. Nothing is sent while there are none and nobody asks.</summary>
+    /// <summary>The nodes to query first, as <c>host:port</c>. If the list is empty, nothing is sent until a query arrives.</summary>
     public IReadOnlyList<string> BootstrapNodes { get; init; } = [];
 
-    /// <summary>Whether a text is <c>host:port</c>, with a name or an IPv4 address.</summary>
+    /// <summary>Whether the string has the form <c>host:port</c>, with a DNS name or an IPv4 address.</summary>
     public static bool IsNode(string? text)
     {
         var colon = text?.LastIndexOf(':') ?? -1;
         return colon > 0 && ushort.TryParse(text.AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out var port) && port > 0
-            && Uri.CheckHostName(text![..colon]) is UriHostNameType.Dns or UriHostNameType.IPv4; // there is a colon in it
+            && Uri.CheckHostName(text![..colon]) is UriHostNameType.Dns or UriHostNameType.IPv4; // not null: it contains a colon
     }
 
     /// <summary>The address to bind; IPv4.</summary>
     public IPEndPoint Bind { get; init; } = new(IPAddress.Any, 0);
 
-    /// <summary>How it behaves.</summary>
+    /// <summary>The protocol's timeouts, limits and server mode.</summary>
     public DhtSettings Settings { get; init; } = new();
 
-    /// <summary>Opens the socket; null = UDP of the operating system.</summary>
+    /// <summary>Opens the socket. Null uses an operating system UDP socket.</summary>
     public Func<IPEndPoint, IDatagramSocket>? SocketFactory { get; init; }
 
-    /// <summary>The clock.</summary>
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
 
-    /// <summary>Where the loop runs.</summary>
+    /// <summary>The scheduler that runs the node's loop.</summary>
     public TaskScheduler Scheduler { get; init; } = TaskScheduler.Default;
 
-    /// <summary>Randomness.</summary>
     public RandomSource Random { get; init; } = RandomSource.Cryptographic;
 }

@@ -1,21 +1,21 @@
 namespace Mosaik.Mainline;
 
-/// <summary>What became of an item that was published.</summary>
+/// <summary>The result of publishing an item.</summary>
 internal enum PutResult
 {
-    /// <summary>At least one node keeps it.</summary>
+    /// <summary>At least one node stored the item.</summary>
     Stored,
 
-    /// <summary>Another item is there than the one it was to replace.</summary>
+    /// <summary>The stored item does not have the expected sequence number.</summary>
     CasMismatch,
 
-    /// <summary>A more recent item is there.</summary>
+    /// <summary>A more recent item is already stored.</summary>
     NotMostRecent,
 
-    /// <summary>This node is publishing another item there, and the new one does not say that it replaces it.</summary>
+    /// <summary>This node is already publishing another item for the same target, and the new put has no compare-and-swap value.</summary>
     Conflict,
 
-    /// <summary>No node has taken it.</summary>
+    /// <summary>No node accepted the item.</summary>
     Timeout,
 
     /// <summary>The value is too long; nothing was sent.</summary>

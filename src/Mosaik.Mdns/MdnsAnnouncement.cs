@@ -3,8 +3,8 @@ using System.Net;
 
 namespace Mosaik.Mdns;
 
-/// <summary>What a node says of itself on the local network.</summary>
-/// <param name="Instance">The name under which it is known, in the form that <see cref="MdnsOptions.Identify"/> gives it.</param>
-/// <param name="EndPoints">Where it listens.</param>
-/// <param name="Texts">Further facts, each <c>key=value</c>.</param>
+/// <summary>The data that a node announces over mDNS.</summary>
+/// <param name="Instance">The instance name, as normalized by <see cref="MdnsOptions.Identify"/>.</param>
+/// <param name="EndPoints">The endpoints on which the node listens.</param>
+/// <param name="Texts">The strings of the TXT record, as <c>key=value</c>.</param>
 internal sealed record MdnsAnnouncement(string Instance, ImmutableArray<IPEndPoint> EndPoints, ImmutableArray<string> Texts);

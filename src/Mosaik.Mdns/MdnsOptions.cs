@@ -1,40 +1,36 @@
 namespace Mosaik.Mdns;
 
-/// <summary>What the search needs to know of the node that it searches for.</summary>
+/// <summary>The settings and callbacks that connect mDNS discovery to the local node.</summary>
 internal sealed record MdnsOptions
 {
     /// <summary>The service, such as <c>_mosaik._udp.local</c>.</summary>
     public required string Service { get; init; }
 
     /// <summary>
-    /// The name of a node as it is compared, from the first label of an instance in any form and case; null for what names no
-    /// node.
+    /// Converts the first label of an instance name, in any encoding and case, to its canonical form. Returns null if it is not a node
+    /// name.
     /// </summary>
     public required Func<string, string?> Identify { get; init; }
 
-    /// <summary>What this node says of itself, asked for whenever it is about to answer.</summary>
+    /// <summary>Returns this node's announcement. Called before every response.</summary>
     public required Func<MdnsAnnouncement> Own { get; init; }
 
-    /// <summary>Whether the node has no neighbor; then it asks more often.</summary>
+    /// <summary>Returns whether the node has no neighbors. An isolated node queries more often.</summary>
     public required Func<bool> IsAlone { get; init; }
 
     /// <summary>
-    /// A node has answered: what it says, for how long that counts, and whether it was not known or has moved. Runs on the
-    /// loop, quick.
+    /// Receives an announcement, its lifetime, and whether the node is new or has new endpoints. Runs on the loop and must not block.
     /// </summary>
     public required Action<MdnsAnnouncement, TimeSpan, bool> Heard { get; init; }
 
-    /// <summary>
-    /// Messages can be sent and received nowhere, or again; told when that changes, with the reason.
-    /// </summary>
+    /// <summary>Called with the error when multicast becomes unavailable, and with null when it becomes available.</summary>
     public required Action<Exception?> Reached { get; init; }
 
-    /// <summary>Draws from [0, 1).</summary>
+    /// <summary>Returns a random number in [0, 1).</summary>
     public required Func<double> Random { get; init; }
 
-    /// <summary>The clock.</summary>
     public required TimeProvider TimeProvider { get; init; }
 
-    /// <summary>Where the loop runs.</summary>
+    /// <summary>The scheduler that runs the driver's loop.</summary>
     public required TaskScheduler Scheduler { get; init; }
 }

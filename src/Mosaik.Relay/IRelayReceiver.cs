@@ -2,17 +2,19 @@ using Mosaik.Quic;
 
 namespace Mosaik.Relay;
 
-/// <summary>Takes what relays bring. The calls of one client do not overlap; they return quickly and never throw.</summary>
+/// <summary>
+/// Receives events from relay clients. Calls from one client never overlap. Implementations must return quickly and not throw.
+/// </summary>
 internal interface IRelayReceiver
 {
-    /// <summary>Datagrams have come.</summary>
-    /// <param name="from">The client, whose relay is the way back.</param>
-    /// <param name="source">32 bytes: who has sent them, as the relay says. Only QUIC's handshake proves it.</param>
+    /// <summary>Called when datagrams arrive.</summary>
+    /// <param name="from">The client that received them, through which replies can be sent.</param>
+    /// <param name="source">The sender's 32-byte id as reported by the relay. Only the QUIC handshake authenticates it.</param>
     /// <param name="ecn">Their ECN bits.</param>
-    /// <param name="segmentSize">The length of each but the last; 0 if there is only one.</param>
+    /// <param name="segmentSize">The length of every datagram except the last; 0 for a single datagram.</param>
     /// <param name="datagrams">The datagrams, back to back; valid during the call.</param>
     void Received(RelayClient from, ReadOnlySpan<byte> source, Ecn ecn, int segmentSize, ReadOnlySpan<byte> datagrams);
 
-    /// <summary>The connection was made or lost, or the relay refuses the node.</summary>
+    /// <summary>Called when the client connects, loses its connection or is rejected by the relay.</summary>
     void StateChanged(RelayClient client, RelayClientState state);
 }

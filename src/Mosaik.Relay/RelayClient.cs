@@ -7,12 +7,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Relay;
 
-/// <summary>
-/// A node's connection to one relay, which is made again whenever it ends, until the client is disposed.
-/// </summary>
+/// <summary>A node's connection to one relay. The client reconnects automatically until it is disposed.</summary>
 /// <remarks>
-/// One loop owns the connection and two pumps read and write it. They and <see cref="TrySend"/> share the core under a lock that
-/// nobody holds for more than moving a message.
+/// The main loop owns the connection and runs a read pump and a write pump. These and <see cref="TrySend"/> share the core under a lock
+/// that is held only to move a message.
 /// </remarks>
 internal sealed class RelayClient : IAsyncDisposable
 {
@@ -35,7 +33,7 @@ internal sealed class RelayClient : IAsyncDisposable
     private long _received;
     private int _disposed;
 
-    /// <summary>Begins to connect.</summary>
+    /// <summary>Starts connecting in the background.</summary>
     public RelayClient(RelayClientOptions options, IRelayReceiver receiver)
     {
         _options = options;
@@ -49,13 +47,12 @@ internal sealed class RelayClient : IAsyncDisposable
         _loop = options.Scheduler.Start(RunAsync);
     }
 
-    /// <summary>The relay, as it was given.</summary>
+    /// <summary>The relay URL, as configured.</summary>
     public Uri Relay => _options.Relay;
 
-    /// <summary>How the node stands with the relay.</summary>
     public RelayClientState State => _state;
 
-    /// <summary>Datagrams that were dropped because too many waited, or for too long.</summary>
+    /// <summary>The number of datagrams that expired or were dropped because the queue was full.</summary>
     public long Dropped
     {
         get
@@ -68,13 +65,13 @@ internal sealed class RelayClient : IAsyncDisposable
     private TimeSpan Now => _options.TimeProvider.GetElapsedTime(_epoch);
 
     /// <summary>
-    /// Sends datagrams to a node, by way of the relay. Never blocks: they wait while there is no connection, up to 256 for up to 3 s.
+    /// Sends datagrams to a node through the relay without blocking. While disconnected, up to 256 datagrams are queued for up to 3 s.
     /// </summary>
     /// <param name="destination">The node's id, 32 bytes.</param>
     /// <param name="ecn">The ECN bits.</param>
-    /// <param name="segmentSize">The length of each datagram but the last; 0 if there is only one.</param>
+    /// <param name="segmentSize">The length of every datagram except the last; 0 for a single datagram.</param>
     /// <param name="datagrams">The datagrams, back to back.</param>
-    /// <returns>False if some were dropped: too many wait, or the relay refuses the node. QUIC sends them again.</returns>
+    /// <returns>False if any were dropped, because the queue is full or the relay rejects the node. QUIC retransmits their data.</returns>
     public bool TrySend(ReadOnlySpan<byte> destination, Ecn ecn, int segmentSize, ReadOnlySpan<byte> datagrams)
     {
         ArgumentOutOfRangeException.ThrowIfNotEqual(destination.Length, RelayFrame.IdLength, nameof(destination));
@@ -96,14 +93,14 @@ internal sealed class RelayClient : IAsyncDisposable
         return isTaken;
     }
 
-    /// <summary>This machine's addresses have changed: whether the relay is there is found out at once.</summary>
+    /// <summary>Checks the relay's reachability immediately, because the host's addresses have changed.</summary>
     public void OnNetworkChanged()
     {
         Change(core => core.OnNetworkChanged(Now));
         _changed.Set();
     }
 
-    /// <summary>Leaves the relay. What waits is still sent, for a second at most.</summary>
+    /// <summary>Disconnects, after flushing the queue for at most one second.</summary>
     public async ValueTask DisposeAsync()
     {
         if (Interlocked.Exchange(ref _disposed, 1) == 0)
@@ -144,7 +141,7 @@ internal sealed class RelayClient : IAsyncDisposable
             {
                 Change(core => core.Refuse(refusal.Message, Now));
             }
-            catch (Exception failure) // whatever it is, the next attempt may do better
+            catch (Exception failure) // every failure is retried
             {
                 Change(core => core.Lose(Describe(failure), Now));
             }
@@ -212,7 +209,7 @@ internal sealed class RelayClient : IAsyncDisposable
             throw new RelayRefusedException(handshake.Problem ?? "it gave no reason");
     }
 
-    /// <summary>Keeps a connection until the core gives it up.</summary>
+    /// <summary>Runs the pumps and timers until the core closes the connection.</summary>
     private async ValueTask TalkAsync(WebSocket socket)
     {
         Change(core => core.Open(Now));
@@ -222,7 +219,7 @@ internal sealed class RelayClient : IAsyncDisposable
         var writing = _options.Scheduler.Start(() => PumpAsync(WriteAsync(socket, end.Token)));
         while (Change(core => core.HandleTimeout(Now)) is { } next)
         {
-            _waiting.Set(); // a ping may wait
+            _waiting.Set(); // a ping may have been queued
             await _changed.WaitAsync(Until(next)).ConfigureAwait(false);
         }
 
@@ -235,7 +232,7 @@ internal sealed class RelayClient : IAsyncDisposable
             _end.Cancel();
     }
 
-    /// <summary>Runs a pump; what ends it ends the connection.</summary>
+    /// <summary>Runs a pump, and reports the connection as lost when the pump exits.</summary>
     private async Task PumpAsync(ValueTask pump)
     {
         var reason = "it closed the connection";
@@ -296,7 +293,7 @@ internal sealed class RelayClient : IAsyncDisposable
             }
             else if (isOpen && isClosing)
             {
-                // The relay answers, and the reader sees it. To end before that could take back what was written last.
+                // Wait until the read pump sees the relay's close frame. Aborting earlier could discard the last writes.
                 await socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, cancellationToken).ConfigureAwait(false);
                 while (true)
                     await _waiting.WaitAsync(cancellationToken).ConfigureAwait(false);
@@ -327,7 +324,7 @@ internal sealed class RelayClient : IAsyncDisposable
 
         lock (_lock)
             _core.Receive(frame, Now);
-        _waiting.Set(); // a pong may wait
+        _waiting.Set(); // a pong may have been queued
         Log(frame);
     }
 
@@ -352,8 +349,8 @@ internal sealed class RelayClient : IAsyncDisposable
         }
     }
 
-    /// <summary>Changes the core.</summary>
-    /// <returns>When it has something to do next; null if there is no connection any more.</returns>
+    /// <summary>Runs an action on the core under the lock.</summary>
+    /// <returns>The core's next timeout, or null if no connection is open.</returns>
     private TimeSpan? Change(Action<RelayClientCore> change)
     {
         lock (_lock)
@@ -363,7 +360,7 @@ internal sealed class RelayClient : IAsyncDisposable
         }
     }
 
-    /// <summary>Tells the receiver and the log how the node stands with the relay, if that has changed.</summary>
+    /// <summary>Logs the state and notifies the receiver, if the state has changed.</summary>
     private void Publish()
     {
         RelayClientState state;
@@ -401,7 +398,7 @@ internal sealed class RelayClient : IAsyncDisposable
         return sleep > LongestSleep ? LongestSleep : TimeSpan.FromMilliseconds(Math.Max(0, Math.Ceiling(sleep.TotalMilliseconds)));
     }
 
-    /// <summary>The innermost message is the one that says what to look at.</summary>
+    /// <summary>Uses the innermost exception, which names the root cause.</summary>
     private static string Describe(Exception failure) =>
         failure is TimeoutException ? failure.Message : failure.GetBaseException().Message.TrimEnd('.');
 }

@@ -1,20 +1,20 @@
 namespace Mosaik.Relay;
 
-/// <summary>How a node stands with a relay.</summary>
+/// <summary>The state of a node's connection to a relay.</summary>
 internal abstract record RelayClientState
 {
     private RelayClientState()
     {
     }
 
-    /// <summary>There is no connection, and the client goes on trying. Datagrams wait for 3 s.</summary>
-    /// <param name="Failure">Why the last attempt failed or the last connection ended; null before the first one.</param>
+    /// <summary>The client is not connected and keeps retrying. Datagrams are queued for up to 3 s.</summary>
+    /// <param name="Failure">Why the last attempt failed or the last connection closed; null before the first failure.</param>
     internal sealed record Connecting(string? Failure) : RelayClientState;
 
-    /// <summary>Datagrams are passed on.</summary>
+    /// <summary>The client is authenticated, and the relay forwards its datagrams.</summary>
     internal sealed record Connected : RelayClientState;
 
-    /// <summary>The relay does not take this node. The client asks again once a minute.</summary>
-    /// <param name="Reason">What the relay says.</param>
+    /// <summary>The relay rejected this node. The client retries once a minute.</summary>
+    /// <param name="Reason">The reason for the rejection.</param>
     internal sealed record Refused(string Reason) : RelayClientState;
 }

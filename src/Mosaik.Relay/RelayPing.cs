@@ -1,17 +1,19 @@
 namespace Mosaik.Relay;
 
-/// <summary>What a relay has answered to <see cref="RelayProbe.PingAsync"/>.</summary>
+/// <summary>The result of <see cref="RelayProbe.PingAsync"/>.</summary>
 internal readonly record struct RelayPing
 {
-    /// <summary>How long a request and its answer took; null if there was none.</summary>
+    /// <summary>The round-trip time, or null if the probe failed.</summary>
     public TimeSpan? Latency { get; init; }
 
     /// <summary>The UDP port of the relay's host that answers STUN requests; null if it has none.</summary>
     public int? AddressPort { get; init; }
 
-    /// <summary>The UDP port where it may tell addresses by QUIC instead, as relays of iroh do; null if it has no certificate for that.</summary>
+    /// <summary>
+    /// The UDP port on which the relay may offer QUIC address discovery, as iroh relays do. Null if the relay has no TLS certificate.
+    /// </summary>
     public int? QuicAddressPort { get; init; }
 
-    /// <summary>Why there is no latency.</summary>
+    /// <summary>The error message if the probe failed.</summary>
     public string? Failure { get; init; }
 }

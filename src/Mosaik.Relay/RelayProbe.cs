@@ -5,16 +5,16 @@ using Mosaik.Relay.Protocol;
 
 namespace Mosaik.Relay;
 
-/// <summary>Asks relays how far away they are.</summary>
+/// <summary>Measures the latency to relays.</summary>
 internal static class RelayProbe
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(3);
 
-    /// <summary>Measures the way to a relay and back. A relay that does not answer is no error, but a result.</summary>
-    /// <param name="relay">An <c>http</c> or <c>https</c> URL, of which the path does not matter.</param>
-    /// <param name="timeProvider">The clock; null = that of the system.</param>
-    /// <param name="certificateValidation">Judges the relay's certificate; null = by the trusted authorities of the system.</param>
-    /// <param name="cancellationToken">Ends the attempt.</param>
+    /// <summary>Measures the round-trip time to a relay. An unreachable relay is reported in the result, not as an exception.</summary>
+    /// <param name="relay">The relay's <c>http</c> or <c>https</c> URL. The path is ignored.</param>
+    /// <param name="timeProvider">The clock, or null for the system clock.</param>
+    /// <param name="certificateValidation">Validates the relay's certificate. Null uses the system trust store.</param>
+    /// <param name="cancellationToken">Cancels the probe.</param>
     public static async ValueTask<RelayPing> PingAsync(
         Uri relay,
         TimeProvider? timeProvider = null,

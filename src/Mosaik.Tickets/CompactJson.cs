@@ -7,8 +7,8 @@ using Mosaik.Networking;
 namespace Mosaik.Tickets;
 
 /// <summary>
-/// The one spelling of a JSON value that enters the ids of groups, here and in Rust: no white space, names in the order of their
-/// bytes, and only the escapes that JSON demands.
+/// Writes the canonical JSON that is hashed into group ids, identical to Rust mosaik's: no white space, properties sorted by their UTF-8
+/// bytes, and only mandatory escapes.
 /// </summary>
 internal static class CompactJson
 {
@@ -17,8 +17,8 @@ internal static class CompactJson
     private static readonly Comparer<string> ByBytes = Comparer<string>.Create(
         static (x, y) => Encoding.UTF8.GetBytes(x).AsSpan().SequenceCompareTo(Encoding.UTF8.GetBytes(y)));
 
-    /// <summary>The claims of an application by name, each with its value.</summary>
-    /// <exception cref="MosaikConfigurationException">One of them has a registered name or a fraction.</exception>
+    /// <summary>Validates application claims and returns them sorted by name, with canonical JSON values.</summary>
+    /// <exception cref="MosaikConfigurationException">A claim has a registered name or contains a non-integer number.</exception>
     public static (string Name, string Value)[] OfClaims(JsonObject claims, string property)
     {
         OptionCheck.NotNull(claims, property);
@@ -32,7 +32,7 @@ internal static class CompactJson
         return Array.ConvertAll(members, static member => (member.Name, Of(member.Value)));
     }
 
-    /// <summary>The other way; a copy.</summary>
+    /// <summary>Converts the result of <see cref="OfClaims"/> back to a new JSON object.</summary>
     public static JsonObject ToObject(IEnumerable<(string Name, string Value)> claims) =>
         new(claims.Select(static claim => KeyValuePair.Create(claim.Name, JsonNode.Parse(claim.Value))));
 
@@ -40,11 +40,11 @@ internal static class CompactJson
     {
         JsonValueKind.Object => Object(Members(value).Select(static member => (member.Name, Of(member.Value)))),
         JsonValueKind.Array => $"[{string.Join(',', value.EnumerateArray().Select(Of))}]",
-        JsonValueKind.String => Of(value.GetString()!), // only null is null
+        JsonValueKind.String => Of(value.GetString()!), // not null for a string value
         _ => value.GetRawText(),
     };
 
-    /// <summary>An object of values that are spelled already, in the given order.</summary>
+    /// <summary>Writes an object from already serialized values, in the given order.</summary>
     public static string Object(IEnumerable<(string Name, string Value)> members) =>
         $"{{{string.Join(',', members.Select(static member => $"{Of(member.Name)}:{member.Value}"))}}}";
 

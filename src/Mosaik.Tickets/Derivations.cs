@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tickets;
 
-/// <summary>How times enter the signatures of validators: whole seconds in 8 bytes, little-endian, and 0 for none.</summary>
+/// <summary>Hashes times into validator signatures as whole seconds (8 bytes, little-endian), with 0 for null.</summary>
 internal static class Derivations
 {
     public static UniqueId DeriveSeconds(this UniqueId id, TimeSpan? time) => id.DeriveNumber(time?.Ticks / TimeSpan.TicksPerSecond);

@@ -85,12 +85,12 @@ public sealed class IdentityProvider : IAsyncDisposable
         _stop.Dispose();
     }
 
-    /// <summary>A token was signed by a key that is not known. Anybody can send such tokens, so they do not set the pace.</summary>
+    /// <summary>Requests a refresh after a token with an unknown key. Anyone can send such tokens, so refreshes are rate limited.</summary>
     internal void RefreshSoon() => _wanted.Set();
 
     private async Task RunAsync()
     {
-        var rest = new Signal(timeProvider: _options.TimeProvider); // never set
+        var rest = new Signal(timeProvider: _options.TimeProvider); // never set; used only for timed waits
         try
         {
             while (true)

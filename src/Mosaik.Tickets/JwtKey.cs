@@ -48,7 +48,7 @@ public sealed class JwtKey
     /// </summary>
     public ReadOnlyMemory<byte> PublicBytes { get; private init; }
 
-    /// <summary>The <c>kid</c> by which tokens name it, if it has one.</summary>
+    /// <summary>The key id (<c>kid</c>), if any.</summary>
     internal string? Id { get; private init; }
 
     /// <summary>
@@ -157,7 +157,7 @@ public sealed class JwtKey
         }
         catch (Exception e) when (e is ArgumentException or CryptographicException)
         {
-            return false; // a signature of another length, or no number below the modulus
+            return false; // the signature has the wrong length or is not less than the modulus
         }
     }
 

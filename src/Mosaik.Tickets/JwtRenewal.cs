@@ -81,13 +81,13 @@ public sealed class JwtRenewal : IAsyncDisposable
 
     private async Task RunAsync(Ticket current, Expiration end)
     {
-        var clock = new Signal(_node.Scheduler, _node.TimeProvider); // never set
+        var clock = new Signal(_node.Scheduler, _node.TimeProvider); // never set; used only for timed waits
         Ticket? former = null;
         try
         {
             while (end.Time is { } at)
             {
-                // In steps, for the clock of waits stands still while a machine sleeps, and that of tokens does not.
+                // Wait in steps: the monotonic clock pauses while the host is suspended, but tokens expire by wall-clock time.
                 var now = _node.TimeProvider.GetUtcNow();
                 var due = now + ((at - now) / 2);
                 do
@@ -104,7 +104,7 @@ public sealed class JwtRenewal : IAsyncDisposable
         }
         catch (Exception) when (_stop.IsCancellationRequested)
         {
-            // Disposed, or the node has ended.
+            // Disposed, or the node has stopped.
         }
 
         Remove(ref former);
@@ -120,7 +120,7 @@ public sealed class JwtRenewal : IAsyncDisposable
             }
             catch (Exception e) when (!_stop.IsCancellationRequested)
             {
-                // The nearer the end, the more often.
+                // Retry more often as the expiration approaches.
                 if (end - _node.TimeProvider.GetUtcNow() is { Ticks: > 0 } left)
                     pause = Between(left / 2, pause);
                 TicketsLog.NotRenewed(_node.Logger, e, end, pause);
@@ -139,7 +139,7 @@ public sealed class JwtRenewal : IAsyncDisposable
         }
         catch (Networking.NetworkClosedException)
         {
-            // Its entry has gone with it.
+            // The node has stopped and no longer publishes a peer entry.
         }
 
         ticket = null;

@@ -153,14 +153,14 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarning
         return time - TimeSpan.FromTicks(time?.Ticks % TimeSpan.TicksPerSecond ?? 0);
     }
 
-    /// <summary>A claim for a message: short, and without what a terminal would obey.</summary>
+    /// <summary>Formats a claim for an error message, truncated and restricted to printable ASCII.</summary>
     private static string Quote(SignedToken token, string name) => token.Claims.TryGetProperty(name, out var value)
         ? $"{name} {string.Concat(value.GetRawText().Take(MostQuoted).Select(static c => c is >= ' ' and <= '~' ? c : '?'))}"
         : $"no {name}";
 
     private static string Say(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
 
-    /// <returns>What is wrong with it; null if nothing is.</returns>
+    /// <returns>The reason for the rejection, or null if the token is valid.</returns>
     private string? Check(ReadOnlySpan<byte> ticket, PeerEntry peer, out Expiration expiration)
     {
         ArgumentNullException.ThrowIfNull(peer);
@@ -172,7 +172,7 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarning
 
     private string? CheckSignature(SignedToken token)
     {
-        // RFC 7515 §4.1.11: what a token calls critical has to be understood, and no such extension is.
+        // RFC 7515 §4.1.11 requires rejecting unsupported critical extensions, and none are supported.
         if (token.Token.TryGetHeaderValue<object>("crit", out _))
             return "has an unsupported critical extension (crit) in its header";
         var (algorithm, id) = (token.Token.Alg, token.Token.Kid);
@@ -181,7 +181,7 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarning
         if (fitting.Exists(key => (key.Id is null || id.Length == 0 || key.Id == id) && key.HasSigned(token)))
             return null;
         if (_provider is not null && token.Text("iss") == _provider.Issuer)
-            _provider.RefreshSoon(); // it may have a new key
+            _provider.RefreshSoon(); // the provider may have rotated its keys
         return fitting.Count == 0
             ? $"is not signed with {string.Join(" or ", keys.Select(static key => key.Algorithm).Distinct(StringComparer.Ordinal))}"
             : "is not signed by a key that this node trusts";
@@ -219,7 +219,7 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarning
         if (now - issued > MaxAge)
             return Say($"was issued at {issued:u}, which exceeds the maximum age of {MaxAge}");
 
-        // A link ends when its token has grown too old, without waiting for the next entry of its peer.
+        // Expire the ticket when it exceeds MaxAge, so that links close without waiting for the next peer entry.
         if (MaxAge is { } age && issued is { } start && age < (end ?? DateTimeOffset.MaxValue) - start - TimeSpan.FromSeconds(1))
             end = start + age + TimeSpan.FromSeconds(1);
         expiration = end is { } time ? Expiration.At(time) : Expiration.Never;

@@ -7,17 +7,19 @@ using Microsoft.IdentityModel.JsonWebTokens;
 
 namespace Mosaik.Tickets;
 
-/// <summary>A token whose form is right. Nothing in it is believed before its signature is checked.</summary>
-/// <param name="Token">Header and claims, as the library reads them.</param>
-/// <param name="Claims">The claims with their types as they are written; no name occurs twice.</param>
-/// <param name="Signed">What the signature covers.</param>
+/// <summary>A well-formed JWT. Its contents are untrusted until its signature is verified.</summary>
+/// <param name="Token">The header and claims as parsed by Microsoft.IdentityModel.</param>
+/// <param name="Claims">The claims with their original JSON types. Names are unique.</param>
+/// <param name="Signed">The bytes that the signature covers.</param>
 /// <param name="Signature">The signature.</param>
 internal sealed record SignedToken(JsonWebToken Token, JsonElement Claims, byte[] Signed, byte[] Signature)
 {
     private static readonly SearchValues<byte> Alphabet =
         SearchValues.Create("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_."u8);
 
-    /// <summary>Reads the compact form strictly: without padding, white space or spare bits, so that a token has one spelling.</summary>
+    /// <summary>
+    /// Parses the compact form. Rejects padding, white space and nonzero trailing bits, so that each token has only one valid encoding.
+    /// </summary>
     public static bool TryRead(ReadOnlySpan<byte> text, [NotNullWhen(true)] out SignedToken? token)
     {
         token = null;
@@ -32,7 +34,7 @@ internal sealed record SignedToken(JsonWebToken Token, JsonElement Claims, byte[
             if (json.ValueKind != JsonValueKind.Object)
                 return false;
             var parsed = new JsonWebToken(Encoding.ASCII.GetString(text));
-            _ = (parsed.Alg, parsed.Kid); // read when they are first asked for
+            _ = (parsed.Alg, parsed.Kid); // force lazy parsing inside this try block
             token = new SignedToken(parsed, json, text[..last].ToArray(), signature);
             return true;
         }
@@ -42,15 +44,15 @@ internal sealed record SignedToken(JsonWebToken Token, JsonElement Claims, byte[
         }
     }
 
-    /// <summary>A claim that is a text; null if it is missing or something else.</summary>
+    /// <summary>Returns a string claim, or null if it is missing or has another type.</summary>
     public string? Text(string name) =>
         Claims.TryGetProperty(name, out var value) && value.ValueKind == JsonValueKind.String ? value.GetString() : null;
 
-    /// <summary>Whether a claim is a text, or a list that has it.</summary>
+    /// <summary>Whether a claim equals <paramref name="text"/> or is an array that contains it.</summary>
     public bool Names(string name, string text) => Claims.TryGetProperty(name, out var value)
         && (value.ValueKind == JsonValueKind.Array ? value.EnumerateArray().Any(item => Is(item, text)) : Is(value, text));
 
-    /// <summary>A claim that is a time, null if it is missing.</summary>
+    /// <summary>Reads a time claim. A missing claim succeeds with null.</summary>
     /// <returns>False if it is not a number of seconds from 1970 to the year 9999. RFC 7519 §2 allows fractions.</returns>
     public bool TryGetTime(string name, out DateTimeOffset? time)
     {

@@ -12,7 +12,7 @@ namespace Mosaik.Mainline.Driver;
 /// <summary>A node of the Mainline DHT: one socket and one loop that owns the <see cref="DhtCore"/>.</summary>
 internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
 {
-    private const int MaxWaiting = 1024; // datagrams and calls; more datagrams are lost
+    private const int MaxWaiting = 1024; // datagrams and calls; excess datagrams are dropped
 
     private static readonly TimeSpan LongestSleep = TimeSpan.FromMinutes(1);
 
@@ -27,7 +27,7 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
     private int _known;
     private int _disposed;
 
-    /// <summary>Binds the socket and begins.</summary>
+    /// <summary>Binds the socket and starts the loop.</summary>
     /// <exception cref="SocketException">The address cannot be bound.</exception>
     public DhtNode(DhtOptions options)
     {
@@ -36,7 +36,7 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
         _inbox = new Mailbox<Action<TimeSpan>>(MaxWaiting, options.Scheduler);
         _wake = new Signal(options.Scheduler, options.TimeProvider);
         _core = new DhtCore(options.Settings, options.Random, TimeSpan.Zero);
-        using (CallerContext.Leave()) // its thread outlives the call
+        using (CallerContext.Leave()) // the socket's thread outlives this call
         {
             _socket = options.SocketFactory?.Invoke(options.Bind) ?? UdpSocketDriver.Open(options.Bind, dualStack: false, NullLogger.Instance);
             _socket.Start(this);
@@ -45,16 +45,15 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
         _loop = options.Scheduler.Start(RunAsync);
     }
 
-    /// <summary>Where it listens.</summary>
     public IPEndPoint LocalEndPoint => _socket.LocalEndPoint;
 
-    /// <summary>Nodes that have answered and are remembered.</summary>
+    /// <summary>The number of nodes in the routing table.</summary>
     public int KnownNodes => Volatile.Read(ref _known);
 
     private TimeSpan Now => _options.TimeProvider.GetElapsedTime(_epoch);
 
-    /// <summary>Gets to know the nodes around its own place, and them to know it if it is a server.</summary>
-    /// <returns>How many nodes have answered.</returns>
+    /// <summary>Looks up the local node id to find the closest nodes. In server mode, this also makes the node known to them.</summary>
+    /// <returns>The number of nodes that responded.</returns>
     public async ValueTask<int> JoinAsync(CancellationToken cancellationToken = default)
     {
         var joined = new Completion<int>(_options.Scheduler);
@@ -65,7 +64,7 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
     }
 
     /// <summary>The most recent item under a key; null if no node has one.</summary>
-    /// <exception cref="ObjectDisposedException">The node has ended.</exception>
+    /// <exception cref="ObjectDisposedException">The node has stopped.</exception>
     public async ValueTask<MutableItem?> GetMostRecentAsync(ReadOnlyMemory<byte> publicKey, CancellationToken cancellationToken = default)
     {
         var found = new Completion<MutableItem?>(_options.Scheduler);
@@ -76,8 +75,8 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
     /// <summary>Publishes an item.</summary>
     /// <param name="item">The item.</param>
     /// <param name="cas">The sequence number of the item that it replaces; null replaces any older one.</param>
-    /// <param name="cancellationToken">Ends the wait; the item may be published all the same.</param>
-    /// <exception cref="ObjectDisposedException">The node has ended.</exception>
+    /// <param name="cancellationToken">Cancels the wait. The item may still be published.</param>
+    /// <exception cref="ObjectDisposedException">The node has stopped.</exception>
     public async ValueTask<PutResult> PutAsync(MutableItem item, long? cas, CancellationToken cancellationToken = default)
     {
         var ended = new Completion<PutResult>(_options.Scheduler);
@@ -108,7 +107,7 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
 
     void IDatagramReceiver.OnDrained() => _wake.Set();
 
-    /// <summary>The system has taken the socket away: all calls end.</summary>
+    /// <summary>Stops the node and cancels all pending calls, because the socket is no longer usable.</summary>
     void IDatagramReceiver.OnFailed(Exception exception) => End();
 
     private void End()
@@ -128,7 +127,7 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
         return await result.WaitAsync(end.Token).ConfigureAwait(false);
     }
 
-    /// <summary>Looks the names up; those that have no address now are tried again with the next call.</summary>
+    /// <summary>Resolves the bootstrap host names. Every call repeats this until the routing table contains a node.</summary>
     private async ValueTask FindBootstrapAsync(CancellationToken cancellationToken)
     {
         var found = new List<IPEndPoint>();
@@ -146,7 +145,7 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
     private static async ValueTask<IEnumerable<IPEndPoint>> ResolveAsync(string node, CancellationToken cancellationToken)
     {
         var colon = node.LastIndexOf(':');
-        var port = int.Parse(node.AsSpan(colon + 1), CultureInfo.InvariantCulture); // checked with the options
+        var port = int.Parse(node.AsSpan(colon + 1), CultureInfo.InvariantCulture); // validated with the options
         try
         {
             var addresses = await Dns.GetHostAddressesAsync(node[..colon], AddressFamily.InterNetwork, cancellationToken)
@@ -167,7 +166,7 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
         }
         finally
         {
-            End(); // whatever the reason: nobody must wait for what does not come
+            End(); // releases pending callers, however the loop exited
         }
     }
 
@@ -179,7 +178,7 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
                 input(Now);
             _core.HandleTimeout(Now);
             while (_core.Outgoing.TryDequeue(out var next))
-                _socket.Send(new OutgoingDatagrams(next.Datagram, next.Datagram.Length, next.To, Ecn.NotEct)); // lost if there is no room
+                _socket.Send(new OutgoingDatagrams(next.Datagram, next.Datagram.Length, next.To, Ecn.NotEct)); // dropped if the send buffer is full
             Volatile.Write(ref _known, _core.Table.Count);
             var sleep = _core.NextTimeout - Now;
             sleep = sleep < LongestSleep ? sleep : LongestSleep;

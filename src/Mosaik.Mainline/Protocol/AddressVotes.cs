@@ -2,7 +2,7 @@ using System.Net;
 
 namespace Mosaik.Mainline.Protocol;
 
-/// <summary>What others say of the address that this node has on the internet; one vote per address that says it.</summary>
+/// <summary>Determines this node's public IP address from the reports of other nodes. Each reporting IP address has one vote.</summary>
 internal sealed class AddressVotes
 {
     private const int Enough = 8;
@@ -10,11 +10,11 @@ internal sealed class AddressVotes
 
     private readonly Dictionary<IPAddress, IPAddress> _votes = [];
 
-    /// <summary>Takes a vote; the address if more than half of at least 8 name the same one.</summary>
+    /// <summary>Records a vote. Returns the voted address if it has the majority of at least 8 votes, otherwise null.</summary>
     public IPAddress? Add(IPAddress voter, IPAddress vote)
     {
         if (_votes.Count >= Max)
-            _votes.Clear(); // the address may have changed since
+            _votes.Clear(); // old votes may be stale
         _votes[voter] = vote;
         return _votes.Count >= Enough && 2 * _votes.Values.Count(v => v.Equals(vote)) > _votes.Count ? vote : null;
     }

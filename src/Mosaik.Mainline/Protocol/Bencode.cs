@@ -6,15 +6,14 @@ namespace Mosaik.Mainline.Protocol;
 
 /// <summary>Reads and writes <see cref="BencodeValue"/>.</summary>
 /// <remarks>
-/// Written is the one canonical form. Read is also what others write: unsorted keys, and repeated ones, of which the last counts.
-/// Numbers have one form only, and values are nested at most 8 deep.
+/// The writer emits the canonical form. The reader also accepts unsorted and duplicate keys (the last duplicate wins). It rejects
+/// non-canonical integers and nesting deeper than 8 levels.
 /// </remarks>
 internal static class Bencode
 {
     private const int MaxDepth = 8;
-    private const int MaxDigits = 20; // of a 64-bit number with its sign
+    private const int MaxDigits = 20; // a 64-bit integer with its sign
 
-    /// <summary>The bytes of a value.</summary>
     public static byte[] Write(BencodeValue value)
     {
         var output = new ArrayBufferWriter<byte>();
@@ -22,7 +21,7 @@ internal static class Bencode
         return output.WrittenSpan.ToArray();
     }
 
-    /// <summary>Reads one value that takes up all bytes; null if it is malformed.</summary>
+    /// <summary>Parses one value. Returns null if the input is malformed or has trailing bytes.</summary>
     public static BencodeValue? Read(ReadOnlyMemory<byte> bytes)
     {
         var at = 0;

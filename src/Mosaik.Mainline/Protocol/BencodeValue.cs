@@ -13,7 +13,7 @@ internal abstract record BencodeValue
     /// <summary>A string of bytes.</summary>
     public sealed record Bytes(ReadOnlyMemory<byte> Value) : BencodeValue
     {
-        /// <summary>The bytes of a text.</summary>
+        /// <summary>Encodes the string as UTF-8.</summary>
         public Bytes(string text)
             : this(System.Text.Encoding.UTF8.GetBytes(text))
         {
@@ -23,25 +23,24 @@ internal abstract record BencodeValue
     /// <summary>A list.</summary>
     public sealed record Sequence(IReadOnlyList<BencodeValue> Items) : BencodeValue;
 
-    /// <summary>A dictionary. Keys are bytes, taken for Latin-1 characters, and therefore sorted as bytes are.</summary>
+    /// <summary>A dictionary. Keys are byte strings decoded as Latin-1, so ordinal order equals byte order.</summary>
     public sealed record Dictionary(SortedDictionary<string, BencodeValue> Items) : BencodeValue
     {
-        /// <summary>An empty one.</summary>
         public Dictionary()
             : this(new SortedDictionary<string, BencodeValue>(StringComparer.Ordinal))
         {
         }
 
-        /// <summary>The bytes under a key; null if there are none.</summary>
+        /// <summary>Returns the byte string for the key, or null if the key is missing or has another type.</summary>
         public ReadOnlyMemory<byte>? BytesOf(string key) => Items.GetValueOrDefault(key) is Bytes { Value: var value } ? value : default(ReadOnlyMemory<byte>?);
 
-        /// <summary>The number under a key; null if there is none.</summary>
+        /// <summary>Returns the integer for the key, or null if the key is missing or has another type.</summary>
         public long? IntegerOf(string key) => Items.GetValueOrDefault(key) is Integer { Value: var value } ? value : null;
 
-        /// <summary>Adds bytes, unless there are none.</summary>
+        /// <summary>Adds the byte string unless it is null.</summary>
         public Dictionary With(string key, ReadOnlyMemory<byte>? value) => value is { } bytes ? With(key, new Bytes(bytes)) : this;
 
-        /// <summary>Adds a number, unless there is none.</summary>
+        /// <summary>Adds the integer unless it is null.</summary>
         public Dictionary With(string key, long? value) => value is { } number ? With(key, new Integer(number)) : this;
 
         /// <summary>Adds a value.</summary>

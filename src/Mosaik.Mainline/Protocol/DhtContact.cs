@@ -3,15 +3,15 @@ using System.Net;
 
 namespace Mosaik.Mainline.Protocol;
 
-/// <summary>A node and where it is. Written in 26 bytes: id, IPv4 address, port.</summary>
+/// <summary>A node's id and endpoint. The compact encoding has 26 bytes: id, IPv4 address and port.</summary>
 internal readonly record struct DhtContact(NodeId Id, IPEndPoint EndPoint)
 {
     private const int CompactLength = NodeId.Length + 6;
 
-    /// <summary>Whether the id belongs to the address.</summary>
+    /// <summary>Whether the id is valid for the IP address (BEP 42).</summary>
     public bool IsSecure => Id.IsSecureFor(EndPoint.Address);
 
-    /// <summary>Reads as many nodes as are whole.</summary>
+    /// <summary>Decodes a compact node list, skipping unusable endpoints and an incomplete last contact.</summary>
     public static IEnumerable<DhtContact> ReadAll(ReadOnlyMemory<byte> bytes)
     {
         for (; bytes.Length >= CompactLength; bytes = bytes[CompactLength..])
@@ -21,11 +21,11 @@ internal readonly record struct DhtContact(NodeId Id, IPEndPoint EndPoint)
         }
     }
 
-    /// <summary>The bytes of several nodes.</summary>
+    /// <summary>Encodes a compact node list.</summary>
     public static byte[] WriteAll(IEnumerable<DhtContact> nodes) =>
         [.. nodes.SelectMany(static n => (byte[])[.. n.Id.ToArray(), .. WriteEndPoint(n.EndPoint)])];
 
-    /// <summary>Reads an address and port in 6 bytes; null for another length and for what nothing can be sent to.</summary>
+    /// <summary>Decodes a 6-byte address and port. Returns null for any other length, or if the endpoint is not a unicast destination.</summary>
     public static IPEndPoint? ReadEndPoint(ReadOnlyMemory<byte>? bytes)
     {
         if (bytes is not { Length: 6 } six)
@@ -34,7 +34,7 @@ internal readonly record struct DhtContact(NodeId Id, IPEndPoint EndPoint)
         return port == 0 || six.Span[0] is 0 or >= 224 ? null : new IPEndPoint(new IPAddress(six.Span[..4]), port);
     }
 
-    /// <summary>An address and port in 6 bytes.</summary>
+    /// <summary>Encodes an address and port in 6 bytes.</summary>
     public static byte[] WriteEndPoint(IPEndPoint endPoint) =>
         [.. endPoint.Address.GetAddressBytes(), (byte)(endPoint.Port >> 8), (byte)endPoint.Port];
 }

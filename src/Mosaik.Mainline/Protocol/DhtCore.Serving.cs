@@ -2,7 +2,7 @@ using System.Net;
 
 namespace Mosaik.Mainline.Protocol;
 
-/// <content>What a server answers.</content>
+/// <content>Answers incoming queries in server mode.</content>
 internal sealed partial class DhtCore
 {
     private void Answer(KrpcMessage query, IPEndPoint from, TimeSpan now)
@@ -46,7 +46,8 @@ internal sealed partial class DhtCore
         };
         Outgoing.Enqueue((from, answer.Write()));
 
-        // Who asks may be a node that is worth knowing, if it answers. Two that pinged each other's pings would never end.
+        // Ping an unknown sender, so that it enters the routing table if it responds. A ping never triggers a ping, or two nodes could ping
+        // each other indefinitely.
         if (id is { } asker && query.Method != "ping" && !query.IsReadOnly && _pings.Count < RoutingTable.BucketSize && !_table.Nodes.Any(n => n.Id == asker))
             _pings.Enqueue(from);
     }
@@ -66,7 +67,7 @@ internal sealed partial class DhtCore
             return KrpcError.BadToken;
         if (arguments.BytesOf("k") is not { Length: 32 } key || arguments.BytesOf("sig") is not { Length: 64 } signature
             || arguments.BytesOf("v") is not { } value || arguments.IntegerOf("seq") is not { } sequence)
-            return KrpcError.Malformed; // also items that cannot change, and values that are no bytes: nobody here needs them
+            return KrpcError.Malformed; // also for immutable items and values other than byte strings, which Mosaik does not need
         var salt = arguments.BytesOf("salt") ?? default;
         var item = new MutableItem(key.ToArray(), salt.ToArray(), sequence, value.ToArray(), signature.ToArray());
         return NodeId.Read(arguments.BytesOf("target")) is { } target && target != item.Target

@@ -4,13 +4,10 @@ using Mosaik.Quic;
 
 namespace Mosaik.Mainline.Protocol;
 
-/// <summary>
-/// A node of the Mainline DHT (BEP 5, 42, 43, 44): finds and publishes mutable items, and answers others if it is a server.
-/// </summary>
+/// <summary>A Mainline DHT node (BEP 5, 42, 43, 44). It looks up and publishes mutable items and, in server mode, answers queries.</summary>
 /// <remarks>
-/// <para>Pure: datagrams and the time go in, <see cref="Outgoing"/> comes out, and those who wait are called back.</para>
-/// <para>An answer counts only from the address that was asked, under the number of the query. Of every message at most 2,048
-/// bytes are read.</para>
+/// <para>This class does no I/O. The caller passes in datagrams and the time, and drains <see cref="Outgoing"/>. Callbacks deliver
+/// results.</para> <para>A response must match the query's endpoint and transaction id. Messages over 2,048 bytes are ignored.</para>
 /// </remarks>
 internal sealed partial class DhtCore
 {
@@ -52,19 +49,18 @@ internal sealed partial class DhtCore
         (_allowedAt, _tendAt, _refreshAt) = (now, now + TendInterval, now);
     }
 
-    /// <summary>Nodes to ask while too few others are known.</summary>
+    /// <summary>The nodes to query while the routing table has less than one bucket's worth of nodes.</summary>
     public IReadOnlyList<IPEndPoint> Bootstrap { get; set; } = [];
 
-    /// <summary>What is to be sent.</summary>
+    /// <summary>The datagrams that the caller must send.</summary>
     public Queue<(IPEndPoint To, byte[] Datagram)> Outgoing { get; } = [];
 
-    /// <summary>The nodes that are known.</summary>
     public RoutingTable Table => _table;
 
-    /// <summary>The items kept for others.</summary>
+    /// <summary>The items stored for other nodes.</summary>
     public ItemStore Store => _store;
 
-    /// <summary>When <see cref="HandleTimeout"/> has something to do.</summary>
+    /// <summary>The time at which <see cref="HandleTimeout"/> must be called next.</summary>
     public TimeSpan NextTimeout
     {
         get
@@ -76,7 +72,7 @@ internal sealed partial class DhtCore
         }
     }
 
-    /// <summary>Begins a lookup, at once or when others have ended.</summary>
+    /// <summary>Starts a lookup, or queues it if the concurrency limit is reached.</summary>
     public void Begin(Lookup lookup, TimeSpan now)
     {
         _waiting.Enqueue(lookup);
@@ -86,7 +82,7 @@ internal sealed partial class DhtCore
     /// <summary>Publishes an item.</summary>
     /// <param name="item">The item.</param>
     /// <param name="cas">The sequence number of the item that it replaces; null replaces any older one.</param>
-    /// <param name="ended">Takes the result.</param>
+    /// <param name="ended">Receives the result.</param>
     /// <param name="now">The monotonic time.</param>
     public void Publish(MutableItem item, long? cas, Action<PutResult> ended, TimeSpan now)
     {
@@ -121,7 +117,6 @@ internal sealed partial class DhtCore
             Begin(new Lookup(target, item.PublicKey, item.Salt) { Ended = (lookup, at) => Send(publication, lookup, at) }, now);
     }
 
-    /// <summary>A datagram has arrived.</summary>
     public void Receive(ReadOnlyMemory<byte> datagram, IPEndPoint from, TimeSpan now)
     {
         if (KrpcMessage.Read(datagram) is not { } message)
@@ -139,7 +134,7 @@ internal sealed partial class DhtCore
         Go(now);
     }
 
-    /// <summary>Time has passed.</summary>
+    /// <summary>Fails overdue requests and runs routing table maintenance when it is due.</summary>
     public void HandleTimeout(TimeSpan now)
     {
         while (_timeouts.TryPeek(out var timeout) && timeout.Due <= now)
@@ -168,7 +163,7 @@ internal sealed partial class DhtCore
 
     private static TimeSpan Min(TimeSpan x, TimeSpan y) => x < y ? x : y;
 
-    /// <summary>Sends what may be sent, and ends what has ended.</summary>
+    /// <summary>Sends as many queries as the rate limit allows, and completes finished lookups.</summary>
     private void Go(TimeSpan now)
     {
         _allowance = Math.Min(_settings.MaxQueriesPerSecond, _allowance + ((now - _allowedAt).TotalSeconds * _settings.MaxQueriesPerSecond));
@@ -213,7 +208,7 @@ internal sealed partial class DhtCore
         }
 
         if (known >= RoutingTable.BucketSize)
-            return; // a few known nodes may all be gone
+            return; // with fewer known nodes, all could be offline, so bootstrap nodes are added
         foreach (var start in Bootstrap)
             lookup.AddStart(start);
     }
@@ -255,7 +250,7 @@ internal sealed partial class DhtCore
         var nodes = lookup.Responders.ToArray();
         foreach (var (node, token) in nodes)
         {
-            // BEP 44 has no target here, but Rust's mainline does not read a query without it.
+            // BEP 44 defines no target for put, but the Rust crate mainline rejects the query without it.
             var arguments = new BencodeValue.Dictionary()
                 .With("target", lookup.Target.ToArray()).With("token", token).With("k", item.PublicKey).With("v", item.Value)
                 .With("sig", item.Signature).With("seq", item.Sequence).With("cas", publication.Cas)
@@ -314,7 +309,7 @@ internal sealed partial class DhtCore
         if (_publishing.GetValueOrDefault(target) == publication)
             _publishing.Remove(target);
         if (result == PutResult.Timeout)
-            _ended.Remove(target); // the tokens may be too old
+            _ended.Remove(target); // the cached write tokens may have expired
         Action<PutResult>[] waiting = [.. publication.Waiting];
         publication.Waiting.Clear();
         foreach (var ended in waiting)

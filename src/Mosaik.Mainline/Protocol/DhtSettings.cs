@@ -1,20 +1,19 @@
 namespace Mosaik.Mainline.Protocol;
 
-/// <summary>How a node of the DHT behaves.</summary>
+/// <summary>The protocol settings of a DHT node.</summary>
 internal sealed record DhtSettings
 {
-    /// <summary>How long an answer is waited for.</summary>
     public TimeSpan RequestTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
-    /// <summary>Lookups at once; more wait.</summary>
+    /// <summary>The maximum number of concurrent lookups. Further lookups are queued.</summary>
     public int MaxLookups { get; init; } = 4;
 
-    /// <summary>Queries of a lookup at once.</summary>
+    /// <summary>The maximum number of concurrent queries per lookup.</summary>
     public int MaxInFlight { get; init; } = 20;
 
-    /// <summary>Queries per second, after a burst of as many.</summary>
+    /// <summary>The query rate limit, which is also the burst size.</summary>
     public int MaxQueriesPerSecond { get; init; } = 200;
 
-    /// <summary>Whether it answers queries and keeps items for others. Others do not learn of a node that does not.</summary>
+    /// <summary>Whether the node answers queries and stores items. Other nodes add only servers to their routing tables.</summary>
     public bool IsServer { get; init; }
 }

@@ -4,13 +4,11 @@ using Mosaik.Quic;
 
 namespace Mosaik.Mainline.Protocol;
 
-/// <summary>The items that a server keeps for others, and the tokens without which it takes none.</summary>
-/// <remarks>
-/// A token proves that whoever publishes receives what is sent to its address. It is valid for 5 to 10 minutes.
-/// </remarks>
+/// <summary>Stores items for other nodes, and issues the write tokens that a put requires.</summary>
+/// <remarks>A token proves that the publisher can receive datagrams at its source address. It is valid for 5 to 10 minutes.</remarks>
 internal sealed class ItemStore(RandomSource random)
 {
-    /// <summary>Items that are kept; the one that was not asked for the longest makes room.</summary>
+    /// <summary>The maximum number of items. The least recently used item is evicted.</summary>
     public const int Max = 1000;
 
     private static readonly TimeSpan SecretLifetime = TimeSpan.FromMinutes(5);
@@ -21,10 +19,9 @@ internal sealed class ItemStore(RandomSource random)
     private TimeSpan _secretSince;
     private long _uses;
 
-    /// <summary>How many there are.</summary>
     public int Count => _items.Count;
 
-    /// <summary>The item of a place; null if there is none.</summary>
+    /// <summary>Returns the item and marks it as recently used, or returns null if none is stored.</summary>
     public MutableItem? Find(NodeId target)
     {
         if (!_items.TryGetValue(target, out var found))
@@ -33,7 +30,7 @@ internal sealed class ItemStore(RandomSource random)
         return found.Item;
     }
 
-    /// <summary>Keeps an item; the reason if it is refused.</summary>
+    /// <summary>Stores an item. Returns the error if the item is rejected, otherwise null.</summary>
     public KrpcError? Put(MutableItem item, long? cas)
     {
         if (item.Value.Length > MutableItem.MaxStored)
@@ -57,7 +54,7 @@ internal sealed class ItemStore(RandomSource random)
         return null;
     }
 
-    /// <summary>The token for an address.</summary>
+    /// <summary>Returns the write token for an address, after rotating the secret if that is due.</summary>
     public byte[] TokenFor(IPAddress address, TimeSpan now)
     {
         if (now - _secretSince >= SecretLifetime)
@@ -65,11 +62,11 @@ internal sealed class ItemStore(RandomSource random)
         return Token(address, _secret);
     }
 
-    /// <summary>Whether the address was given the token lately.</summary>
+    /// <summary>Whether the token was issued to the address with the current or the previous secret.</summary>
     public bool IsToken(ReadOnlySpan<byte> token, IPAddress address, TimeSpan now) =>
         token.SequenceEqual(TokenFor(address, now)) || token.SequenceEqual(Token(address, _lastSecret));
 
-    /// <summary>CRC32C of the address and a secret, as Rust's <c>mainline</c> makes it.</summary>
+    /// <summary>Computes the CRC32C of the address and a secret, as the Rust crate <c>mainline</c> does.</summary>
     internal static byte[] Token(IPAddress address, ReadOnlySpan<byte> secret)
     {
         var token = new byte[4];

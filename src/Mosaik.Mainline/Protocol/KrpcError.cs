@@ -1,8 +1,8 @@
 namespace Mosaik.Mainline.Protocol;
 
-/// <summary>Why a query was refused.</summary>
-/// <param name="Code">One of the numbers here, or another.</param>
-/// <param name="Text">The reason in words.</param>
+/// <summary>The error with which a node rejects a query.</summary>
+/// <param name="Code">The error code. Other nodes may send codes that are not listed here.</param>
+/// <param name="Text">The error message.</param>
 internal readonly record struct KrpcError(long Code, string Text)
 {
     public static readonly KrpcError Malformed = new(203, "Malformed query");

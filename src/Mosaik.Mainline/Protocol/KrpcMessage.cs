@@ -5,16 +5,16 @@ namespace Mosaik.Mainline.Protocol;
 /// <summary>A message between nodes of the DHT (BEP 5): a query, its response, or an error.</summary>
 internal sealed record KrpcMessage
 {
-    /// <summary>Bytes of the longest datagram that is read.</summary>
+    /// <summary>The maximum size of a received datagram, in bytes.</summary>
     public const int MaxLength = 2048;
 
     private const int MaxTransactionLength = 16;
     private const int VersionLength = 4; // Rust's mainline drops messages with another length
 
-    /// <summary>What answers repeat. Rust's <c>mainline</c> reads four bytes and nothing else.</summary>
+    /// <summary>The transaction id, which the response echoes. The Rust crate <c>mainline</c> accepts only 4-byte ids.</summary>
     public required ReadOnlyMemory<byte> Transaction { get; init; }
 
-    /// <summary>The name of the query; null in answers.</summary>
+    /// <summary>The query's method name; null in responses and errors.</summary>
     public string? Method { get; init; }
 
     /// <summary>Arguments of a query, or the values of a response; null in errors.</summary>
@@ -23,16 +23,16 @@ internal sealed record KrpcMessage
     /// <summary>The error; null in other messages.</summary>
     public KrpcError? Error { get; init; }
 
-    /// <summary>What the sender runs.</summary>
+    /// <summary>The sender's client version.</summary>
     public ReadOnlyMemory<byte>? Version { get; init; }
 
-    /// <summary>In answers: where the query came from, in 6 bytes.</summary>
+    /// <summary>In responses, the source endpoint of the query in its 6-byte encoding.</summary>
     public ReadOnlyMemory<byte>? Requester { get; init; }
 
-    /// <summary>Whether the sender answers no queries, and must not be kept as a node (BEP 43).</summary>
+    /// <summary>Whether the sender answers no queries and must not be added to a routing table (BEP 43).</summary>
     public bool IsReadOnly { get; init; }
 
-    /// <summary>Reads a datagram; null if it is no message.</summary>
+    /// <summary>Parses a datagram. Returns null if it is malformed.</summary>
     public static KrpcMessage? Read(ReadOnlyMemory<byte> datagram)
     {
         if (datagram.Length > MaxLength || Bencode.Read(datagram) is not BencodeValue.Dictionary all
@@ -56,7 +56,6 @@ internal sealed record KrpcMessage
         };
     }
 
-    /// <summary>The datagram.</summary>
     public byte[] Write()
     {
         var all = new BencodeValue.Dictionary()

@@ -2,12 +2,10 @@ using System.Net;
 
 namespace Mosaik.Mainline.Protocol;
 
-/// <summary>
-/// The way to the nodes that are nearest to a place: ask the nearest known ones for nearer ones, until there are none.
-/// </summary>
+/// <summary>An iterative Kademlia lookup: queries the nodes closest to a target for closer nodes, until no closer node is found.</summary>
 /// <remarks>
-/// Candidates whose ids belong to their addresses come first, then those nearer to the target. Asked are the best 20 of those that
-/// have not failed. When all of them have answered, the 20 nearest that gave a token are the ones that keep the item.
+/// Candidates with secure ids (BEP 42) rank first, then candidates closer to the target. The lookup queries the best 20 that have not
+/// failed. Once they have all responded, the 20 closest nodes that returned a write token are responsible for storing the item.
 /// </remarks>
 internal sealed class Lookup
 {
@@ -19,9 +17,9 @@ internal sealed class Lookup
     private readonly Queue<IPEndPoint> _starts = [];
     private readonly List<(DhtContact Node, ReadOnlyMemory<byte> Token)> _responders = [];
 
-    /// <summary>Begins.</summary>
-    /// <param name="target">The place.</param>
-    /// <param name="publicKey">Whose item is looked for; null to look for nodes only.</param>
+    /// <summary>Creates a lookup without candidates.</summary>
+    /// <param name="target">The id to look up.</param>
+    /// <param name="publicKey">The key of the item to fetch, or null to find only nodes.</param>
     /// <param name="salt">The item's salt.</param>
     public Lookup(NodeId target, ReadOnlyMemory<byte>? publicKey = null, ReadOnlyMemory<byte> salt = default)
     {
@@ -39,16 +37,14 @@ internal sealed class Lookup
     /// <summary>The most recent item that was found.</summary>
     public MutableItem? Item { get; private set; }
 
-    /// <summary>Nodes that have answered.</summary>
     public int Answers { get; private set; }
 
-    /// <summary>Queries that are under way.</summary>
+    /// <summary>The number of pending queries.</summary>
     public int InFlight { get; private set; }
 
-    /// <summary>Called when it has ended.</summary>
     public Action<Lookup, TimeSpan>? Ended { get; init; }
 
-    /// <summary>The nearest nodes that have given a token, and their tokens.</summary>
+    /// <summary>The closest nodes that returned a write token, with their tokens.</summary>
     public IEnumerable<(DhtContact Node, ReadOnlyMemory<byte> Token)> Responders =>
         _responders.OrderBy(r => r.Node.Id.DistanceTo(Target).Order).Take(RoutingTable.BucketSize);
 
@@ -56,21 +52,20 @@ internal sealed class Lookup
 
     public bool IsFinished => InFlight == 0 && _starts.Count == 0 && !Best.Any(static c => !c.IsAsked);
 
-    /// <summary>A node of which only the address is known.</summary>
+    /// <summary>Adds a node whose id is not known yet.</summary>
     public void AddStart(IPEndPoint endPoint)
     {
         if (_heardOf.Add(endPoint))
             _starts.Enqueue(endPoint);
     }
 
-    /// <summary>A node that may be asked.</summary>
     public void Add(DhtContact node)
     {
         if (_heardOf.Count < MaxHeardOf && RoutingTable.MayJoin(_candidates.Select(static c => c.Node), node) && _heardOf.Add(node.EndPoint))
             Insert(new Candidate(node));
     }
 
-    /// <summary>Whom to ask next; null if there is nobody, or enough is under way.</summary>
+    /// <summary>Returns the next node to query, or null if there is none or <paramref name="maxInFlight"/> is reached.</summary>
     public IPEndPoint? TakeNext(int maxInFlight)
     {
         if (InFlight >= maxInFlight)
@@ -87,24 +82,23 @@ internal sealed class Lookup
         return next;
     }
 
-    /// <summary>A node that was asked has answered.</summary>
     public void OnAnswer(DhtContact from, ReadOnlyMemory<byte>? token, IEnumerable<DhtContact> nodes, MutableItem? item)
     {
         InFlight--;
         Answers++;
-        Remove(from.EndPoint); // its id may be another than was said
+        Remove(from.EndPoint); // its real id may differ from the id that another node reported
         if (RoutingTable.MayJoin(_candidates.Select(static c => c.Node), from))
             Insert(new Candidate(from) { IsAsked = true });
         if (token is { } given)
             _responders.Add((from, given));
-        // Who is on the internet has no business to send us to the machines around us.
+        // A node with a public address must not be able to direct queries to private addresses.
         foreach (var node in nodes.Where(n => !NodeId.IsPrivate(n.EndPoint.Address) || NodeId.IsPrivate(from.EndPoint.Address)))
             Add(node);
         if (item is not null && item.IsMoreRecentThan(Item) && item.IsValid())
             Item = item;
     }
 
-    /// <summary>A node that was asked has not answered, or not properly.</summary>
+    /// <summary>Drops a candidate whose query timed out or returned an error or an invalid response.</summary>
     public void OnFailure(IPEndPoint endPoint)
     {
         InFlight--;

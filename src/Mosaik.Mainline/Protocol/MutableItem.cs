@@ -14,24 +14,21 @@ namespace Mosaik.Mainline.Protocol;
 internal sealed record MutableItem(
     ReadOnlyMemory<byte> PublicKey, ReadOnlyMemory<byte> Salt, long Sequence, ReadOnlyMemory<byte> Value, ReadOnlyMemory<byte> Signature)
 {
-    /// <summary>
-    /// Bytes of the longest value that every node takes: some count the length that stands before it, too.
-    /// </summary>
+    /// <summary>The maximum value size, in bytes, that every node accepts. Some nodes include the length prefix in their limit.</summary>
     public const int MaxPublished = 996;
 
-    /// <summary>Bytes of the longest value that is taken from others.</summary>
+    /// <summary>The maximum value size, in bytes, accepted from other nodes.</summary>
     public const int MaxStored = 1000;
 
-    /// <summary>Bytes of the longest salt.</summary>
     public const int MaxSalt = 64;
 
-    /// <summary>Where the item is kept.</summary>
+    /// <summary>The DHT key under which the item is stored.</summary>
     public NodeId Target => TargetOf(PublicKey.Span, Salt.Span);
 
-    /// <summary>Where the items of a key are kept.</summary>
+    /// <summary>Computes the DHT key for a public key and salt.</summary>
     public static NodeId TargetOf(ReadOnlySpan<byte> publicKey, ReadOnlySpan<byte> salt = default)
     {
-        // BitTorrent's own hash; nothing here rests on its strength, the signature is what counts.
+        // BitTorrent prescribes SHA-1. Security depends on the signature, not on this hash.
 #pragma warning disable CA5350
         return NodeId.Read(SHA1.HashData([.. publicKey, .. salt]))!.Value; // 20 bytes
 #pragma warning restore CA5350
@@ -40,7 +37,7 @@ internal sealed record MutableItem(
     /// <summary>Signs a value.</summary>
     /// <param name="seed">The secret key.</param>
     /// <param name="value">The value.</param>
-    /// <param name="sequence">More than that of the item before.</param>
+    /// <param name="sequence">Must be greater than the sequence number of the previous item.</param>
     /// <param name="salt">The salt.</param>
     public static MutableItem Sign(ReadOnlySpan<byte> seed, ReadOnlyMemory<byte> value, long sequence, ReadOnlyMemory<byte> salt = default)
     {
@@ -50,19 +47,19 @@ internal sealed record MutableItem(
         return new MutableItem(publicKey, salt, sequence, value, signature);
     }
 
-    /// <summary>What is signed.</summary>
+    /// <summary>Returns the bytes that the signature covers.</summary>
     public static byte[] Signed(ReadOnlySpan<byte> salt, long sequence, ReadOnlySpan<byte> value)
     {
         byte[] before = salt.IsEmpty ? [] : [.. Ascii($"4:salt{salt.Length}:"), .. salt];
         return [.. before, .. Ascii($"3:seqi{sequence}e1:v{value.Length}:"), .. value];
     }
 
-    /// <summary>Whether the signature is that of the key.</summary>
+    /// <summary>Verifies the signature against the public key.</summary>
     public bool IsValid() =>
         PublicKey.Length == 32 && Signature.Length == 64
         && Ed25519Strict.Verify(PublicKey.Span, Signed(Salt.Span, Sequence, Value.Span), Signature.Span);
 
-    /// <summary>Whether this item replaces another one, or nothing: of equally old ones the larger value does.</summary>
+    /// <summary>Whether this item supersedes <paramref name="other"/>. If the sequence numbers are equal, the larger value wins.</summary>
     public bool IsMoreRecentThan(MutableItem? other) =>
         other is null || Sequence > other.Sequence
         || (Sequence == other.Sequence && Value.Span.SequenceCompareTo(other.Value.Span) > 0);

@@ -6,9 +6,7 @@ using Mosaik.Quic;
 
 namespace Mosaik.Mainline.Protocol;
 
-/// <summary>
-/// A place in the space of the DHT: the id of a node, the target of an item, or the distance of two of them.
-/// </summary>
+/// <summary>A 160-bit value in the DHT key space: a node id, an item's target, or the distance between two such values.</summary>
 /// <param name="High">The first 16 bytes.</param>
 /// <param name="Low">The last 4 bytes.</param>
 [StructLayout(LayoutKind.Auto)]
@@ -20,15 +18,13 @@ internal readonly record struct NodeId(UInt128 High, uint Low)
     private const int SecureBits = 21;
     private const uint AddressMask = 0x030f3fff;
 
-    /// <summary>What places are sorted by.</summary>
     public (UInt128 High, uint Low) Order => (High, Low);
 
-    /// <summary>Reads 20 bytes; null for another number of them.</summary>
+    /// <summary>Parses an id. Returns null unless the input has 20 bytes.</summary>
     public static NodeId? Read(ReadOnlyMemory<byte>? bytes) => bytes is { Length: Length } id
         ? new NodeId(BinaryPrimitives.ReadUInt128BigEndian(id.Span), BinaryPrimitives.ReadUInt32BigEndian(id.Span[16..]))
         : null;
 
-    /// <summary>A place drawn at random.</summary>
     public static NodeId Draw(RandomSource random)
     {
         var bytes = new byte[Length];
@@ -36,7 +32,9 @@ internal readonly record struct NodeId(UInt128 High, uint Low)
         return Read(bytes)!.Value; // 20 bytes
     }
 
-    /// <summary>An id that belongs to an address (BEP 42): nodes cannot choose where they are.</summary>
+    /// <summary>
+    /// Creates a random id that is valid for an IP address. BEP 42 ties ids to addresses, so nodes cannot choose their position.
+    /// </summary>
     public static NodeId DrawFor(IPAddress address, RandomSource random)
     {
         var drawn = Draw(random);
@@ -45,17 +43,17 @@ internal readonly record struct NodeId(UInt128 High, uint Low)
         return drawn with { High = (prefix & mask) | (drawn.High & ~mask) };
     }
 
-    /// <summary>Whether the id belongs to the address. Within a private network every id does.</summary>
+    /// <summary>Whether the id is valid for the address (BEP 42). Every id is valid for a private address.</summary>
     public bool IsSecureFor(IPAddress address) =>
         IsPrivate(address) || (uint)(High >> 96) >> (32 - SecureBits) == PrefixOf(address, (byte)Low) >> (32 - SecureBits);
 
     /// <summary>Whether the first 21 bits are the same.</summary>
     public bool IsBeside(NodeId other) => (High ^ other.High) >> (128 - SecureBits) == 0;
 
-    /// <summary>The distance: both places, xor.</summary>
+    /// <summary>Returns the XOR distance.</summary>
     public NodeId DistanceTo(NodeId other) => new(High ^ other.High, Low ^ other.Low);
 
-    /// <summary>160 less the number of equal leading bits; 0 for the same place.</summary>
+    /// <summary>Returns the bucket index: 160 minus the length of the common prefix in bits, so 0 for equal ids.</summary>
     public int BucketOf(NodeId other)
     {
         var distance = DistanceTo(other);
@@ -64,7 +62,6 @@ internal readonly record struct NodeId(UInt128 High, uint Low)
             : 32 - BitOperations.LeadingZeroCount(distance.Low);
     }
 
-    /// <summary>The 20 bytes.</summary>
     public byte[] ToArray()
     {
         var bytes = new byte[Length];
@@ -90,7 +87,7 @@ internal readonly record struct NodeId(UInt128 High, uint Low)
         return ~crc;
     }
 
-    /// <summary>Whether the address means something on this machine or network only.</summary>
+    /// <summary>Whether the address is a private, loopback or link-local address.</summary>
     internal static bool IsPrivate(IPAddress address) => address.GetAddressBytes() switch
     {
         [10 or 127, ..] or [192, 168, ..] or [169, 254, ..] => true,

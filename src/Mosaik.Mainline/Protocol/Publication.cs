@@ -1,6 +1,6 @@
 namespace Mosaik.Mainline.Protocol;
 
-/// <summary>An item on its way to the nodes that are to keep it.</summary>
+/// <summary>Tracks the put queries for one item and combines their responses into a result.</summary>
 internal sealed class Publication(MutableItem item, long? cas)
 {
     private int _sent;
@@ -14,22 +14,22 @@ internal sealed class Publication(MutableItem item, long? cas)
     /// <summary>The sequence number of the item that it replaces; null replaces any older one.</summary>
     public long? Cas { get; } = cas;
 
-    /// <summary>What became of it; null while it is under way.</summary>
+    /// <summary>The result, or null while the publication is in progress.</summary>
     public PutResult? Result { get; private set; }
 
-    /// <summary>Those who wait for the result.</summary>
+    /// <summary>The callbacks that receive the result.</summary>
     public List<Action<PutResult>> Waiting { get; } = [];
 
-    /// <summary>It was sent to so many nodes.</summary>
+    /// <summary>Records the number of nodes that the item was sent to.</summary>
     public void OnSent(int nodes)
     {
         _sent = nodes;
         Judge();
     }
 
-    /// <summary>A node has answered, or has not in time.</summary>
-    /// <param name="isStored">It keeps the item.</param>
-    /// <param name="error">Why it does not.</param>
+    /// <summary>Records one node's response or timeout.</summary>
+    /// <param name="isStored">Whether the node stored the item.</param>
+    /// <param name="error">The error that the node returned, if any.</param>
     public void OnAnswer(bool isStored, KrpcError? error)
     {
         _answered++;

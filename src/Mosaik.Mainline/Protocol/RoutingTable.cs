@@ -1,32 +1,26 @@
 namespace Mosaik.Mainline.Protocol;
 
-/// <summary>
-/// The nodes that a node knows, in buckets by distance: many near ones, few far ones.
-/// </summary>
+/// <summary>The Kademlia routing table: known nodes, in buckets by their distance from the local id.</summary>
 /// <remarks>
-/// Only nodes that have answered are in it. Of one address there is at most one node whose id does not belong to it, or 8 whose
-/// ids do, so that one machine cannot fill the table. A full bucket takes a new node only in the place of one that was silent
-/// for 15 minutes.
+/// The table contains only nodes that have responded. One IP address may have one node with an insecure id or 8 with secure ids (BEP 42),
+/// so that one host cannot fill the table. A full bucket accepts a new node only by evicting a node not seen for 15 minutes.
 /// </remarks>
 internal sealed class RoutingTable(NodeId own)
 {
-    /// <summary>Nodes of a bucket, of an answer, and of those that keep an item.</summary>
+    /// <summary>Kademlia's k: the number of nodes per bucket and per response, and the number that store an item.</summary>
     public const int BucketSize = 20;
 
     public static readonly TimeSpan StaleAfter = TimeSpan.FromMinutes(15);
 
     private readonly List<Entry>[] _buckets = [.. Enumerable.Range(0, 161).Select(static _ => new List<Entry>())]; // least recently seen first
 
-    /// <summary>The id of the node whose table this is.</summary>
     public NodeId Own { get; } = own;
 
-    /// <summary>How many nodes there are.</summary>
     public int Count => _buckets.Sum(static b => b.Count);
 
-    /// <summary>All nodes.</summary>
     public IEnumerable<DhtContact> Nodes => _buckets.SelectMany(static b => b).Select(static e => e.Node);
 
-    /// <summary>A node has answered. False if it is not taken in.</summary>
+    /// <summary>Adds or refreshes a node that has responded. Returns false if the node is rejected.</summary>
     public bool Add(DhtContact node, TimeSpan now)
     {
         if (node.Id == Own)
@@ -57,10 +51,9 @@ internal sealed class RoutingTable(NodeId own)
         return true;
     }
 
-    /// <summary>The nearest nodes of a place.</summary>
     public IEnumerable<DhtContact> Closest(NodeId target) => Nodes.OrderBy(n => n.Id.DistanceTo(target).Order).Take(BucketSize);
 
-    /// <summary>Drops the silent nodes, and gives those that may have fallen silent.</summary>
+    /// <summary>Removes stale nodes. Returns the nodes to ping: those not seen within <paramref name="quietAfter"/>.</summary>
     public DhtContact[] Tend(TimeSpan now, TimeSpan quietAfter)
     {
         foreach (var bucket in _buckets)
@@ -68,7 +61,7 @@ internal sealed class RoutingTable(NodeId own)
         return [.. _buckets.SelectMany(static b => b).Where(e => now - e.SeenAt > quietAfter).Select(static e => e.Node)];
     }
 
-    /// <summary>The same nodes as another one sees them.</summary>
+    /// <summary>Rebuilds the table for a new local id.</summary>
     public RoutingTable For(NodeId id)
     {
         var table = new RoutingTable(id);
@@ -77,7 +70,7 @@ internal sealed class RoutingTable(NodeId own)
         return table;
     }
 
-    /// <summary>Whether a node may stand beside others of its address.</summary>
+    /// <summary>Whether <paramref name="node"/> can join <paramref name="nodes"/> without exceeding the limit per IP address.</summary>
     public static bool MayJoin(IEnumerable<DhtContact> nodes, DhtContact node) => !nodes.Any(
         other => other.EndPoint.Address.Equals(node.EndPoint.Address)
             && (!node.IsSecure || !other.IsSecure || node.Id.IsBeside(other.Id)));

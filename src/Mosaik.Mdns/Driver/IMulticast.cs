@@ -1,19 +1,19 @@
 namespace Mosaik.Mdns.Driver;
 
-/// <summary>What the search needs from the networks of a machine; tests have one in memory.</summary>
+/// <summary>Multicast I/O on the host's network interfaces. Tests use an in-memory implementation.</summary>
 internal interface IMulticast : IAsyncDisposable
 {
-    /// <summary>Begins to receive.</summary>
-    /// <param name="received">Takes a datagram, from any thread.</param>
-    /// <param name="changed">Called when <see cref="Join"/> may find something else than before, from any thread.</param>
+    /// <summary>Starts receiving.</summary>
+    /// <param name="received">Called for each datagram, on any thread.</param>
+    /// <param name="changed">Called, on any thread, when the result of <see cref="Join"/> may have changed.</param>
     void Start(Action<MulticastDatagram> received, Action changed);
 
-    /// <summary>Joins the groups wherever that is possible.</summary>
-    /// <returns>The networks that can be used.</returns>
+    /// <summary>Joins the mDNS multicast groups on every interface that supports it.</summary>
+    /// <returns>The usable interfaces.</returns>
     /// <exception cref="System.Net.Sockets.SocketException">No socket can be opened.</exception>
-    /// <exception cref="System.Net.NetworkInformation.NetworkInformationException">The system hides its interfaces.</exception>
+    /// <exception cref="System.Net.NetworkInformation.NetworkInformationException">The interfaces cannot be enumerated.</exception>
     IReadOnlyList<MulticastNetwork> Join();
 
-    /// <summary>Sends to the group; what cannot be sent is lost, as any datagram may be.</summary>
+    /// <summary>Sends a message to the multicast group. Send errors are treated as packet loss.</summary>
     void Send(int network, bool overIpv6, ReadOnlySpan<byte> message);
 }

@@ -5,14 +5,14 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Mdns.Driver;
 
-/// <summary>Searches on all networks of a machine: one loop that owns a <see cref="MdnsCore"/> for each.</summary>
+/// <summary>Runs mDNS discovery on all network interfaces. A single loop owns one <see cref="MdnsCore"/> per interface.</summary>
 internal sealed class MdnsDriver : IAsyncDisposable
 {
-    private const int MaxWaiting = 256; // datagrams; more are lost, as on any busy network
+    private const int MaxWaiting = 256; // datagrams; excess datagrams are dropped
 
     private static readonly TimeSpan LongestSleep = TimeSpan.FromMinutes(1);
 
-    /// <summary>Changes of a machine's networks come in bursts. It is also how soon a lost socket is opened anew.</summary>
+    /// <summary>Debounces interface changes, which come in bursts. A failed socket is reopened after the same delay.</summary>
     private static readonly TimeSpan Settling = TimeSpan.FromMilliseconds(200);
 
     private readonly MdnsOptions _options;
@@ -30,9 +30,9 @@ internal sealed class MdnsDriver : IAsyncDisposable
     private int _hurry;
     private volatile bool _stopping;
 
-    /// <summary>Makes a search that has not begun.</summary>
-    /// <param name="options">The node.</param>
-    /// <param name="multicast">The networks; owned by the driver.</param>
+    /// <summary>Creates the driver without starting it.</summary>
+    /// <param name="options">The settings and callbacks of the local node.</param>
+    /// <param name="multicast">The multicast transport, which the driver disposes.</param>
     public MdnsDriver(MdnsOptions options, IMulticast multicast)
     {
         _options = options;
@@ -46,7 +46,6 @@ internal sealed class MdnsDriver : IAsyncDisposable
 
     private TimeSpan Now => _options.TimeProvider.GetElapsedTime(_epoch);
 
-    /// <summary>Begins.</summary>
     public void Start()
     {
         using (CallerContext.Leave())
@@ -54,7 +53,7 @@ internal sealed class MdnsDriver : IAsyncDisposable
         _loop = _options.Scheduler.Start(RunAsync);
     }
 
-    /// <summary>Asks soon, and often for a while: the own address has changed, or somebody looks for a node.</summary>
+    /// <summary>Temporarily raises the query rate, for example while a peer is being looked up.</summary>
     public void Hurry()
     {
         Volatile.Write(ref _hurry, 1);
@@ -90,7 +89,7 @@ internal sealed class MdnsDriver : IAsyncDisposable
         }
         catch (Exception e)
         {
-            _options.Reached(e); // the node goes on without it
+            _options.Reached(e); // the node continues without mDNS
         }
     }
 
@@ -99,7 +98,7 @@ internal sealed class MdnsDriver : IAsyncDisposable
         while (!_stopping)
         {
             if (Interlocked.Exchange(ref _changed, 0) != 0)
-                _joinAt = _joinAt is { } at && at < Now + Settling ? at : Now + Settling; // also where it has just failed
+                _joinAt = _joinAt is { } at && at < Now + Settling ? at : Now + Settling; // also shortens the retry delay after a failed join
             if (_joinAt <= Now)
                 Join();
             if (Interlocked.Exchange(ref _hurry, 0) != 0)

@@ -5,11 +5,9 @@ using Mosaik.Mdns.Protocol;
 
 namespace Mosaik.Mdns.Driver;
 
-/// <summary>
-/// The networks of this machine: one socket for each version of IP on the port of mDNS, which other programs share.
-/// </summary>
+/// <summary>Multicast over UDP, with one socket per IP version. The sockets share the mDNS port with other programs.</summary>
 /// <param name="interfaces">Names of the interfaces to use; null for all but loopback.</param>
-/// <param name="port">Another port than that of mDNS, for tests.</param>
+/// <param name="port">The port. Only tests override it.</param>
 internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = null, int port = UdpMulticast.MdnsPort) : IMulticast
 {
     private const int MdnsPort = 5353;
@@ -32,7 +30,7 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
     {
         (_received, _changed) = (received, changed);
         NetworkChange.NetworkAddressChanged += OnAddressChanged;
-        NetworkChange.NetworkAvailabilityChanged += OnAddressChanged; // all that Linux tells of IPv6 addresses
+        NetworkChange.NetworkAvailabilityChanged += OnAddressChanged; // the only event that Linux raises for IPv6 address changes
     }
 
     /// <inheritdoc/>
@@ -45,11 +43,11 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
             _ipv4 ??= TryOpen(AddressFamily.InterNetwork, ref problem);
             _ipv6 ??= TryOpen(AddressFamily.InterNetworkV6, ref problem);
             if (_ipv4 is null && _ipv6 is null)
-                throw problem!; // set where a socket could not be opened
+                throw problem!; // not null: set by the failed TryOpen
             var found = new List<(int Index, bool IsIpv6)>();
             foreach (var nic in NetworkInterface.GetAllNetworkInterfaces().Where(IsUsed))
                 found.AddRange(FamiliesOf(nic));
-            _joined.IntersectWith(found); // the system leaves the groups of an interface that is gone
+            _joined.IntersectWith(found); // the OS drops the group memberships of a removed interface
             return
             [
                 .. found.Where(TryJoin).GroupBy(static f => f.Index)
@@ -75,7 +73,7 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
             }
             catch (SocketException)
             {
-                // The interface has just gone, which a change of addresses will tell; or the network refuses it.
+                // The interface was just removed (an address change event will follow), or the network rejected the datagram.
             }
         }
     }
@@ -127,7 +125,7 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
         }
         catch (SocketException e) when (e.SocketErrorCode == SocketError.AddressAlreadyInUse)
         {
-            // It was joined before, and the interface was away for a moment.
+            // The membership still exists, because the interface was down only briefly.
         }
         catch (SocketException)
         {
@@ -145,7 +143,7 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
         {
             socket = new Socket(family, SocketType.Dgram, ProtocolType.Udp);
             if (isIpv6)
-                socket.DualMode = false; // IPv4 has a socket of its own
+                socket.DualMode = false; // IPv4 uses a separate socket
             socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.ReuseAddress, true);
             var level = isIpv6 ? SocketOptionLevel.IPv6 : SocketOptionLevel.IP;
             socket.SetSocketOption(level, SocketOptionName.MulticastTimeToLive, Hops);
@@ -166,7 +164,7 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
 
     private async Task ReceiveAsync(Socket socket, bool isIpv6)
     {
-        await Task.Yield(); // it is begun under the lock
+        await Task.Yield(); // the caller holds the lock
         var buffer = new byte[MdnsMessage.MaxReceived];
         var anybody = new IPEndPoint(isIpv6 ? IPAddress.IPv6Any : IPAddress.Any, 0);
         while (true)
@@ -178,7 +176,7 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
             }
             catch (SocketException e) when (e.SocketErrorCode is SocketError.MessageSize or SocketError.ConnectionReset)
             {
-                // A message that is too long, or a refusal of one that was sent.
+                // Ignore an oversized datagram, or an ICMP error for an earlier send.
             }
             catch (Exception e) when (e is SocketException or ObjectDisposedException)
             {
@@ -190,7 +188,7 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
         {
             if (_disposed)
                 return;
-            socket.Dispose(); // the system has ended it: another one takes its place
+            socket.Dispose(); // the socket failed; the next Join opens a new one
             if (isIpv6)
                 _ipv6 = null;
             else

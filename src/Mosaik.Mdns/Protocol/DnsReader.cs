@@ -11,7 +11,6 @@ internal ref struct DnsReader(ReadOnlySpan<byte> message)
 
     private readonly ReadOnlySpan<byte> _message = message;
 
-    /// <summary>Where the next read begins.</summary>
     public int Position { get; set; }
 
     public bool TryReadUInt16(out ushort value)
@@ -38,7 +37,7 @@ internal ref struct DnsReader(ReadOnlySpan<byte> message)
         return true;
     }
 
-    /// <summary>Reads a record and moves behind its data.</summary>
+    /// <summary>Reads a resource record's header and skips its data.</summary>
     public bool TryReadRecord(out DnsRecord record)
     {
         record = default;
@@ -50,10 +49,10 @@ internal ref struct DnsReader(ReadOnlySpan<byte> message)
     }
 
     /// <summary>
-    /// Reads a name, compressed or not. Bytes are taken for Latin-1 characters. A dot inside a label, which only names of
-    /// other services have, becomes a zero, so that no such name looks like one with more labels.
+    /// Reads a possibly compressed name as Latin-1. A dot inside a label (only other services use them) is replaced by NUL, so that it
+    /// cannot be mistaken for a label separator.
     /// </summary>
-    /// <param name="name">Labels with dots between them, without one at the end; empty for the root.</param>
+    /// <param name="name">The dot-separated labels, without a trailing dot; empty for the root.</param>
     public bool TryReadName(out string name)
     {
         name = "";
@@ -66,7 +65,7 @@ internal ref struct DnsReader(ReadOnlySpan<byte> message)
             int head = _message[at];
             if ((head & 0xc0) == 0xc0)
             {
-                // Only backwards: what points to itself or in a circle ends here.
+                // Compression pointers must point backward and are limited in number, which rules out cycles.
                 if (at + 1 >= _message.Length || ++pointers > MaxPointers)
                     return false;
                 var target = ((head & 0x3f) << 8) | _message[at + 1];

@@ -1,10 +1,10 @@
 namespace Mosaik.Mdns.Protocol;
 
-/// <summary>A record of a DNS message; its data stays in the message, where names in it may point elsewhere.</summary>
-/// <param name="Name">The owner: labels with dots between them.</param>
-/// <param name="Type">One of <see cref="DnsType"/>, or another.</param>
+/// <summary>A DNS resource record. Its data stays in the message, because compressed names in it refer to other parts of the message.</summary>
+/// <param name="Name">The owner name, as dot-separated labels.</param>
+/// <param name="Type">The record type, which may be one that <see cref="DnsType"/> does not list.</param>
 /// <param name="Class">1 = Internet.</param>
 /// <param name="TimeToLive">In seconds.</param>
-/// <param name="DataStart">Where the data begins.</param>
-/// <param name="DataLength">How long the data is.</param>
+/// <param name="DataStart">The offset of the data in the message.</param>
+/// <param name="DataLength">The length of the data in bytes.</param>
 internal readonly record struct DnsRecord(string Name, ushort Type, ushort Class, uint TimeToLive, int DataStart, int DataLength);

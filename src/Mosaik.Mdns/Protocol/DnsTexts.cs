@@ -6,10 +6,10 @@ namespace Mosaik.Mdns.Protocol;
 /// <summary>The strings of a TXT record, of which most have the form <c>key=value</c> (RFC 6763 §6).</summary>
 internal static class DnsTexts
 {
-    /// <summary>Bytes of the longest string that is written.</summary>
+    /// <summary>The maximum size of a written string, in bytes.</summary>
     public const int MaxLength = 254;
 
-    /// <summary>Cuts the data of a TXT record into its strings; false if it is malformed.</summary>
+    /// <summary>Splits the data of a TXT record into strings. Returns false if the data is malformed.</summary>
     public static bool TryRead(ReadOnlySpan<byte> data, out ImmutableArray<string> texts)
     {
         var found = ImmutableArray.CreateBuilder<string>();
@@ -30,7 +30,7 @@ internal static class DnsTexts
         return true;
     }
 
-    /// <summary>The value of a key; null if no string has it. Of several the first one counts.</summary>
+    /// <summary>Returns the first value for the key, or null if there is none.</summary>
     public static string? ValueOf(this ImmutableArray<string> texts, string key)
     {
         foreach (var text in texts)

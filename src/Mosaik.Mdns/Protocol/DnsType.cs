@@ -10,7 +10,7 @@ internal static class DnsType
     public const ushort Srv = 33;
 
     /// <summary>
-    /// The class Internet. mDNS uses its highest bit as a flag; peers do not know a class with that bit, and skip the record.
+    /// The class IN. mDNS defines the top bit of the class as a flag, but peers do not support it and skip records that set it.
     /// </summary>
     public const ushort Internet = 1;
 }

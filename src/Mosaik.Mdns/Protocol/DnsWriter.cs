@@ -3,7 +3,7 @@ using System.Text;
 
 namespace Mosaik.Mdns.Protocol;
 
-/// <summary>Writes a DNS message. Names, and their ends, that were written before become pointers (RFC 1035 §4.1.4).</summary>
+/// <summary>Writes a DNS message, compressing repeated names and name suffixes (RFC 1035 §4.1.4).</summary>
 internal sealed class DnsWriter
 {
     private const int MaxPointer = 0x3fff;
@@ -14,7 +14,7 @@ internal sealed class DnsWriter
     /// <summary>Bytes written so far.</summary>
     public int Length => _bytes.Count;
 
-    /// <summary>Writes the twelve bytes with which a message begins; its id is 0, as mDNS and records in a DHT have it.</summary>
+    /// <summary>Writes the 12-byte header. The message id is 0, as is usual in mDNS and in DHT records.</summary>
     public void WriteHeader(ushort flags, int questions, int answers, int additional)
     {
         foreach (var number in (ReadOnlySpan<int>)[0, flags, questions, answers, 0, additional])
@@ -30,8 +30,8 @@ internal sealed class DnsWriter
     public void WriteBytes(ReadOnlySpan<byte> bytes) => _bytes.AddRange(bytes);
 
     /// <summary>Writes a name.</summary>
-    /// <param name="name">Labels of at most 63 bytes with dots between them.</param>
-    /// <param name="isWhole">Whether it is written in full; later names may point to it all the same.</param>
+    /// <param name="name">Dot-separated labels of at most 63 bytes each.</param>
+    /// <param name="isWhole">Disables compression for this name. Later names may still point to it.</param>
     public void WriteName(string name, bool isWhole = false)
     {
         for (var rest = name; rest.Length > 0;)
@@ -55,7 +55,7 @@ internal sealed class DnsWriter
     }
 
     /// <summary>Writes a record of the class Internet.</summary>
-    /// <param name="name">The owner.</param>
+    /// <param name="name">The owner name.</param>
     /// <param name="type">The type.</param>
     /// <param name="timeToLive">In seconds.</param>
     /// <param name="writeData">Writes the data; its length is filled in.</param>
@@ -74,7 +74,7 @@ internal sealed class DnsWriter
         (_bytes[start - 2], _bytes[start - 1]) = (length[0], length[1]);
     }
 
-    /// <summary>Writes the data of a TXT record: strings behind their lengths.</summary>
+    /// <summary>Writes the data of a TXT record as length-prefixed strings.</summary>
     public void WriteTexts(IEnumerable<string> texts)
     {
         foreach (var text in texts)
@@ -85,6 +85,5 @@ internal sealed class DnsWriter
         }
     }
 
-    /// <summary>The message.</summary>
     public byte[] ToArray() => [.. _bytes];
 }

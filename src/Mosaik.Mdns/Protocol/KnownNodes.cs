@@ -3,18 +3,17 @@ using System.Net;
 
 namespace Mosaik.Mdns.Protocol;
 
-/// <summary>The nodes that were heard on a network lately, and where they said they are.</summary>
+/// <summary>The nodes that recently announced themselves on one interface, with their endpoints.</summary>
 internal sealed class KnownNodes
 {
-    /// <summary>Nodes that are remembered; beyond that the one that would be forgotten first makes room.</summary>
+    /// <summary>The maximum number of nodes. When it is reached, the node that expires first is evicted.</summary>
     public const int Max = 4096;
 
     private readonly Dictionary<string, (TimeSpan Expiry, ImmutableArray<IPEndPoint> EndPoints)> _nodes = new(StringComparer.Ordinal);
 
-    /// <summary>How many there are.</summary>
     public int Count => _nodes.Count;
 
-    /// <summary>Takes a node in; true if it was not known, or is elsewhere now.</summary>
+    /// <summary>Records an announcement. Returns true if the node is new or its endpoints changed.</summary>
     public bool Hear(MdnsAnnouncement heard, TimeSpan expiry)
     {
         var isKnown = _nodes.TryGetValue(heard.Instance, out var before);
@@ -24,13 +23,13 @@ internal sealed class KnownNodes
         return !isKnown || !before.EndPoints.ToHashSet().SetEquals(heard.EndPoints);
     }
 
-    /// <summary>Forgets those that have fallen silent.</summary>
+    /// <summary>Removes the nodes whose announcements have expired.</summary>
     public void Expire(TimeSpan now)
     {
         foreach (var (instance, node) in _nodes)
         {
             if (node.Expiry <= now)
-                _nodes.Remove(instance); // removing does not end an enumeration
+                _nodes.Remove(instance); // Dictionary allows removal during enumeration
         }
     }
 }

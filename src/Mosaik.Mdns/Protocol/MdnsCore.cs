@@ -1,19 +1,16 @@
 namespace Mosaik.Mdns.Protocol;
 
-/// <summary>
-/// When a node asks and answers on one network (an interface of the machine).
-/// </summary>
+/// <summary>Schedules a node's mDNS queries and responses on one network interface.</summary>
 /// <remarks>
-/// <para>The nodes of a network share the load. Each waits a little longer the more of them there are, and then asks; who hears
-/// the question does not ask itself. After a question each node draws a moment to answer, and keeps silent when two others
-/// have answered before it. Who has answered draws later moments for a while, so that everybody is heard in turn.</para>
-/// <para>For 10 s after something has happened (the start, a changed address, somebody looks for a node), and up to 60 s while
-/// the node has no neighbor, it asks every 0.7 s, otherwise every 10 s.</para>
-/// <para>Pure: the time is passed in. <see cref="TakeDue"/> is called when <see cref="NextTimeout"/> has come.</para>
+/// <para>The nodes share the load. Each queries after a random delay that grows with the number of nodes, unless it receives a query first.
+/// After a query, each node schedules a response at a random time, and suppresses it if two other nodes respond first. A node that has
+/// responded adds a backoff for the next rounds, so that all nodes get a turn.</para> <para>The query interval is 0.7 s for 10 s after an
+/// event (startup, address change or peer lookup), or for 60 s if the node has no neighbors. Otherwise it is 10 s.</para> <para>This class
+/// does no I/O and reads no clock. Call <see cref="TakeDue"/> at <see cref="NextTimeout"/>.</para>
 /// </remarks>
 internal sealed class MdnsCore
 {
-    private const int Enough = 2; // answers that are enough: 2.5 per second and question, rounded up
+    private const int Enough = 2; // 2.5 responses per second times the query interval, rounded up
     private const int MaxExtraSteps = 10;
 
     private static readonly TimeSpan ActiveWait = TimeSpan.FromSeconds(0.7);
@@ -38,9 +35,9 @@ internal sealed class MdnsCore
     private int _extraSteps;
     private TimeSpan _lastEvent;
 
-    /// <summary>Begins to wait for the first question.</summary>
+    /// <summary>Schedules the first query.</summary>
     /// <param name="self">The name of this node.</param>
-    /// <param name="random">Draws from [0, 1).</param>
+    /// <param name="random">Returns a random number in [0, 1).</param>
     /// <param name="now">The monotonic time.</param>
     public MdnsCore(string self, Func<double> random, TimeSpan now)
     {
@@ -50,23 +47,23 @@ internal sealed class MdnsCore
         Wait(now);
     }
 
-    /// <summary>Whether the network has IPv4, over which questions are asked then; otherwise they go over IPv6.</summary>
+    /// <summary>Whether the interface has IPv4. Queries use IPv4 if it does, and IPv6 otherwise.</summary>
     public bool HasIpv4 { get; set; }
 
-    /// <summary>When <see cref="TakeDue"/> has something to do.</summary>
+    /// <summary>The time at which <see cref="TakeDue"/> must be called next.</summary>
     public TimeSpan NextTimeout { get; private set; }
 
-    /// <summary>Other nodes that are known on this network; at least 1, for it is a measure of the load.</summary>
+    /// <summary>The number of other nodes known on this interface, but at least 1, because it scales the delays.</summary>
     public int Size => Math.Max(1, _known.Count);
 
-    /// <summary>How long what a node says counts after it was heard.</summary>
+    /// <summary>Returns how long an announcement received at <paramref name="now"/> stays valid.</summary>
     public TimeSpan LifetimeAt(TimeSpan now)
     {
         var lifetime = (IsActive(now) ? ActiveRound : IdleRound) * (1.5 * Size);
         return lifetime < ShortestLifetime ? ShortestLifetime : lifetime > LongestLifetime ? LongestLifetime : lifetime;
     }
 
-    /// <summary>Something has happened after which it is worth asking soon.</summary>
+    /// <summary>Switches to the short query interval.</summary>
     public void Hurry(TimeSpan now)
     {
         _lastEvent = now;
@@ -74,14 +71,14 @@ internal sealed class MdnsCore
             Wait(now);
     }
 
-    /// <summary>Somebody asks, perhaps this node itself.</summary>
+    /// <summary>Handles a query, which may be this node's own.</summary>
     public void OnQuery(bool overIpv6, TimeSpan now)
     {
         if (!_isAnswering)
             DrawAnswer(overIpv6, now);
     }
 
-    /// <summary>A node has answered. True if it was not known, or is elsewhere now.</summary>
+    /// <summary>Handles a response. Returns true if the node is new or its endpoints changed.</summary>
     public bool OnAnswer(MdnsAnnouncement heard, TimeSpan now)
     {
         if (heard.Instance == _self)
@@ -96,9 +93,9 @@ internal sealed class MdnsCore
         return isNews;
     }
 
-    /// <summary>What is to be sent; null if nothing is due.</summary>
+    /// <summary>Returns the message to send, or null if none is due.</summary>
     /// <param name="now">The monotonic time.</param>
-    /// <param name="isAlone">Whether the node has no neighbor of its own network.</param>
+    /// <param name="isAlone">Whether the node has no neighbors in its Mosaik network.</param>
     public MdnsSending? TakeDue(TimeSpan now, bool isAlone)
     {
         if (isAlone && !_isAlone)

@@ -4,26 +4,26 @@ using System.Text;
 namespace Mosaik.Mdns.Protocol;
 
 /// <summary>
-/// The two messages of the local search, as iroh's <c>swarm-discovery</c> has them: a question for the service, and an answer
-/// in which a node gives its ports (SRV), further facts (TXT) and addresses (A, AAAA).
+/// Encodes and decodes the two mDNS messages of iroh's <c>swarm-discovery</c>: a query for the service, and a response with a node's ports
+/// (SRV), attributes (TXT) and addresses (A, AAAA).
 /// </summary>
 /// <remarks>
-/// It is a dialect of DNS-SD. Answers have no PTR record, and a time to live of 0, which is no goodbye. Addresses count in the
-/// additional section only, under one label below <c>local</c>. Every class is exactly 1.
+/// The format deviates from DNS-SD. Responses have no PTR record, and their TTL of 0 does not withdraw the record. Address records are
+/// accepted only in the additional section, with a name of the form <c>label.local</c>. The class is always exactly 1.
 /// </remarks>
 internal static class MdnsMessage
 {
-    /// <summary>Bytes of the longest message that is sent; peers receive 1472.</summary>
+    /// <summary>The maximum size of a sent message, in bytes. Peers accept up to 1472.</summary>
     public const int MaxSent = 1400;
 
-    /// <summary>Bytes of the longest message that is read.</summary>
+    /// <summary>The maximum size of a received message, in bytes.</summary>
     public const int MaxReceived = 1472;
 
     private const int MaxAddresses = 32;
     private const ushort Answer = 0x8400;
     private const string Local = "local";
 
-    /// <summary>The question who offers a service.</summary>
+    /// <summary>Encodes a PTR query for the service.</summary>
     public static byte[] WriteQuery(string service)
     {
         var writer = new DnsWriter();
@@ -34,7 +34,7 @@ internal static class MdnsMessage
         return writer.ToArray();
     }
 
-    /// <summary>The answer; null for a node without an address that others could use.</summary>
+    /// <summary>Encodes a response. Returns null if the node has no address that other hosts can use.</summary>
     public static byte[]? WriteResponse(string service, MdnsAnnouncement own)
     {
         IPEndPoint[] endPoints =
@@ -59,8 +59,8 @@ internal static class MdnsMessage
     /// <param name="message">The datagram.</param>
     /// <param name="service">The service that is searched for.</param>
     /// <param name="identify">See <see cref="MdnsOptions.Identify"/>.</param>
-    /// <param name="isQuery">Whether it asks for the service; then it is nothing else, and its answers do not count.</param>
-    /// <returns>The nodes that it tells of; none where it is malformed or about something else.</returns>
+    /// <param name="isQuery">Whether the message is a query for the service. Answer records in a query are ignored.</param>
+    /// <returns>The announcements; empty if the message is malformed or concerns another service.</returns>
     public static IReadOnlyList<MdnsAnnouncement> Read(
         ReadOnlySpan<byte> message, string service, Func<string, string?> identify, out bool isQuery)
     {
@@ -140,17 +140,17 @@ internal static class MdnsMessage
 
     private static bool IsSame(string name, string other) => name.Equals(other, StringComparison.OrdinalIgnoreCase);
 
-    /// <summary>Takes in the ports and facts of an instance; false if the record is malformed.</summary>
+    /// <summary>Adds an SRV or TXT record to its instance's builder. Returns false if the record is malformed.</summary>
     private static bool TakeAnswer(
         ReadOnlySpan<byte> message, DnsRecord record, string service, Func<string, string?> identify, Dictionary<string, Heard> heard)
     {
         var dot = record.Name.IndexOf('.', StringComparison.Ordinal);
         if (record.Class != DnsType.Internet || record.Type is not (DnsType.Srv or DnsType.Txt)
             || dot < 0 || !IsSame(record.Name[(dot + 1)..], service) || identify(record.Name[..dot]) is not { } instance)
-            return true; // of no interest
+            return true; // unrelated record
         if (!heard.TryGetValue(instance, out var its))
             heard[instance] = its = new Heard();
-        var data = message[..(record.DataStart + record.DataLength)]; // names may point before the data, not behind it
+        var data = message[..(record.DataStart + record.DataLength)]; // names may refer to earlier bytes, but must not extend past the data
         if (record.Type == DnsType.Txt)
         {
             if (!DnsTexts.TryRead(data[record.DataStart..], out var texts))
@@ -175,7 +175,7 @@ internal static class MdnsMessage
             : null;
     }
 
-    /// <summary>An instance while its message is read.</summary>
+    /// <summary>Collects the records of one instance while a message is parsed.</summary>
     private sealed class Heard
     {
         public List<(string Target, ushort Port)> Hosts { get; } = [];

@@ -1,6 +1,6 @@
 namespace Mosaik.Mdns.Protocol;
 
-/// <summary>A message that is due on a network.</summary>
-/// <param name="IsQuery">The question; otherwise the answer.</param>
-/// <param name="OverIpv6">The version of IP.</param>
+/// <summary>A message that is due to be sent on an interface.</summary>
+/// <param name="IsQuery">True for a query, false for a response.</param>
+/// <param name="OverIpv6">Whether to send it over IPv6 rather than IPv4.</param>
 internal readonly record struct MdnsSending(bool IsQuery, bool OverIpv6);

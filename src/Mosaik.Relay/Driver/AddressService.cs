@@ -9,8 +9,8 @@ using Mosaik.Relay.Protocol;
 namespace Mosaik.Relay.Driver;
 
 /// <summary>
-/// Tells nodes from which address their datagrams come (docs/protocol/relay.md#public-addresses). An answer leaves from the address that was
-/// asked: on hosts with several, the system would choose another one, which no router on the way lets through.
+/// Answers STUN binding requests with the sender's public address (docs/protocol/relay.md#public-addresses). Each response is sent from the
+/// address that received the request. On a multihomed host, the OS could otherwise pick a source address that the sender's NAT drops.
 /// </summary>
 internal sealed class AddressService : IDatagramReceiver, IDisposable
 {
@@ -20,9 +20,9 @@ internal sealed class AddressService : IDatagramReceiver, IDisposable
     private long _answered;
 
     /// <summary>Binds the socket, and answers until it is disposed.</summary>
-    /// <param name="endPoint">Where.</param>
-    /// <param name="all">Where all such sockets of the relay are.</param>
-    /// <param name="logger">Where its end is told.</param>
+    /// <param name="endPoint">The endpoint to bind.</param>
+    /// <param name="all">All STUN endpoints of the relay.</param>
+    /// <param name="logger">Logs a socket failure.</param>
     /// <exception cref="SocketException">The address cannot be bound.</exception>
     public AddressService(IPEndPoint endPoint, IEnumerable<IPEndPoint> all, ILogger logger)
     {
@@ -32,7 +32,6 @@ internal sealed class AddressService : IDatagramReceiver, IDisposable
         _socket.Start(this);
     }
 
-    /// <summary>The port.</summary>
     public int Port => _socket.LocalEndPoint.Port;
 
     /// <summary>How many requests were answered.</summary>
@@ -57,7 +56,7 @@ internal sealed class AddressService : IDatagramReceiver, IDisposable
     /// <inheritdoc/>
     public void OnDrained()
     {
-        // Each is answered at once.
+        // Responses are sent immediately, so there is nothing to flush.
     }
 
     /// <inheritdoc/>
@@ -69,7 +68,7 @@ internal sealed class AddressService : IDatagramReceiver, IDisposable
     private void Send(int length, ReceivedDatagrams request)
     {
         var answer = new OutgoingDatagrams(_response.AsSpan(0, length), length, request.Remote, Ecn.NotEct) { LocalAddress = request.LocalAddress };
-        if (_socket.Send(answer) == DatagramSendResult.Sent) // who is not there any more asks again
+        if (_socket.Send(answer) == DatagramSendResult.Sent) // no retry: the client repeats its request
             Interlocked.Increment(ref _answered);
     }
 }

@@ -1,6 +1,6 @@
 namespace Mosaik.Relay.Driver;
 
-/// <summary>A token that is cancelled after a time, or when everything ends.</summary>
+/// <summary>Provides a token that is canceled after a timeout or on shutdown.</summary>
 internal sealed class Patience : IDisposable
 {
     private readonly CancellationTokenSource _timeout;

@@ -5,19 +5,21 @@ using Mosaik.Quic;
 
 namespace Mosaik.Relay.Driver;
 
-/// <summary>Asks a relay by QUIC where it sees an endpoint (docs/protocol/relay.md#public-addresses).</summary>
+/// <summary>
+/// Obtains an endpoint's public address from a relay through QUIC address discovery (docs/protocol/relay.md#public-addresses).
+/// </summary>
 internal static class QuicAddressQuestion
 {
     private const string ServerAuthentication = "1.3.6.1.5.5.7.3.1";
 
-    /// <summary>Asks once.</summary>
-    /// <param name="endpoint">Whose address is wanted.</param>
-    /// <param name="server">Where the relay answers.</param>
-    /// <param name="host">The host in its URL, for which it has to have a certificate.</param>
-    /// <param name="timeProvider">The clock by which certificates are valid.</param>
-    /// <param name="authorities">Whom to trust; null = those that the system trusts.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    /// <returns>The address, or why there is none.</returns>
+    /// <summary>Makes a single attempt.</summary>
+    /// <param name="endpoint">The local endpoint whose public address is requested.</param>
+    /// <param name="server">The relay's address discovery endpoint.</param>
+    /// <param name="host">The host name in the relay's URL, which its certificate must match.</param>
+    /// <param name="timeProvider">The clock for certificate validation.</param>
+    /// <param name="authorities">The trusted root certificates. Null uses the system trust store.</param>
+    /// <param name="cancellationToken">Cancels the request.</param>
+    /// <returns>The observed address, or the reason for the failure.</returns>
     public static async ValueTask<(IPEndPoint? Seen, string? Failure)> AskAsync(
         QuicEndpoint endpoint, IPEndPoint server, string host, TimeProvider timeProvider, X509Certificate2Collection? authorities,
         CancellationToken cancellationToken)
@@ -27,7 +29,7 @@ internal static class QuicAddressQuestion
         {
             var name = IPAddress.TryParse(host, out _) ? null : host; // RFC 6066 §3
             var report = await endpoint.AskAddressAsync(server, name, QuicAddressService.Alpn, cancellationToken).ConfigureAwait(false);
-            // Only now, and not in the handshake: to read the system's authorities would hold up all connections of the endpoint.
+            // Validate after the handshake. Loading the system trust store during it would block all connections of the endpoint.
             return Distrust(report.Certificates, host, timeProvider.GetUtcNow(), authorities) is { } failure ? (null, failure) : (report.Seen, null);
         }
         catch (Exception error) when (error is QuicException or CryptographicException)
@@ -36,7 +38,7 @@ internal static class QuicAddressQuestion
         }
     }
 
-    /// <summary>Why certificates do not show that this is the host; null if they do. Nobody else is asked about them.</summary>
+    /// <summary>Validates the chain and host name without network access. Returns the error, or null if the certificate is valid.</summary>
     private static string? Distrust(IReadOnlyList<byte[]> shown, string host, DateTimeOffset now, X509Certificate2Collection? authorities)
     {
         using var own = X509CertificateLoader.LoadCertificate(shown[0]);

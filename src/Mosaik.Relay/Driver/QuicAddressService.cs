@@ -7,15 +7,15 @@ using Mosaik.Waiting;
 namespace Mosaik.Relay.Driver;
 
 /// <summary>
-/// Tells nodes that ask by QUIC, as those of iroh do, from which address they come (docs/protocol/relay.md#public-addresses). That takes a
-/// certificate. Without one they are refused at once: they have no home relay before they have an answer, or have waited for one for 3 s.
+/// Reports public addresses through QUIC address discovery, which iroh nodes use (docs/protocol/relay.md#public-addresses). This requires a
+/// certificate. Without one, the service rejects handshakes immediately, because an iroh node that gets no response waits 3 s before it
+/// selects a home relay.
 /// </summary>
 internal sealed class QuicAddressService : IAsyncDisposable
 {
-    /// <summary>The name of the protocol.</summary>
     public const string Alpn = "/iroh-qad/0";
 
-    /// <summary>A node of iroh stays, to hear of a new address, and says something every 25 s.</summary>
+    /// <summary>An iroh node stays connected to learn of address changes, and sends a keep-alive every 25 s.</summary>
     private static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(35);
 
     private readonly QuicEndpoint _endpoint;
@@ -28,10 +28,13 @@ internal sealed class QuicAddressService : IAsyncDisposable
         _accepting = RelayServerDriver.Scheduler.Start(AcceptAsync);
     }
 
-    /// <summary>How many nodes were told.</summary>
+    /// <summary>The number of requests answered.</summary>
     public long Answered => Volatile.Read(ref _answered);
 
-    /// <summary>Begins to listen, if it can: this is an aid, and the port may belong to somebody who has the answer.</summary>
+    /// <summary>
+    /// Starts listening, or returns null if the port is disabled or cannot be bound. That is not fatal: the service is optional, and
+    /// another program may provide it.
+    /// </summary>
     public static QuicAddressService? Open(RelayServerOptions options, RelayCertificate? certificate, ILogger logger)
     {
         if (options.QuicAddressPort is not { } port)
@@ -45,10 +48,10 @@ internal sealed class QuicAddressService : IAsyncDisposable
             {
                 IdentitySeed = seed,
                 BindEndPoints = [.. all.Select(e => Sockets.Choose(e, all).Local)],
-                AcceptedAlpn = [certificate is null ? "nothing" : Alpn], // without one it would not answer at all
+                AcceptedAlpn = [certificate is null ? "nothing" : Alpn], // with an empty list, the endpoint would not respond at all
                 MaxBidirectionalStreams = 0,
                 MaxUnidirectionalStreams = 0,
-                MaxConnections = (int)Math.Min(int.MaxValue, 2L * options.MaxConnections), // of IPv4 and of IPv6
+                MaxConnections = (int)Math.Min(int.MaxValue, 2L * options.MaxConnections), // per node, one for IPv4 and one for IPv6
                 IdleTimeout = IdleTimeout,
                 KeepAliveInterval = TimeSpan.Zero,
                 TimeProvider = options.TimeProvider,
@@ -69,7 +72,7 @@ internal sealed class QuicAddressService : IAsyncDisposable
         await _accepting.ConfigureAwait(false);
     }
 
-    /// <summary>A connection tells by itself, and ends when its node does.</summary>
+    /// <summary>Only counts connections. The QUIC layer reports the address, and the client closes the connection.</summary>
     private async Task AcceptAsync()
     {
         try
@@ -80,12 +83,12 @@ internal sealed class QuicAddressService : IAsyncDisposable
                 if (connection.PeerKey.IsEmpty)
                     Interlocked.Increment(ref _answered);
                 else
-                    connection.Abort(); // it has guessed the name of no protocol
+                    connection.Abort(); // the client guessed the placeholder ALPN
             }
         }
         catch (QuicException error) when (error.Kind == QuicErrorKind.EndpointClosed)
         {
-            // The relay ends.
+            // The relay is shutting down.
         }
     }
 }

@@ -6,12 +6,12 @@ using Mosaik.Quic.Tls;
 
 namespace Mosaik.Relay.Driver;
 
-/// <summary>The certificate of a relay, which its owner renews while the relay runs.</summary>
+/// <summary>The relay's TLS certificate, reloaded when its files change.</summary>
 internal sealed class RelayCertificate
 {
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(10);
 
-    // Most are renewed a month before their end: what is left two weeks before it was forgotten.
+    // Certificates are usually renewed a month before they expire, so with two weeks left the renewal was probably missed.
     private static readonly TimeSpan Soon = TimeSpan.FromDays(14), Reminder = TimeSpan.FromDays(1);
 
     private readonly Lock _lock = new();
@@ -24,8 +24,8 @@ internal sealed class RelayCertificate
     private long _lookedAt;
     private DateTimeOffset _remindedAt = DateTimeOffset.MinValue;
 
-    /// <summary>Reads it.</summary>
-    /// <exception cref="RelayServerException">It cannot be read.</exception>
+    /// <summary>Loads the certificate.</summary>
+    /// <exception cref="RelayServerException">The certificate or key cannot be read.</exception>
     public RelayCertificate(string file, string? keyFile, TimeProvider timeProvider, ILogger logger)
     {
         (_file, _keyFile, _timeProvider, _logger) = (file, keyFile, timeProvider, logger);
@@ -45,7 +45,7 @@ internal sealed class RelayCertificate
 
     private (DateTime, DateTime) Written => (WrittenAt(_file), WrittenAt(_keyFile ?? _file));
 
-    /// <summary>The newest one that could be read.</summary>
+    /// <summary>The most recent certificate that loaded successfully.</summary>
     public SslStreamCertificateContext Current
     {
         get
@@ -59,7 +59,7 @@ internal sealed class RelayCertificate
         }
     }
 
-    /// <summary>The same for QUIC; null if its key is of a kind that is not used there.</summary>
+    /// <summary>The current certificate in the form that QUIC needs, or null if its key type is not supported.</summary>
     public CertifiedKey? Key
     {
         get
@@ -69,7 +69,7 @@ internal sealed class RelayCertificate
         }
     }
 
-    /// <summary>The name in it, if it is that of one host.</summary>
+    /// <summary>The certificate's DNS name, or null if it is missing or a wildcard.</summary>
     public string? HostName
     {
         get
@@ -79,7 +79,7 @@ internal sealed class RelayCertificate
         }
     }
 
-    /// <summary>Tells its owner once a day when nodes do not take it, or soon will not.</summary>
+    /// <summary>Logs a warning, at most once a day, if the certificate is not valid now or expires soon.</summary>
     public void Remind()
     {
         var (certificate, now) = (Current.TargetCertificate, _timeProvider.GetUtcNow());
@@ -95,7 +95,7 @@ internal sealed class RelayCertificate
         _remindedAt = now;
     }
 
-    /// <summary>What to do with a file that is of another kind; null if that is not what is wrong.</summary>
+    /// <summary>Returns advice if a file has an unsupported format, otherwise null.</summary>
     private static string? CureOf(string file, string? keyFile)
     {
         const int Enough = 1 << 20;
@@ -115,7 +115,7 @@ internal sealed class RelayCertificate
         }
         catch (Exception error) when (IsExpected(error))
         {
-            // The error that is being told says it.
+            // The caller reports the original error instead.
         }
 
         return null;
@@ -124,7 +124,7 @@ internal sealed class RelayCertificate
     private static bool IsExpected(Exception error) =>
         error is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException;
 
-    /// <summary>The time of the file itself: a link to it, such as Kubernetes makes for secrets, may stay the same for ever.</summary>
+    /// <summary>Reads the timestamp through a handle to follow symbolic links. The link to a Kubernetes secret may never change.</summary>
     private static DateTime WrittenAt(string file)
     {
         try
@@ -134,7 +134,7 @@ internal sealed class RelayCertificate
         }
         catch (Exception error) when (IsExpected(error))
         {
-            return default; // to read it will say why
+            return default; // loading the file reports the error
         }
     }
 
@@ -152,14 +152,14 @@ internal sealed class RelayCertificate
         }
         catch (Exception error) when (IsExpected(error))
         {
-            RelayServerLog.BadCertificate(_logger, error.Message); // perhaps only one of the two files is new yet
+            RelayServerLog.BadCertificate(_logger, error.Message); // only one of the two files may have been replaced so far
         }
     }
 
     private SslStreamCertificateContext Read()
     {
         var certificate = X509Certificate2.CreateFromPemFile(_file, _keyFile);
-        if (OperatingSystem.IsWindows()) // which serves no key that is only in memory
+        if (OperatingSystem.IsWindows()) // TLS on Windows cannot use an ephemeral key
             certificate = X509CertificateLoader.LoadPkcs12(certificate.Export(X509ContentType.Pkcs12), null);
         var others = new X509Certificate2Collection();
         others.ImportFromPemFile(_file);

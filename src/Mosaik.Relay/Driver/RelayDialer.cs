@@ -3,31 +3,29 @@ using System.Net.WebSockets;
 
 namespace Mosaik.Relay.Driver;
 
-/// <summary>Opens the WebSocket of a client.</summary>
+/// <summary>Opens a client's WebSocket connection to a relay.</summary>
 internal static class RelayDialer
 {
-    /// <summary>
-    /// The first version of the protocol. Every relay knows it, and some find none in a list of several.
-    /// </summary>
+    /// <summary>Only version 1 is offered. Every relay supports it, and some fail to parse a list of subprotocols.</summary>
     public const string Protocol = "iroh-relay-v1";
 
-    /// <summary>Connects and asks for the protocol.</summary>
-    /// <exception cref="RelayRefusedException">The relay wants another token, or none.</exception>
-    /// <exception cref="WebSocketException">There is no relay.</exception>
+    /// <summary>Connects and negotiates the subprotocol.</summary>
+    /// <exception cref="RelayRefusedException">The access token is missing or was rejected.</exception>
+    /// <exception cref="WebSocketException">The connection failed, or the server is not a relay.</exception>
     public static async ValueTask<WebSocket> OpenAsync(RelayClientOptions options, CancellationToken cancellationToken)
     {
         var socket = new ClientWebSocket();
         try
         {
             socket.Options.AddSubProtocol(Protocol);
-            socket.Options.KeepAliveInterval = TimeSpan.Zero; // frames of the protocol do that
+            socket.Options.KeepAliveInterval = TimeSpan.Zero; // the relay protocol has ping frames
             socket.Options.CollectHttpResponseDetails = true;
             if (options.AccessToken is { } token)
                 socket.Options.SetRequestHeader("Authorization", "Bearer " + token.Trim());
             if (options.CertificateValidation is { } validation)
                 socket.Options.RemoteCertificateValidationCallback = validation;
             if (options.Relay.IsLoopback)
-                socket.Options.Proxy = null; // no proxy knows the way to this machine
+                socket.Options.Proxy = null; // a proxy cannot reach this host's loopback address
             await socket.ConnectAsync(RelayUrl.SocketOf(options.Relay), cancellationToken).ConfigureAwait(false);
             return socket.SubProtocol == Protocol
                 ? socket

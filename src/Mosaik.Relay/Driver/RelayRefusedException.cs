@@ -1,4 +1,4 @@
 namespace Mosaik.Relay.Driver;
 
-/// <summary>A relay is there and does not take the node.</summary>
+/// <summary>Thrown when a relay is reachable but rejects the node.</summary>
 internal sealed class RelayRefusedException(string message) : Exception(message);

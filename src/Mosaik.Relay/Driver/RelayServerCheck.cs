@@ -5,14 +5,14 @@ using Mosaik.Relay.Protocol;
 
 namespace Mosaik.Relay.Driver;
 
-/// <summary>Says what is wrong with the settings of a relay, and what to do.</summary>
+/// <summary>Validates relay options, and reports configuration errors with a suggested fix.</summary>
 internal static class RelayServerCheck
 {
-    // Less holds a single batch up for longer than a node waits for an answer.
+    // At a lower rate, a single batch would pause reading for longer than a node waits for a response.
     private const int SmallestRate = 64 * 1024;
 
-    /// <summary>Checks what can be checked before anything is opened.</summary>
-    /// <returns>Who may use the relay; null for everybody.</returns>
+    /// <summary>Performs the checks that need no socket or file.</summary>
+    /// <returns>The parsed allowlist, or null if every node is allowed.</returns>
     public static HashSet<RelayId>? Check(RelayServerOptions options)
     {
         if (options.Listen is not { Count: > 0 })
@@ -34,7 +34,7 @@ internal static class RelayServerCheck
         return options.AllowedPeers?.Select(Parse).ToHashSet();
     }
 
-    /// <summary>Opens something that listens.</summary>
+    /// <summary>Calls <paramref name="open"/>, and converts a socket error to a <see cref="RelayServerException"/> with advice.</summary>
     public static T Bind<T>(IPEndPoint endPoint, string protocol, Func<IPEndPoint, T> open)
     {
         try

@@ -9,17 +9,17 @@ using Mosaik.Waiting;
 namespace Mosaik.Relay.Driver;
 
 /// <summary>
-/// One connection to a relay: HTTP, the authentication, and then two pumps that read and write frames. Nothing but the pumps waits while
-/// nothing passes, and they hold no buffer.
+/// The server side of one relay connection: HTTP, authentication, and then a read loop and a write loop for frames. An idle connection
+/// costs only the two waiting loops, which hold no buffer.
 /// </summary>
 internal sealed class RelayServerConnection(RelayServerDriver server, Socket socket, IPAddress address) : IRelayConnection, IAsyncDisposable
 {
-    /// <summary>How long a connection may take for its first request, and how long to become one of a node.</summary>
+    /// <summary>The timeout for each setup step: the TLS handshake, the first request and authentication.</summary>
     private static readonly TimeSpan OpenTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// How long it may be silent between two requests: longer than proxies keep theirs, for one that is closed just when they use it again
-    /// costs a request.
+    /// The idle timeout between HTTP requests. It exceeds that of common proxies, because a request fails if the connection closes just as
+    /// the proxy reuses it.
     /// </summary>
     private static readonly TimeSpan KeepAlive = TimeSpan.FromMinutes(3);
 
@@ -29,7 +29,7 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
     private Stream _stream = new NetworkStream(socket, ownsSocket: true);
     private string? _problem;
 
-    /// <summary>Where it comes from.</summary>
+    /// <summary>The client's IP address.</summary>
     public IPAddress Address => address;
 
     /// <inheritdoc/>
@@ -39,10 +39,10 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
     public void Abort(string reason)
     {
         Interlocked.CompareExchange(ref _problem, reason, null);
-        socket.Dispose(); // both pumps end
+        socket.Dispose(); // stops both loops
     }
 
-    /// <summary>Serves the connection until it ends.</summary>
+    /// <summary>Serves the connection until it closes.</summary>
     public async Task RunAsync(CancellationToken end)
     {
         try
@@ -52,7 +52,7 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
             using (webSocket)
                 await TalkAsync(webSocket, id, knowsStatus).ConfigureAwait(false);
         }
-        catch (Exception error) // the end of one connection, whatever it is, must not be that of others
+        catch (Exception error) // no failure of one connection may affect the others
         {
             RelayServerLog.Failed(server.Logger, address, _problem ?? error.GetBaseException().Message);
         }
@@ -83,8 +83,8 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
         return null;
     }
 
-    /// <summary>Answers requests until one asks for a WebSocket.</summary>
-    /// <returns>The protocol of the WebSocket; null if the connection ends.</returns>
+    /// <summary>Answers HTTP requests until one upgrades to a WebSocket.</summary>
+    /// <returns>The negotiated subprotocol, or null if the connection is to be closed.</returns>
     private async ValueTask<string?> ServeAsync(CancellationToken end)
     {
         var buffer = ArrayPool<byte>.Shared.Rent(RelayHttpRequest.MaxLength);
@@ -102,7 +102,7 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
                 buffer.AsSpan(headEnd, length - headEnd).CopyTo(buffer);
                 length -= headEnd;
                 var answer = request is null ? new RelayHttpAnswer("400 Bad Request", "") : server.Http.Answer(request);
-                if (answer.Protocol is not null && length > 0) // nobody speaks before it was answered
+                if (answer.Protocol is not null && length > 0) // a client must not send data before the upgrade response
                     answer = new RelayHttpAnswer("400 Bad Request", "");
                 if (answer.IsWrongToken)
                     RelayServerLog.WrongToken(server.Logger, address);
@@ -119,8 +119,8 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
         }
     }
 
-    /// <summary>Reads until there is a whole head, no room for one, or no more.</summary>
-    /// <returns>How much there is.</returns>
+    /// <summary>Reads until the request head is complete, the buffer is full, or the stream ends.</summary>
+    /// <returns>The number of bytes in the buffer.</returns>
     private async ValueTask<int> ReadHeadAsync(byte[] buffer, int length, CancellationToken cancellationToken)
     {
         while (RelayHttpRequest.FindEnd(buffer.AsSpan(0, length)) == 0 && length < buffer.Length)
@@ -193,7 +193,7 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
         }
     }
 
-    /// <summary>Writes what waits until the client leaves, and then the end.</summary>
+    /// <summary>Writes queued frames until the client is closing, then closes the WebSocket.</summary>
     private async Task WriteAsync(WebSocket webSocket, RelayServerClient client)
     {
         try

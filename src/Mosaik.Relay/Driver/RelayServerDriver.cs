@@ -9,10 +9,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Relay.Driver;
 
-/// <summary>Accepts connections, and shares the core among them under a lock that nobody holds for more than moving a message.</summary>
+/// <summary>Accepts relay connections. They share one <see cref="RelayServerCore"/> under a lock that is held only to move a message.</summary>
 internal sealed class RelayServerDriver : IAsyncDisposable
 {
-    /// <summary>What may wait for all nodes together.</summary>
+    /// <summary>The limit for all send queues together.</summary>
     private const long MaxWaitingBytes = 256L << 20;
 
     private static readonly TimeSpan FarewellTimeout = TimeSpan.FromSeconds(2);
@@ -51,44 +51,38 @@ internal sealed class RelayServerDriver : IAsyncDisposable
         Http = new RelayHttpService(options.AccessToken, null, Health);
     }
 
-    /// <summary>Where the loops run.</summary>
     public static TaskScheduler Scheduler => TaskScheduler.Default;
 
-    /// <summary>The clock.</summary>
     public TimeProvider TimeProvider => _options.TimeProvider;
 
-    /// <summary>Randomness.</summary>
     public static RandomSource Random => RandomSource.Cryptographic;
 
-    /// <summary>Where messages go.</summary>
     public ILogger Logger { get; }
 
-    /// <summary>What it proves its name with; null for plain HTTP.</summary>
+    /// <summary>The TLS certificate, or null for plain HTTP.</summary>
     public RelayCertificate? Certificate { get; }
 
-    /// <summary>What it answers to requests.</summary>
     public RelayHttpService Http { get; private set; }
 
-    /// <summary>Where it listens.</summary>
+    /// <summary>The bound TCP endpoints.</summary>
     public IReadOnlyList<IPEndPoint> EndPoints { get; private set; } = [];
 
-    /// <summary>What nodes are given to reach it.</summary>
+    /// <summary>The URLs with which nodes can reach the relay.</summary>
     public IReadOnlyList<Uri> Urls =>
-        [.. _listeners.Select(l => RelayUrl.Of((IPEndPoint)l.LocalEndPoint!, l.AddressFamily == AddressFamily.InterNetworkV6 && l.DualMode, Certificate)).Distinct()]; // bound
+        [.. _listeners.Select(l => RelayUrl.Of((IPEndPoint)l.LocalEndPoint!, l.AddressFamily == AddressFamily.InterNetworkV6 && l.DualMode, Certificate)).Distinct()]; // not null: bound
 
-    /// <summary>Where it tells addresses.</summary>
+    /// <summary>The UDP port of the STUN service, or null if it is disabled.</summary>
     public int? AddressPort => _addressServices.Count > 0 ? _addressServices[0].Port : null;
 
-    /// <summary>How many requests for an address were answered.</summary>
+    /// <summary>The number of STUN and QUIC address requests answered.</summary>
     public long AddressesTold => _addressServices.Sum(static s => s.Answered) + (_quicAddresses?.Answered ?? 0);
 
-    /// <summary>How many nodes are connected.</summary>
     public int ConnectedNodes => Read(static (core, _) => core.Nodes);
 
     private TimeSpan Now => _options.TimeProvider.GetElapsedTime(_epoch);
 
-    /// <summary>Binds all sockets, or none, and begins.</summary>
-    /// <exception cref="RelayServerException">It cannot.</exception>
+    /// <summary>Binds all sockets and starts the relay. If a bind fails, the other sockets are closed.</summary>
+    /// <exception cref="RelayServerException">The options or certificate are invalid, or a socket cannot be bound.</exception>
     public static RelayServerDriver Start(RelayServerOptions options)
     {
         var driver = new RelayServerDriver(options);
@@ -115,14 +109,14 @@ internal sealed class RelayServerDriver : IAsyncDisposable
     /// <summary>Whether a node may use the relay.</summary>
     public bool IsAllowed(RelayId id) => _allowed?.Contains(id) != false;
 
-    /// <summary>Asks the core and the admission.</summary>
+    /// <summary>Runs <paramref name="read"/> under the lock.</summary>
     public T Read<T>(Func<RelayServerCore, RelayAdmission, T> read)
     {
         lock (_lock)
             return read(_core, _admission);
     }
 
-    /// <summary>A connection belongs to a node.</summary>
+    /// <summary>Registers an authenticated connection.</summary>
     public RelayServerClient Add(RelayId id, bool knowsStatus, RelayServerConnection connection)
     {
         RelayServerClient client;
@@ -132,21 +126,21 @@ internal sealed class RelayServerDriver : IAsyncDisposable
         return client;
     }
 
-    /// <summary>The connection has ended.</summary>
+    /// <summary>Unregisters a closed connection.</summary>
     public void Remove(RelayServerClient client)
     {
         lock (_lock)
             _core.Remove(client);
     }
 
-    /// <summary>A message has come, which is taken over.</summary>
+    /// <summary>Handles a message and takes ownership of it. Returns how long the connection must pause reading.</summary>
     public TimeSpan Receive(RelayServerClient client, RelayMessage message)
     {
         lock (_lock)
             return _core.Receive(client, message, Now);
     }
 
-    /// <summary>What to write next; what was taken before has been written.</summary>
+    /// <summary>Marks the previous write as complete and dequeues the next message.</summary>
     public bool TryTake(RelayServerClient client, out RelayMessage message)
     {
         lock (_lock)
@@ -197,13 +191,13 @@ internal sealed class RelayServerDriver : IAsyncDisposable
             listener.Listen();
         }
 
-        EndPoints = [.. _listeners.Select(static l => (IPEndPoint)l.LocalEndPoint!)]; // bound
+        EndPoints = [.. _listeners.Select(static l => (IPEndPoint)l.LocalEndPoint!)]; // not null: bound
         if (_options.AddressPort is not { } port)
             return;
         var addresses = _options.Listen.Select(static e => e.Address).Distinct().ToArray();
         foreach (var address in addresses)
         {
-            var endPoint = new IPEndPoint(address, AddressPort ?? port); // the system may have chosen the port of the first one
+            var endPoint = new IPEndPoint(address, AddressPort ?? port); // reuse the first socket's port, which the OS may have chosen
             _addressServices.Add(RelayServerCheck.Bind(
                 endPoint, "UDP", e => new AddressService(e, addresses.Select(a => new IPEndPoint(a, e.Port)), Logger)));
         }
@@ -231,7 +225,7 @@ internal sealed class RelayServerDriver : IAsyncDisposable
             }
             catch (SocketException error)
             {
-                // No more files, or a connection that has gone already.
+                // The process is out of file descriptors, or the connection was already reset.
                 RelayServerLog.CannotAccept(Logger, error.Message);
                 await Task.Delay(AcceptPause, _options.TimeProvider).ConfigureAwait(false);
             }
@@ -243,11 +237,11 @@ internal sealed class RelayServerDriver : IAsyncDisposable
         IPAddress address;
         try
         {
-            address = ((IPEndPoint)socket.RemoteEndPoint!).Address; // accepted
+            address = ((IPEndPoint)socket.RemoteEndPoint!).Address; // not null: connected
             address = address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address;
             socket.NoDelay = true;
         }
-        catch (SocketException) // it has gone
+        catch (SocketException) // the client has already disconnected
         {
             socket.Dispose();
             return;

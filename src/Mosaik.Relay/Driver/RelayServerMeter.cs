@@ -3,12 +3,11 @@ using Mosaik.Relay.Protocol;
 
 namespace Mosaik.Relay.Driver;
 
-/// <summary>What a relay counts, as instruments of the meter <c>Mosaik</c>. They read the core's own numbers when somebody asks.</summary>
+/// <summary>Publishes the relay's counters as observable instruments of the meter <c>Mosaik</c>.</summary>
 internal sealed class RelayServerMeter : IDisposable
 {
-    private readonly Meter _meter = new("Mosaik"); // ends with the relay, and its instruments with it
+    private readonly Meter _meter = new("Mosaik"); // one per relay, so that disposal removes its instruments
 
-    /// <summary>Makes the instruments.</summary>
     public RelayServerMeter(RelayServerDriver server)
     {
         _meter.CreateObservableUpDownCounter(

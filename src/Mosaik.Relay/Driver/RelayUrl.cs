@@ -4,18 +4,18 @@ using System.Net.Sockets;
 
 namespace Mosaik.Relay.Driver;
 
-/// <summary>The addresses of a relay's services.</summary>
+/// <summary>Builds the URLs of a relay and its services.</summary>
 internal static class RelayUrl
 {
-    /// <summary>Where WebSockets are opened.</summary>
+    /// <summary>Returns the WebSocket URL.</summary>
     public static Uri SocketOf(Uri relay) => Of(relay, IsSecure(relay) ? Uri.UriSchemeWss : Uri.UriSchemeWs, "/relay");
 
-    /// <summary>What answers without a body, to measure the way there.</summary>
+    /// <summary>Returns the URL for latency probes, whose response has no body.</summary>
     public static Uri PingOf(Uri relay) => Of(relay, IsSecure(relay) ? Uri.UriSchemeHttps : Uri.UriSchemeHttp, "/ping");
 
-    /// <summary>The address of a relay itself, by the name in its certificate if there is one.</summary>
-    /// <param name="endPoint">Where it listens.</param>
-    /// <param name="isDual">Whether it is reached there by IPv4 as well.</param>
+    /// <summary>Returns a relay's base URL, using the host name in its certificate if there is one.</summary>
+    /// <param name="endPoint">The endpoint on which the relay listens.</param>
+    /// <param name="isDual">Whether the IPv6 socket also accepts IPv4.</param>
     /// <param name="certificate">Its certificate; null for plain HTTP.</param>
     public static Uri Of(IPEndPoint endPoint, bool isDual, RelayCertificate? certificate)
     {
@@ -25,7 +25,7 @@ internal static class RelayUrl
         return new UriBuilder(scheme, certificate?.HostName ?? address.ToString(), endPoint.Port).Uri;
     }
 
-    /// <summary>One that others reach, as far as the machine can tell.</summary>
+    /// <summary>Picks a local address that other hosts can probably reach, preferring IPv4.</summary>
     private static IPAddress OwnAddress(AddressFamily family, bool isDual) =>
         NetworkInterface.GetAllNetworkInterfaces()
             .Where(static i => i is { OperationalStatus: OperationalStatus.Up, NetworkInterfaceType: not NetworkInterfaceType.Loopback })
@@ -37,7 +37,9 @@ internal static class RelayUrl
 
     private static bool IsSecure(Uri relay) => relay.Scheme != Uri.UriSchemeHttp && relay.Scheme != Uri.UriSchemeWs;
 
-    /// <summary>A dot at the end of the host is right in names, and wrong in certificates.</summary>
+    /// <summary>
+    /// Replaces the scheme and path. Also strips a trailing dot from the host: it is valid in DNS but would not match a certificate.
+    /// </summary>
     private static Uri Of(Uri relay, string scheme, string path) =>
         new UriBuilder(scheme, relay.IdnHost.TrimEnd('.'), relay.IsDefaultPort ? -1 : relay.Port, path).Uri;
 }

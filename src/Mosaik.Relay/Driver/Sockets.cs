@@ -3,13 +3,13 @@ using System.Net.Sockets;
 
 namespace Mosaik.Relay.Driver;
 
-/// <summary>Sockets of a relay.</summary>
+/// <summary>Binds the relay's sockets, in dual-stack mode where possible.</summary>
 internal static class Sockets
 {
-    /// <summary>The IPv6 address for "all" takes IPv4 as well, or alone where there is no IPv6.</summary>
-    /// <param name="endPoint">Where to listen.</param>
-    /// <param name="all">Everything that is bound: what has the port for IPv4 leaves only IPv6 to that address.</param>
-    /// <returns>What to bind, and whether it serves both.</returns>
+    /// <summary>Selects the address to bind. The IPv6 wildcard becomes dual-stack, or falls back to IPv4 on a host without IPv6.</summary>
+    /// <param name="endPoint">The configured endpoint.</param>
+    /// <param name="all">All configured endpoints. If an IPv4 endpoint uses the same port, the wildcard stays IPv6-only.</param>
+    /// <returns>The endpoint to bind, and whether it is dual-stack.</returns>
     public static (IPEndPoint Local, bool IsDual) Choose(IPEndPoint endPoint, IEnumerable<IPEndPoint> all)
     {
         var isDual = endPoint.Address.Equals(IPAddress.IPv6Any)
@@ -17,7 +17,7 @@ internal static class Sockets
         return isDual && !Socket.OSSupportsIPv6 ? (new IPEndPoint(IPAddress.Any, endPoint.Port), false) : (endPoint, isDual);
     }
 
-    /// <summary>A listener that is bound.</summary>
+    /// <summary>Creates and binds a TCP socket.</summary>
     /// <inheritdoc cref="Choose"/>
     /// <exception cref="SocketException">The address cannot be bound.</exception>
     public static Socket Bind(IPEndPoint endPoint, IEnumerable<IPEndPoint> all)

@@ -4,16 +4,16 @@ using Mosaik.Relay.Protocol;
 
 namespace Mosaik.Relay.Driver;
 
-/// <summary>Whole frames on a WebSocket: each is one binary message.</summary>
+/// <summary>Sends and receives relay frames, one per binary WebSocket message.</summary>
 internal static class WebSocketMessages
 {
-    /// <summary>A longer message ends the connection. One that is longer than a frame is read to its end and is malformed.</summary>
+    /// <summary>A longer message closes the connection. Below this limit, an oversized frame is drained and treated as malformed.</summary>
     private const int MaxMessage = 1 << 20;
 
-    // A datagram of QUIC and what stands before it.
+    // Fits one QUIC datagram plus the frame header.
     private const int UsualLength = 2048;
 
-    /// <summary>The next message. It belongs to the caller, and no buffer is held before it comes.</summary>
+    /// <summary>Receives the next message, which the caller must release. No buffer is rented until data arrives.</summary>
     /// <returns>Null if the other side has closed the connection.</returns>
     /// <exception cref="WebSocketException">The connection has broken.</exception>
     public static async ValueTask<RelayMessage?> ReceiveFrameAsync(this WebSocket socket, CancellationToken cancellationToken)
@@ -28,11 +28,10 @@ internal static class WebSocketMessages
                 : await ReceiveRestAsync(socket, cancellationToken).ConfigureAwait(false);
             if (first.MessageType == WebSocketMessageType.Binary)
                 return message;
-            message.Release(); // a text means nothing here
+            message.Release(); // text messages are ignored
         }
     }
 
-    /// <summary>Writes a frame.</summary>
     public static ValueTask SendFrameAsync(this WebSocket socket, ReadOnlyMemory<byte> frame, CancellationToken cancellationToken) =>
         socket.SendAsync(frame, WebSocketMessageType.Binary, endOfMessage: true, cancellationToken);
 

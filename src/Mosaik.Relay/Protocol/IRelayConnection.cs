@@ -1,11 +1,13 @@
 namespace Mosaik.Relay.Protocol;
 
-/// <summary>What carries the frames of a <see cref="RelayServerClient"/>. The calls come while the core is being used: they only take note.</summary>
+/// <summary>
+/// The transport of a <see cref="RelayServerClient"/>. Its methods run under the core's lock, so they must not block or call the core.
+/// </summary>
 internal interface IRelayConnection
 {
-    /// <summary>There is something to write, or nothing more will come.</summary>
+    /// <summary>Signals that a frame is queued or that the client is closing.</summary>
     void Wake();
 
-    /// <summary>The connection is dead, or its client does what it must not.</summary>
+    /// <summary>Closes the connection because of a timeout or protocol violation.</summary>
     void Abort(string reason);
 }

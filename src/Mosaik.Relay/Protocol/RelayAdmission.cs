@@ -3,21 +3,21 @@ using System.Net;
 
 namespace Mosaik.Relay.Protocol;
 
-/// <summary>How many connections a relay has, and from where.</summary>
-/// <param name="max">How many it takes.</param>
+/// <summary>Enforces a relay's connection limits.</summary>
+/// <param name="max">The maximum number of connections.</param>
 /// <param name="maxPerAddress">
-/// How many it takes from one IPv4 address or one IPv6 network of 64 bits, which a single machine may have for itself. Connections
-/// from the relay's own machine are not limited so: a proxy may stand there.
+/// The maximum per IPv4 address or IPv6 /64 prefix (one host may own a whole prefix). Loopback is exempt, because a reverse proxy may
+/// connect from it.
 /// </param>
 internal sealed class RelayAdmission(int max, int maxPerAddress)
 {
     private readonly Dictionary<ulong, int> _perAddress = [];
 
-    /// <summary>How many there are.</summary>
+    /// <summary>The number of open connections.</summary>
     public int Count { get; private set; }
 
-    /// <summary>A connection comes.</summary>
-    /// <returns>False if there are too many.</returns>
+    /// <summary>Counts a new connection.</summary>
+    /// <returns>False if a limit is reached.</returns>
     public bool TryEnter(IPAddress address)
     {
         if (Count >= max)
@@ -35,7 +35,7 @@ internal sealed class RelayAdmission(int max, int maxPerAddress)
         return true;
     }
 
-    /// <summary>A connection that had entered has ended.</summary>
+    /// <summary>Releases a connection that <see cref="TryEnter"/> admitted.</summary>
     public void Leave(IPAddress address)
     {
         Count--;
@@ -51,7 +51,7 @@ internal sealed class RelayAdmission(int max, int maxPerAddress)
         Span<byte> bytes = stackalloc byte[16];
         bytes.Clear();
         address.TryWriteBytes(bytes, out var length);
-        // No IPv6 network begins with 32 zero bits, but for those that hold IPv4 addresses.
+        // The keys cannot collide: only IPv6 prefixes that embed IPv4 addresses start with 32 zero bits.
         return length == 4 ? BinaryPrimitives.ReadUInt32BigEndian(bytes) : BinaryPrimitives.ReadUInt64BigEndian(bytes);
     }
 }

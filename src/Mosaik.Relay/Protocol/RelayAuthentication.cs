@@ -4,17 +4,16 @@ using Org.BouncyCastle.Crypto.Parameters;
 
 namespace Mosaik.Relay.Protocol;
 
-/// <summary>How a client proves its id to a relay (docs/protocol/relay.md#authentication).</summary>
+/// <summary>The challenge-response authentication of a client to a relay (docs/protocol/relay.md#authentication).</summary>
 internal static class RelayAuthentication
 {
-    /// <summary>Bytes of a signature.</summary>
     public const int SignatureLength = Ed25519Strict.SignatureLength;
 
     private const int DigestLength = 32;
 
     private static readonly byte[] Context = "iroh-relay handshake v1 challenge signature"u8.ToArray();
 
-    /// <summary>The frame that answers a challenge.</summary>
+    /// <summary>Signs a challenge and returns the client's response frame.</summary>
     public static byte[] Answer(Ed25519SigningKey key, ReadOnlySpan<byte> challenge)
     {
         Span<byte> message = stackalloc byte[DigestLength];
@@ -24,7 +23,7 @@ internal static class RelayAuthentication
         return RelayFrameWriter.Auth(key.PublicKey.Span, signature);
     }
 
-    /// <summary>Whether a frame of the client answers the challenge.</summary>
+    /// <summary>Whether the client's frame contains a valid signature for the challenge.</summary>
     public static bool Verify(ReadOnlySpan<byte> challenge, RelayFrame answer)
     {
         Span<byte> message = stackalloc byte[DigestLength];
@@ -33,7 +32,7 @@ internal static class RelayAuthentication
     }
 
     /// <summary>
-    /// What is signed: not the challenge itself, or a malicious relay would get signatures over bytes of its choice.
+    /// Derives the message to sign. Signing the raw challenge would give a malicious relay signatures over bytes of its choice.
     /// </summary>
     public static void DeriveMessage(ReadOnlySpan<byte> challenge, Span<byte> message)
     {

@@ -1,13 +1,11 @@
 namespace Mosaik.Relay.Protocol;
 
-/// <summary>Memory that several queues share.</summary>
-/// <param name="max">How many bytes they may hold together.</param>
+/// <summary>A memory limit shared by several send queues.</summary>
+/// <param name="max">The limit in bytes.</param>
 internal sealed class RelayBudget(long max)
 {
-    /// <summary>How many they hold.</summary>
     public long Taken { get; private set; }
 
-    /// <summary>Takes some; false if there are not enough left.</summary>
     public bool TryTake(int bytes)
     {
         if (Taken + bytes > max)
@@ -16,6 +14,5 @@ internal sealed class RelayBudget(long max)
         return true;
     }
 
-    /// <summary>Gives them back.</summary>
     public void Return(int bytes) => Taken -= bytes;
 }

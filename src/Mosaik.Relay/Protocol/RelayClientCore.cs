@@ -2,24 +2,21 @@ using Mosaik.Quic;
 
 namespace Mosaik.Relay.Protocol;
 
-/// <summary>
-/// The connection of a node to a relay: when it is tried, when it has ended, and what is sent on it.
-/// </summary>
+/// <summary>The state machine of a node's connection to a relay: reconnection, failure detection and the send queue.</summary>
 /// <remarks>
-/// <para>Waiting → (an attempt is due) → opening → (admitted) → open → (lost) → waiting. After a failure the next attempt waits for a
-/// random time below a ceiling that doubles from 10 ms to 16 s, and begins anew after a connection of 30 s.</para>
-/// <para>An open connection is pinged at once, after 15 s of silence and when the network changes; it is lost when nothing at all
-/// comes for 5 s after a ping, or when the relay has taken nothing for 10 s of what is being written.</para>
+/// <para>The phases cycle through Waiting, Opening and Open. After a failure, the next attempt waits a random backoff whose ceiling doubles
+/// from 10 ms to 16 s. A connection that lasts 30 s resets the backoff.</para> <para>The client pings on connect, after 15 s without input,
+/// and when the network changes. The connection is considered lost if no frame arrives within 5 s of a ping, or if a write blocks for 10
+/// s.</para>
 /// </remarks>
 internal sealed class RelayClientCore
 {
-    /// <summary>How long an attempt may take, with names, TLS and authentication.</summary>
+    /// <summary>The timeout of one attempt, including DNS, TLS and authentication.</summary>
     public static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(10);
 
-    /// <summary>How many datagrams may wait for the connection.</summary>
     public const int MaxWaiting = 256;
 
-    /// <summary>How long they may.</summary>
+    /// <summary>Datagrams that are queued for longer are dropped.</summary>
     public static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(3);
 
     private const int MaxWaitingBytes = 4 << 20;
@@ -44,7 +41,7 @@ internal sealed class RelayClientCore
     private TimeSpan _restartedBy;
     private int _failures;
 
-    /// <summary>The first attempt is due at once.</summary>
+    /// <summary>The first attempt is due immediately.</summary>
     public RelayClientCore(RandomSource random, TimeSpan now)
     {
         _random = random;
@@ -62,19 +59,19 @@ internal sealed class RelayClientCore
         Closed,
     }
 
-    /// <summary>What the node is told.</summary>
+    /// <summary>The state reported to the node.</summary>
     public RelayClientState State { get; private set; } = new RelayClientState.Connecting(null);
 
     /// <summary>Whether there is a connection to read and write.</summary>
     public bool IsOpen => _phase is Phase.Open or Phase.Closing;
 
-    /// <summary>Whether the node leaves; a connection that is open still sends what waits.</summary>
+    /// <summary>Whether <see cref="Close"/> was called. An open connection still flushes its queue.</summary>
     public bool IsClosing => _phase is Phase.Closing or Phase.Closed;
 
-    /// <summary>Datagrams that were dropped because there was no room, or that waited for too long.</summary>
+    /// <summary>The number of datagrams that expired or were dropped because the queue was full.</summary>
     public long Dropped => _datagrams.Dropped;
 
-    /// <summary>When <see cref="HandleTimeout"/> has something to do or the next attempt is due.</summary>
+    /// <summary>The time at which <see cref="HandleTimeout"/> or the next connection attempt is due.</summary>
     public TimeSpan NextTimeout => _phase switch
     {
         Phase.Waiting => _attemptAt,
@@ -83,16 +80,15 @@ internal sealed class RelayClientCore
         _ => TimeSpan.MaxValue,
     };
 
-    /// <summary>Whether it is time to connect.</summary>
     public bool IsAttemptDue(TimeSpan now) => _phase == Phase.Waiting && now >= _attemptAt;
 
-    /// <summary>Whether the relay has said that it restarts: then failures are no news.</summary>
+    /// <summary>Whether the relay has announced a restart, during which failures are expected.</summary>
     public bool IsRestarting(TimeSpan now) => now < _restartedBy;
 
-    /// <summary>An attempt begins; it ends with <see cref="Open"/>, <see cref="Lose"/> or <see cref="Refuse"/>.</summary>
+    /// <summary>Starts an attempt. Report its outcome with <see cref="Open"/>, <see cref="Lose"/> or <see cref="Refuse"/>.</summary>
     public void BeginAttempt() => _phase = Phase.Opening;
 
-    /// <summary>The relay has admitted the node.</summary>
+    /// <summary>Opens the link after the relay has authenticated the node.</summary>
     public void Open(TimeSpan now)
     {
         if (_phase != Phase.Opening)
@@ -105,7 +101,7 @@ internal sealed class RelayClientCore
         _link.Ping(now);
     }
 
-    /// <summary>The attempt has failed or the connection has ended.</summary>
+    /// <summary>Schedules a retry after a failed attempt or a lost connection.</summary>
     public void Lose(string reason, TimeSpan now)
     {
         if (_phase is Phase.Waiting or Phase.Closed)
@@ -114,12 +110,12 @@ internal sealed class RelayClientCore
             _failures = 0;
         End(IsClosing ? State : new RelayClientState.Connecting(reason));
         _attemptAt = now + BackOff();
-        if (_restartedAt is { } restarted) // all nodes of the relay were told the same time: they come one after the other
+        if (_restartedAt is { } restarted) // add jitter: the relay gave all its clients the same reconnect time
             _attemptAt = Later(_attemptAt, restarted + (Later(_restartedBy - restarted, TimeSpan.Zero) / 10 * _random.NextDouble()));
         _restartedAt = null;
     }
 
-    /// <summary>The relay does not take the node.</summary>
+    /// <summary>Drops the queued datagrams and schedules a delayed retry after the relay has rejected the node.</summary>
     public void Refuse(string reason, TimeSpan now)
     {
         if (_phase is Phase.Waiting or Phase.Closed)
@@ -129,7 +125,7 @@ internal sealed class RelayClientCore
         _attemptAt = now + RefusedPause;
     }
 
-    /// <summary>The node leaves the relay: what waits is still sent, for a second at most.</summary>
+    /// <summary>Starts closing. An open connection has up to one second to flush its queue.</summary>
     public void Close(TimeSpan now)
     {
         if (_phase == Phase.Open)
@@ -145,8 +141,8 @@ internal sealed class RelayClientCore
     }
 
     /// <summary>
-    /// This machine's addresses have changed. The connection may be dead without a word, and a relay that was out of reach may be
-    /// there: both are found out now. So is a refusal, which may have been that of a proxy in the network before.
+    /// Pings or reconnects immediately after the host's addresses change: the connection may have failed silently, or the relay may have
+    /// become reachable. This also applies after a rejection, which may have come from a proxy in the previous network.
     /// </summary>
     public void OnNetworkChanged(TimeSpan now)
     {
@@ -156,7 +152,7 @@ internal sealed class RelayClientCore
             _attemptAt = now;
     }
 
-    /// <summary>Pings, or finds out that nobody is there.</summary>
+    /// <summary>Sends a ping if one is due, and enforces the ping, write and close timeouts.</summary>
     public void HandleTimeout(TimeSpan now)
     {
         if (_phase == Phase.Closing && now >= _closedBy)
@@ -165,7 +161,7 @@ internal sealed class RelayClientCore
             Lose(reason, now);
     }
 
-    /// <summary>Takes datagrams over for sending.</summary>
+    /// <summary>Queues datagrams and takes ownership of the message.</summary>
     /// <returns>False if they were dropped.</returns>
     public bool TrySend(RelayMessage message, int datagrams, TimeSpan now)
     {
@@ -175,17 +171,16 @@ internal sealed class RelayClientCore
         return false;
     }
 
-    /// <summary>What to write next. The caller says <see cref="Written"/> when the relay has taken it.</summary>
+    /// <summary>Dequeues the next message. Call <see cref="Written"/> when the write completes.</summary>
     public bool TryTake(TimeSpan now, out RelayMessage message)
     {
         message = default;
         return IsOpen && _link.TryTake(now, out message);
     }
 
-    /// <summary>What was taken has been written.</summary>
     public void Written() => _link.Written();
 
-    /// <summary>Something has come that is no datagram; every frame is a sign of life.</summary>
+    /// <summary>Handles a control frame. Any frame proves that the relay is alive.</summary>
     public void Receive(RelayFrame frame, TimeSpan now)
     {
         _link.ReceiveAny(now);
@@ -196,10 +191,10 @@ internal sealed class RelayClientCore
         _restartedBy = now + Shorter(frame.TryFor, LongestRestart);
     }
 
-    /// <summary>Datagrams have come.</summary>
+    /// <summary>Records that datagrams arrived, which proves that the relay is alive.</summary>
     public void ReceiveAny(TimeSpan now) => _link.ReceiveAny(now);
 
-    /// <summary>Something has come that cannot be read.</summary>
+    /// <summary>Counts a malformed frame, and drops the connection after too many.</summary>
     public void ReceiveMalformed(TimeSpan now)
     {
         if (_link.ReceiveMalformed() is { } reason)

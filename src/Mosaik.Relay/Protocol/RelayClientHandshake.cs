@@ -8,14 +8,14 @@ internal sealed class RelayClientHandshake(Ed25519SigningKey key)
 {
     private bool _isChallenged;
 
-    /// <summary>What the relay has decided; null until it has.</summary>
+    /// <summary>Whether the relay admitted the node; null until it has decided.</summary>
     public bool? IsAdmitted { get; private set; }
 
-    /// <summary>Why the relay refuses the node, or what is wrong with its answers.</summary>
+    /// <summary>The relay's reason for the rejection, or a description of its protocol violation.</summary>
     public string? Problem { get; private set; }
 
-    /// <summary>Takes a message of the relay.</summary>
-    /// <returns>What to answer, if anything.</returns>
+    /// <summary>Handles a message from the relay.</summary>
+    /// <returns>The frame to send in reply, if any.</returns>
     public byte[]? Receive(ReadOnlySpan<byte> message)
     {
         if (!RelayFrame.TryRead(message, out var frame))

@@ -4,33 +4,32 @@ using Mosaik.Quic;
 
 namespace Mosaik.Relay.Protocol;
 
-/// <summary>
-/// One frame as it arrived, which is one binary WebSocket message (docs/protocol/relay.md#frames). It refers to the bytes of the
-/// message.
-/// </summary>
+/// <summary>A parsed frame (docs/protocol/relay.md#frames). Its spans point into the binary WebSocket message that carried it.</summary>
 internal readonly ref struct RelayFrame
 {
-    /// <summary>Bytes of the id of a node, its Ed25519 key.</summary>
+    /// <summary>The size in bytes of a node id, which is an Ed25519 public key.</summary>
     public const int IdLength = 32;
 
-    /// <summary>Bytes of a challenge.</summary>
     public const int ChallengeLength = 16;
 
-    /// <summary>Bytes that a ping carries there and back.</summary>
+    /// <summary>The size of the payload that a pong echoes.</summary>
     public const int PingLength = 8;
 
-    /// <summary>Most bytes behind the type.</summary>
+    /// <summary>The maximum number of bytes after the frame type.</summary>
     public const int MaxPayload = 64 * 1024;
 
-    /// <summary>Most bytes of datagrams in one frame.</summary>
+    /// <summary>The maximum total size of the datagrams in one frame.</summary>
     public const int MaxDatagrams = MaxPayload - IdLength - EcnLength - SegmentSizeLength;
 
-    /// <summary>Most bytes of a frame: the type is a QUIC variable-length integer (RFC 9000 §16), though every known one fits into one byte.</summary>
+    /// <summary>
+    /// The maximum frame size. The type is a QUIC variable-length integer (RFC 9000 §16) of up to 8 bytes, though all known types fit in
+    /// one.
+    /// </summary>
     public const int MaxLength = 8 + MaxPayload;
 
     private const int EcnLength = 1, SegmentSizeLength = 2;
 
-    // Of a text only so much is looked at: it goes into a log.
+    // Text is only logged, so it is truncated to this many bytes.
     private const int MaxTextLength = 256;
 
     private RelayFrame(RelayFrameType type, ReadOnlySpan<byte> id, Ecn ecn, int segmentSize, ReadOnlySpan<byte> payload)
@@ -42,35 +41,34 @@ internal readonly ref struct RelayFrame
         Payload = payload;
     }
 
-    /// <summary>What it is for.</summary>
     public RelayFrameType Type { get; }
 
     /// <summary>
-    /// The node that the frame names: where datagrams go or come from, who authenticates, who has gone. Empty in other frames. A
-    /// label, not an identity: only QUIC's handshake proves who is there.
+    /// The id of the datagrams' destination or source, of the authenticating client, or of the disconnected node; empty in other frames. Do
+    /// not trust it: only the QUIC handshake authenticates a peer.
     /// </summary>
     public ReadOnlySpan<byte> Id { get; }
 
     /// <summary>The ECN bits of the datagrams.</summary>
     public Ecn Ecn { get; }
 
-    /// <summary>The length of each datagram but the last; 0 if there is only one.</summary>
+    /// <summary>The length of every datagram except the last; 0 for a single datagram.</summary>
     public int SegmentSize { get; }
 
-    /// <summary>What stands behind these fields: datagrams, a challenge, a signature, a text.</summary>
+    /// <summary>The rest of the frame, such as datagrams, a challenge, a signature or text.</summary>
     public ReadOnlySpan<byte> Payload { get; }
 
-    /// <summary>The payload as a text for a log, of which the end may be missing: a line without anything that a terminal would obey.</summary>
+    /// <summary>The payload as a string that is safe to log: one line, possibly truncated, without control characters.</summary>
     public string Text => ForeignText.LineOf(Encoding.UTF8.GetString(Payload[..Math.Min(Payload.Length, MaxTextLength)]));
 
-    /// <summary>Of <see cref="RelayFrameType.Restarting"/>: when to come back.</summary>
+    /// <summary>In a <see cref="RelayFrameType.Restarting"/> frame, the delay before reconnecting.</summary>
     public TimeSpan ReconnectIn => TimeSpan.FromMilliseconds(BinaryPrimitives.ReadUInt32BigEndian(Payload));
 
-    /// <summary>Of <see cref="RelayFrameType.Restarting"/>: how long the relay may be away.</summary>
+    /// <summary>In a <see cref="RelayFrameType.Restarting"/> frame, how long the relay may be unavailable.</summary>
     public TimeSpan TryFor => TimeSpan.FromMilliseconds(BinaryPrimitives.ReadUInt32BigEndian(Payload[sizeof(uint)..]));
 
-    /// <summary>Reads a message.</summary>
-    /// <returns>False if it is too long, or too short for its type. A type that is not known is no error.</returns>
+    /// <summary>Parses a message.</summary>
+    /// <returns>False if the message is too long, or too short for its type. An unknown type is not an error.</returns>
     public static bool TryRead(ReadOnlySpan<byte> message, out RelayFrame frame)
     {
         frame = default;
@@ -122,12 +120,12 @@ internal readonly ref struct RelayFrame
         return true;
     }
 
-    /// <summary>The text has a length of seven bits a byte before it, the lowest first.</summary>
+    /// <summary>Parses a rejection reason: a string with a LEB128 length prefix.</summary>
     private static bool TryReadReason(ReadOnlySpan<byte> payload, out RelayFrame frame)
     {
         frame = default;
         var length = 0;
-        for (var i = 0; i < Math.Min(payload.Length, 3); i++) // three bytes say more than a frame has
+        for (var i = 0; i < Math.Min(payload.Length, 3); i++) // three bytes cover the maximum frame size
         {
             length |= (payload[i] & 0x7f) << (7 * i);
             if (payload[i] >= 0x80)

@@ -1,6 +1,6 @@
 namespace Mosaik.Relay.Protocol;
 
-/// <summary>What a frame is for (docs/protocol/relay.md#frames).</summary>
+/// <summary>The frame types of the relay protocol (docs/protocol/relay.md#frames).</summary>
 internal enum RelayFrameType : byte
 {
     /// <summary>Random bytes that the client has to sign.</summary>
@@ -9,25 +9,25 @@ internal enum RelayFrameType : byte
     /// <summary>The client's key and its signature.</summary>
     ClientAuth = 1,
 
-    /// <summary>The client may send datagrams.</summary>
+    /// <summary>Authentication succeeded, and the client may send datagrams.</summary>
     ServerConfirmsAuth = 2,
 
-    /// <summary>The client may not, and why.</summary>
+    /// <summary>The client is rejected. The frame contains the reason.</summary>
     ServerDeniesAuth = 3,
 
-    /// <summary>One datagram and where it goes.</summary>
+    /// <summary>One datagram and its destination.</summary>
     ClientToRelayDatagram = 4,
 
-    /// <summary>Several of them, equally long but the last.</summary>
+    /// <summary>Several datagrams for one destination. All except the last have the same length.</summary>
     ClientToRelayDatagramBatch = 5,
 
-    /// <summary>One datagram and where it comes from.</summary>
+    /// <summary>One datagram and its source.</summary>
     RelayToClientDatagram = 6,
 
-    /// <summary>Several of them, equally long but the last.</summary>
+    /// <summary>Several datagrams from one source. All except the last have the same length.</summary>
     RelayToClientDatagramBatch = 7,
 
-    /// <summary>A node has left the relay. A hint: some relays send it to the wrong clients.</summary>
+    /// <summary>A node has disconnected from the relay. This is only a hint, because some relays send it to the wrong clients.</summary>
     EndpointGone = 8,
 
     /// <summary>Asks for a <see cref="Pong"/> with the same bytes.</summary>
@@ -36,13 +36,13 @@ internal enum RelayFrameType : byte
     /// <summary>Answers a <see cref="Ping"/>.</summary>
     Pong = 10,
 
-    /// <summary>A text about the connection, in the first version of the protocol.</summary>
+    /// <summary>The connection's status as text (protocol version 1).</summary>
     Health = 11,
 
     /// <summary>The relay is about to restart.</summary>
     Restarting = 12,
 
-    /// <summary>A number about the connection, in the second version of the protocol.</summary>
+    /// <summary>The connection's status as a code (protocol version 2).</summary>
     Status = 13,
 
     /// <summary>A type that this version does not know. Never written.</summary>

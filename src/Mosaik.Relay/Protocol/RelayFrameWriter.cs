@@ -7,23 +7,19 @@ namespace Mosaik.Relay.Protocol;
 /// <summary>Writes frames (docs/protocol/relay.md#frames).</summary>
 internal static class RelayFrameWriter
 {
-    /// <summary>Bytes that stand before datagrams, at most.</summary>
+    /// <summary>The maximum header size of a datagram frame, in bytes.</summary>
     public const int DatagramsOverhead = 1 + RelayFrame.IdLength + 1 + sizeof(ushort);
 
-    // A reason is for people, and one byte says how long it is.
+    // The largest length that fits in a one-byte prefix, which is enough for a human-readable reason.
     private const int MaxReasonLength = 127;
 
-    /// <summary>Asks a client for a signature.</summary>
     public static byte[] Challenge(ReadOnlySpan<byte> challenge) => [(byte)RelayFrameType.ServerChallenge, .. challenge];
 
-    /// <summary>Who the client is.</summary>
     public static byte[] Auth(ReadOnlySpan<byte> publicKey, ReadOnlySpan<byte> signature) =>
         [(byte)RelayFrameType.ClientAuth, .. publicKey, RelayAuthentication.SignatureLength, .. signature];
 
-    /// <summary>The client may send datagrams.</summary>
     public static byte[] ConfirmsAuth() => [(byte)RelayFrameType.ServerConfirmsAuth];
 
-    /// <summary>The client may not.</summary>
     public static byte[] DeniesAuth(string reason)
     {
         var text = Encoding.UTF8.GetBytes(reason);
@@ -32,22 +28,18 @@ internal static class RelayFrameWriter
         return [(byte)RelayFrameType.ServerDeniesAuth, (byte)text.Length, .. text];
     }
 
-    /// <summary>A node has left.</summary>
     public static byte[] Gone(ReadOnlySpan<byte> id) => [(byte)RelayFrameType.EndpointGone, .. id];
 
-    /// <summary>Asks whether the other side is there.</summary>
     public static byte[] Ping(ReadOnlySpan<byte> data) => [(byte)RelayFrameType.Ping, .. data[..RelayFrame.PingLength]];
 
-    /// <summary>Answers a ping.</summary>
     public static byte[] Pong(ReadOnlySpan<byte> data) => [(byte)RelayFrameType.Pong, .. data[..RelayFrame.PingLength]];
 
-    /// <summary>Tells something about the connection.</summary>
+    /// <summary>Encodes the connection's status for protocol version 1.</summary>
     public static byte[] Health(string text) => [(byte)RelayFrameType.Health, .. Encoding.UTF8.GetBytes(text)];
 
-    /// <summary>Tells the same as a number.</summary>
+    /// <summary>Encodes the connection's status for protocol version 2.</summary>
     public static byte[] Status(RelayStatus status) => [(byte)RelayFrameType.Status, (byte)status];
 
-    /// <summary>The relay is about to restart.</summary>
     public static byte[] Restarting(TimeSpan reconnectIn, TimeSpan tryFor)
     {
         var frame = new byte[1 + (2 * sizeof(uint))];
@@ -58,10 +50,10 @@ internal static class RelayFrameWriter
     }
 
     /// <summary>Writes datagrams from a client to its relay.</summary>
-    /// <param name="to">Has room for <see cref="DatagramsOverhead"/> bytes more than the datagrams have.</param>
-    /// <param name="destination">The node that they are for.</param>
+    /// <param name="to">The output buffer, at least <see cref="DatagramsOverhead"/> bytes longer than the datagrams.</param>
+    /// <param name="destination">The id of the destination node.</param>
     /// <param name="ecn">Their ECN bits.</param>
-    /// <param name="segmentSize">The length of each but the last; 0, or no less than all have, if there is only one.</param>
+    /// <param name="segmentSize">The length of every datagram except the last. For a single datagram, 0 or at least its length.</param>
     /// <param name="datagrams">The datagrams; at most <see cref="RelayFrame.MaxDatagrams"/> bytes, and not empty.</param>
     /// <returns>The length of the frame.</returns>
     public static int Datagrams(Span<byte> to, ReadOnlySpan<byte> destination, Ecn ecn, int segmentSize, ReadOnlySpan<byte> datagrams)

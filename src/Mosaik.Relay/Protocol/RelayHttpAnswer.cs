@@ -3,21 +3,21 @@ using System.Text;
 
 namespace Mosaik.Relay.Protocol;
 
-/// <summary>The answer to a <see cref="RelayHttpRequest"/>.</summary>
-/// <param name="Status">The number and what it means.</param>
-/// <param name="Body">A text; null where there can be none.</param>
-/// <param name="Headers">What else is said.</param>
+/// <summary>The response to a <see cref="RelayHttpRequest"/>.</summary>
+/// <param name="Status">The status code and reason phrase.</param>
+/// <param name="Body">The body, or null if the status code does not allow one.</param>
+/// <param name="Headers">Additional headers.</param>
 internal sealed record RelayHttpAnswer(string Status, string? Body = "", params (string Name, string Value)[] Headers)
 {
-    /// <summary>The version of the protocol that the connection speaks from now on; null if it goes on with HTTP.</summary>
+    /// <summary>The negotiated WebSocket subprotocol, or null if the connection is not upgraded.</summary>
     public string? Protocol { get; init; }
 
     /// <summary>Whether a node is refused because of its token.</summary>
     public bool IsWrongToken { get; init; }
 
-    /// <summary>The bytes to send.</summary>
-    /// <param name="isLast">Whether the connection ends with them.</param>
-    /// <param name="hasBody">False for an answer to HEAD, which says only how long the body is.</param>
+    /// <summary>Serializes the response.</summary>
+    /// <param name="isLast">Whether to add <c>Connection: close</c>.</param>
+    /// <param name="hasBody">False for a response to HEAD, which includes only the body's length.</param>
     public byte[] Write(bool isLast, bool hasBody)
     {
         var text = new StringBuilder("HTTP/1.1 ").Append(Status).Append("\r\n");

@@ -2,10 +2,10 @@ using System.Text;
 
 namespace Mosaik.Relay.Protocol;
 
-/// <summary>The head of an HTTP/1.1 request (RFC 9112 §2.1), as far as a relay looks at it.</summary>
+/// <summary>A minimal parser for the head (request line and headers) of an HTTP/1.1 request (RFC 9112 §2.1).</summary>
 internal sealed class RelayHttpRequest
 {
-    /// <summary>Bytes of the longest head.</summary>
+    /// <summary>The maximum size of the head, in bytes.</summary>
     public const int MaxLength = 8 * 1024;
 
     private readonly Dictionary<string, string> _headers = new(StringComparer.OrdinalIgnoreCase);
@@ -21,31 +21,31 @@ internal sealed class RelayHttpRequest
         Query = query < 0 ? "" : target[(query + 1)..];
     }
 
-    /// <summary>What is asked for.</summary>
     public string Method { get; }
 
-    /// <summary>Of what.</summary>
     public string Path { get; }
 
-    /// <summary>What stands behind the question mark.</summary>
+    /// <summary>The query string, without the question mark.</summary>
     public string Query { get; }
 
-    /// <summary>Whether no other request follows on the connection: this one says so, or has a body, which nobody reads.</summary>
+    /// <summary>
+    /// Whether the connection must close after this request: it uses HTTP/1.0, asks to close, or has a body, which the relay never reads.
+    /// </summary>
     public bool IsLast =>
         _isOld || Has("Connection", "close") || this["Transfer-Encoding"].Length > 0 || this["Content-Length"] is not ("" or "0");
 
-    /// <summary>The value of a header; several ones are separated by commas. Empty if there is none.</summary>
+    /// <summary>The value of a header, or an empty string if it is missing. Repeated headers are joined with commas.</summary>
     public string this[string header] => _headers.GetValueOrDefault(header, "");
 
-    /// <summary>The length of the head at the beginning of what has arrived; 0 if its end is missing.</summary>
+    /// <summary>Returns the length of the head at the start of <paramref name="bytes"/>, or 0 if it is incomplete.</summary>
     public static int FindEnd(ReadOnlySpan<byte> bytes)
     {
         var end = bytes.IndexOf("\r\n\r\n"u8);
         return end < 0 ? 0 : end + 4;
     }
 
-    /// <summary>Reads a head with its end.</summary>
-    /// <returns>Null if it is none.</returns>
+    /// <summary>Parses a head, including its terminating empty line.</summary>
+    /// <returns>Null if the head is malformed.</returns>
     public static RelayHttpRequest? Read(ReadOnlySpan<byte> head)
     {
         var lines = Encoding.Latin1.GetString(head).Split("\r\n");
@@ -64,9 +64,9 @@ internal sealed class RelayHttpRequest
         return request;
     }
 
-    /// <summary>Whether a header contains a word, in a list of several or alone.</summary>
+    /// <summary>Whether a header's value contains the token, ignoring case.</summary>
     public bool Has(string header, string word) => Words(header).Contains(word, StringComparer.OrdinalIgnoreCase);
 
-    /// <summary>The words of a header, which may be separated by commas, white space or both.</summary>
+    /// <summary>Splits a header's value at commas and white space.</summary>
     public string[] Words(string header) => this[header].Split([',', ' ', '\t'], StringSplitOptions.RemoveEmptyEntries);
 }

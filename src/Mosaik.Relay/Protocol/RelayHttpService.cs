@@ -4,13 +4,13 @@ using System.Text;
 
 namespace Mosaik.Relay.Protocol;
 
-/// <summary>What a relay says over HTTP (docs/protocol/relay.md#connecting).</summary>
-/// <param name="accessToken">What clients have to know; null if everybody may connect.</param>
-/// <param name="addressPort">The UDP port that tells nodes their addresses, if any.</param>
-/// <param name="health">Writes the answer to <c>/healthz</c>.</param>
+/// <summary>Handles a relay's HTTP endpoints (docs/protocol/relay.md#connecting).</summary>
+/// <param name="accessToken">The token that clients must present, or null if none is required.</param>
+/// <param name="addressPort">The UDP port of the STUN service, if any.</param>
+/// <param name="health">Returns the body for <c>/healthz</c>.</param>
 internal sealed class RelayHttpService(string? accessToken, int? addressPort, Func<string> health)
 {
-    /// <summary>The header with the UDP port where a relay tells a node its public address.</summary>
+    /// <summary>The response header that advertises the UDP port of the STUN service.</summary>
     public const string AddressPortHeader = "Mosaik-Address-Port";
 
     private const string Newest = "iroh-relay-v2", Oldest = "iroh-relay-v1";
@@ -20,7 +20,6 @@ internal sealed class RelayHttpService(string? accessToken, int? addressPort, Fu
     private static readonly (string, string) ForEverybody = ("Access-Control-Allow-Origin", "*");
     private static readonly (string, string) Text = ("Content-Type", "text/plain; charset=utf-8");
 
-    /// <summary>Answers a request.</summary>
     public RelayHttpAnswer Answer(RelayHttpRequest request)
     {
         if (request.Method is not ("GET" or "HEAD"))
@@ -71,7 +70,7 @@ internal sealed class RelayHttpService(string? accessToken, int? addressPort, Fu
     /// <summary>Whether a version of the protocol has <see cref="RelayFrameType.Status"/>.</summary>
     public static bool KnowsStatus(string protocol) => protocol == Newest;
 
-    /// <summary>The token comes in a header, or, from browsers, which cannot set one, in the address.</summary>
+    /// <summary>Checks the access token in the Authorization header or, for browsers (which cannot set it), in the query string.</summary>
     private bool IsAllowed(RelayHttpRequest request)
     {
         if (accessToken is null)
@@ -85,7 +84,7 @@ internal sealed class RelayHttpService(string? accessToken, int? addressPort, Fu
         return CryptographicOperations.FixedTimeEquals(Encoding.UTF8.GetBytes(token), Encoding.UTF8.GetBytes(accessToken.Trim()));
     }
 
-    /// <summary>Shows a node whether somebody in between answers in the relay's place, as in hotels.</summary>
+    /// <summary>Echoes a challenge, so that a node can detect a captive portal.</summary>
     private static RelayHttpAnswer Generate204(string challenge)
     {
         var isAnswered = challenge.Length is > 0 and <= MaxChallengeLength
@@ -97,7 +96,7 @@ internal sealed class RelayHttpService(string? accessToken, int? addressPort, Fu
 
     private static string AcceptOf(string key)
     {
-        // RFC 6455 §4.2.2 says so; nothing rests on its strength.
+        // RFC 6455 §4.2.2 prescribes SHA-1. Security does not depend on it.
 #pragma warning disable CA5350
         return Convert.ToBase64String(SHA1.HashData(Encoding.ASCII.GetBytes(key + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11")));
 #pragma warning restore CA5350

@@ -2,11 +2,11 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Relay.Protocol;
 
-/// <summary>The id of a node, its Ed25519 key, as a key of tables.</summary>
+/// <summary>A node id (its Ed25519 public key) as a value type for use as a dictionary key.</summary>
 [StructLayout(LayoutKind.Sequential)]
 internal readonly record struct RelayId(UInt128 First, UInt128 Second)
 {
-    /// <summary>Takes 32 bytes.</summary>
+    /// <summary>Reads the first 32 bytes.</summary>
     public static RelayId Of(ReadOnlySpan<byte> id) => MemoryMarshal.Read<RelayId>(id[..RelayFrame.IdLength]);
 
     /// <summary>Writes the 32 bytes.</summary>

@@ -2,16 +2,14 @@ using Mosaik.Quic;
 
 namespace Mosaik.Relay.Protocol;
 
-/// <summary>
-/// One end of an open connection, a node's or a relay's: what it writes next, and whether anybody is at the other end.
-/// </summary>
-/// <param name="datagrams">What waits for the connection.</param>
-/// <param name="random">Fills pings.</param>
-/// <param name="silence">After how long without anything from the other end it is pinged.</param>
-/// <param name="writeTimeout">How long the other end may take to accept a message.</param>
+/// <summary>The write order and failure detection of an open relay connection. Both the client and the server use this class.</summary>
+/// <param name="datagrams">The queue of outgoing datagrams.</param>
+/// <param name="random">Generates ping payloads.</param>
+/// <param name="silence">How long the peer may be idle before it is pinged.</param>
+/// <param name="writeTimeout">How long a write may block.</param>
 internal sealed class RelayLink(RelaySendQueue datagrams, RandomSource random, TimeSpan silence, TimeSpan writeTimeout)
 {
-    // Answers to pings, and news. Who asks more often than it reads gets no answer.
+    // Bounds the queue of pongs and notifications. A peer that pings faster than it reads loses pongs.
     private const int MaxControl = 16;
 
     private const int MaxMalformed = 16;
@@ -24,14 +22,14 @@ internal sealed class RelayLink(RelaySendQueue datagrams, RandomSource random, T
     private TimeSpan? _writtenBy;
     private int _malformed;
 
-    /// <summary>When <see cref="HandleTimeout"/> has something to do, at the latest.</summary>
+    /// <summary>The time at which <see cref="HandleTimeout"/> must be called next.</summary>
     public TimeSpan NextTimeout => _writtenBy < (_answerBy ?? _pingAt) ? _writtenBy.Value : _answerBy ?? _pingAt;
 
-    /// <summary>Whether something waits to be written.</summary>
+    /// <summary>Whether nothing is queued for writing.</summary>
     public bool IsEmpty => _control.Count == 0 && datagrams.Count == 0;
 
     /// <summary>Sends a ping when it is due.</summary>
-    /// <returns>Why the connection is dead; null if it is not.</returns>
+    /// <returns>The reason if the connection has timed out, otherwise null.</returns>
     public string? HandleTimeout(TimeSpan now)
     {
         if (now >= _writtenBy)
@@ -43,7 +41,6 @@ internal sealed class RelayLink(RelaySendQueue datagrams, RandomSource random, T
         return null;
     }
 
-    /// <summary>Asks whether the other end is there.</summary>
     public void Ping(TimeSpan now)
     {
         Span<byte> data = stackalloc byte[RelayFrame.PingLength];
@@ -52,17 +49,17 @@ internal sealed class RelayLink(RelaySendQueue datagrams, RandomSource random, T
         _answerBy = now + PongTimeout;
     }
 
-    /// <summary>The other end may be gone: a ping is due now.</summary>
+    /// <summary>Makes a ping due immediately, because the peer may have become unreachable.</summary>
     public void Doubt(TimeSpan now) => _pingAt = now;
 
-    /// <summary>Sends a frame before all datagrams.</summary>
+    /// <summary>Queues a control frame, which has priority over datagrams.</summary>
     public void Send(ReadOnlySpan<byte> frame)
     {
         if (_control.Count < MaxControl)
             _control.Enqueue(RelayMessage.Of(frame));
     }
 
-    /// <summary>What to write next. The caller says <see cref="Written"/> when the other end has taken it.</summary>
+    /// <summary>Dequeues the next message. Call <see cref="Written"/> when the write completes.</summary>
     public bool TryTake(TimeSpan now, out RelayMessage message)
     {
         if (!_control.TryDequeue(out message) && !datagrams.TryTake(now, out message))
@@ -71,29 +68,27 @@ internal sealed class RelayLink(RelaySendQueue datagrams, RandomSource random, T
         return true;
     }
 
-    /// <summary>What was taken has been written.</summary>
     public void Written() => _writtenBy = null;
 
-    /// <summary>Something has come, whatever it is: the other end lives.</summary>
+    /// <summary>Resets the ping timers. Any received frame proves that the peer is alive.</summary>
     public void ReceiveAny(TimeSpan now)
     {
         _pingAt = now + silence;
         _answerBy = null;
     }
 
-    /// <summary>Answers a frame if it is a ping.</summary>
     public void Answer(RelayFrame frame)
     {
         if (frame.Type == RelayFrameType.Ping)
             Send(RelayFrameWriter.Pong(frame.Payload));
     }
 
-    /// <summary>Something has come that cannot be read.</summary>
-    /// <returns>Why the connection is given up; null if it is not.</returns>
+    /// <summary>Counts a malformed frame.</summary>
+    /// <returns>The reason to close the connection if there were too many, otherwise null.</returns>
     public string? ReceiveMalformed() =>
         ++_malformed > MaxMalformed ? $"more than {MaxMalformed} of its frames were malformed" : null;
 
-    /// <summary>The connection has ended. Datagrams wait for the next one.</summary>
+    /// <summary>Discards the control frames. Datagrams stay queued for the next connection.</summary>
     public void End()
     {
         while (_control.TryDequeue(out var message))

@@ -3,18 +3,16 @@ using Mosaik.Quic;
 
 namespace Mosaik.Relay.Protocol;
 
-/// <summary>A frame in a buffer of the pool. It belongs to one holder at a time, who passes it on or releases it.</summary>
+/// <summary>A frame in a pooled buffer. It has one owner at a time, which must transfer or release it.</summary>
 /// <param name="Buffer">The buffer.</param>
-/// <param name="Length">How much of it the frame takes.</param>
+/// <param name="Length">The length of the frame.</param>
 internal readonly record struct RelayMessage(byte[] Buffer, int Length)
 {
-    /// <summary>The frame.</summary>
     public Span<byte> Span => Buffer.AsSpan(0, Length);
 
-    /// <summary>The frame.</summary>
     public Memory<byte> Memory => Buffer.AsMemory(0, Length);
 
-    /// <summary>A message that holds a copy.</summary>
+    /// <summary>Copies a frame into a pooled buffer.</summary>
     public static RelayMessage Of(ReadOnlySpan<byte> frame)
     {
         var buffer = ArrayPool<byte>.Shared.Rent(frame.Length);
@@ -29,7 +27,10 @@ internal readonly record struct RelayMessage(byte[] Buffer, int Length)
         return new RelayMessage(buffer, RelayFrameWriter.Datagrams(buffer, destination, ecn, segmentSize, datagrams));
     }
 
-    /// <summary>Datagrams of a client as their destination gets them: with the source in its place. The bytes are changed.</summary>
+    /// <summary>
+    /// Rewrites a client's datagram frame in place for forwarding: changes the type, and replaces the destination id with
+    /// <paramref name="source"/>.
+    /// </summary>
     public RelayMessage From(RelayId source)
     {
         var typeLength = 1 << (Buffer[0] >> 6);
@@ -41,6 +42,6 @@ internal readonly record struct RelayMessage(byte[] Buffer, int Length)
         return this with { Length = Length - typeLength + 1 };
     }
 
-    /// <summary>Gives the buffer back.</summary>
+    /// <summary>Returns the buffer to the pool.</summary>
     public void Release() => ArrayPool<byte>.Shared.Return(Buffer);
 }

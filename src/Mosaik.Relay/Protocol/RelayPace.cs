@@ -1,14 +1,14 @@
 namespace Mosaik.Relay.Protocol;
 
-/// <summary>Holds a client to a rate: what it sends faster is read later, which holds up its sending.</summary>
-/// <param name="bytesPerSecond">The rate. A second's worth may come at once.</param>
+/// <summary>Limits a client's send rate by delaying reads, which applies backpressure.</summary>
+/// <param name="bytesPerSecond">The rate. The burst size is one second of data.</param>
 internal sealed class RelayPace(int bytesPerSecond)
 {
     private static readonly TimeSpan Burst = TimeSpan.FromSeconds(1);
 
     private TimeSpan _paidUntil = -Burst;
 
-    /// <summary>Something was read.</summary>
+    /// <summary>Accounts for received bytes.</summary>
     /// <returns>How long to wait before more is read.</returns>
     public TimeSpan Take(int bytes, TimeSpan now)
     {

@@ -1,24 +1,24 @@
 namespace Mosaik.Relay.Protocol;
 
-/// <summary>Datagrams that wait until a connection takes them. What comes when it is full is dropped: QUIC sends again.</summary>
-/// <param name="maxDatagrams">How many may wait.</param>
-/// <param name="maxBytes">How many bytes of buffers they may hold.</param>
-/// <param name="maxAge">Those that have waited longer are dropped: what they tell is old.</param>
-/// <param name="budget">What all queues of a relay may hold together.</param>
+/// <summary>A bounded queue of outgoing datagrams. When it is full, new datagrams are dropped, and QUIC retransmits their data.</summary>
+/// <param name="maxDatagrams">The maximum number of queued datagrams.</param>
+/// <param name="maxBytes">The maximum total size of their buffers.</param>
+/// <param name="maxAge">Datagrams that are queued for longer are dropped as stale.</param>
+/// <param name="budget">The memory limit shared by all queues of a relay.</param>
 internal sealed class RelaySendQueue(int maxDatagrams, int maxBytes, TimeSpan maxAge, RelayBudget? budget = null)
 {
     private readonly Queue<(RelayMessage Message, int Datagrams, TimeSpan Since)> _waiting = new();
     private int _datagrams;
     private long _bytes;
 
-    /// <summary>How many datagrams wait.</summary>
+    /// <summary>The number of queued datagrams.</summary>
     public int Count => _datagrams;
 
-    /// <summary>How many were dropped.</summary>
+    /// <summary>The number of datagrams dropped so far.</summary>
     public long Dropped { get; private set; }
 
-    /// <summary>Takes a message over. A single one is taken however large it is.</summary>
-    /// <returns>False if there is no room; then it was released.</returns>
+    /// <summary>Queues a message and takes ownership of it. The per-queue limits do not apply if the queue is empty.</summary>
+    /// <returns>False if a limit was reached, in which case the message is released.</returns>
     public bool TryAdd(RelayMessage message, int datagrams, TimeSpan now)
     {
         if (_waiting.Count > 0)
@@ -37,7 +37,7 @@ internal sealed class RelaySendQueue(int maxDatagrams, int maxBytes, TimeSpan ma
         return true;
     }
 
-    /// <summary>The next message, which belongs to the caller.</summary>
+    /// <summary>Dequeues the next message and transfers its ownership to the caller.</summary>
     public bool TryTake(TimeSpan now, out RelayMessage message)
     {
         DropOld(now);
@@ -48,7 +48,6 @@ internal sealed class RelaySendQueue(int maxDatagrams, int maxBytes, TimeSpan ma
         return true;
     }
 
-    /// <summary>Drops everything.</summary>
     public void Clear()
     {
         while (_waiting.Count > 0)

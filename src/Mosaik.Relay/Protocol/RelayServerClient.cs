@@ -2,14 +2,14 @@ using Mosaik.Quic;
 
 namespace Mosaik.Relay.Protocol;
 
-/// <summary>A connection that a relay has admitted.</summary>
+/// <summary>The relay's state for one authenticated connection.</summary>
 internal sealed class RelayServerClient
 {
-    // More than a round trip's worth for most nodes. What is more is dropped, which tells QUIC to send less.
+    // More than a round trip of data for most nodes. The excess is dropped, which makes QUIC reduce its rate.
     private const int MaxWaiting = 512;
     private const int MaxWaitingBytes = 4 << 20;
 
-    // Who talks to more nodes than that misses few of those that have gone.
+    // Recipients beyond this limit are not notified when the client disconnects.
     private const int MaxCorrespondents = 256;
 
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(3);
@@ -19,7 +19,6 @@ internal sealed class RelayServerClient
 
     private RelayId? _lastPeer;
 
-    /// <summary>Begins with what the client has sent last.</summary>
     internal RelayServerClient(
         RelayId id, bool knowsStatus, IRelayConnection connection, RelayBudget budget, RandomSource random, TimeSpan now)
     {
@@ -27,49 +26,49 @@ internal sealed class RelayServerClient
         KnowsStatus = knowsStatus;
         Connection = connection;
         Datagrams = new RelaySendQueue(MaxWaiting, MaxWaitingBytes, MaxWait, budget);
-        // Clients that came together after a restart are not pinged together for ever.
+        // Jitter keeps clients that reconnected together after a restart from always being pinged together.
         var silence = ShortestSilence + ((LongestSilence - ShortestSilence) * random.NextDouble());
         Link = new RelayLink(Datagrams, random, silence, WriteTimeout);
         Link.ReceiveAny(now);
     }
 
-    /// <summary>Who it is.</summary>
     public RelayId Id { get; }
 
-    /// <summary>Whether it understands <see cref="RelayFrameType.Status"/>; others get texts.</summary>
+    /// <summary>
+    /// Whether the client supports <see cref="RelayFrameType.Status"/>. Other clients get <see cref="RelayFrameType.Health"/>.
+    /// </summary>
     public bool KnowsStatus { get; }
 
-    /// <summary>Whether it has left or is about to; what waits is still written.</summary>
+    /// <summary>Whether the connection is closed or closing. Queued frames are still written.</summary>
     public bool IsLeaving { get; internal set; }
 
-    /// <summary>What carries its frames.</summary>
     internal IRelayConnection Connection { get; }
 
-    /// <summary>Its end of the connection.</summary>
     internal RelayLink Link { get; }
 
-    /// <summary>What waits for it.</summary>
+    /// <summary>The datagrams queued for delivery to this client.</summary>
     internal RelaySendQueue Datagrams { get; }
 
-    /// <summary>The rate to which it is held, if any.</summary>
+    /// <summary>Null if the relay has no rate limit.</summary>
     internal RelayPace? Pace { get; init; }
 
-    /// <summary>Whether it was told that it is held up.</summary>
+    /// <summary>Whether the client was notified that it is rate limited.</summary>
     internal bool IsHeldUp { get; set; }
 
-    /// <summary>To whom it has sent datagrams: they are told when it goes, and need not send to it in vain.</summary>
+    /// <summary>
+    /// The nodes that this client has sent datagrams to. They are notified when it disconnects, so that they can stop sending.
+    /// </summary>
     internal HashSet<RelayId> Correspondents { get; } = [];
 
-    /// <summary>Notes to whom it sends.</summary>
     internal void SentTo(RelayId peer)
     {
         if (peer == _lastPeer)
-            return; // most send to one for a while
+            return; // fast path: consecutive datagrams usually have the same destination
         _lastPeer = peer;
         if (Correspondents.Count < MaxCorrespondents)
             Correspondents.Add(peer);
     }
 
-    /// <summary>The connection that had the id before, and gets it back when this one ends.</summary>
+    /// <summary>The previous connection with the same id, which becomes active again when this one closes.</summary>
     internal RelayServerClient? Older { get; set; }
 }

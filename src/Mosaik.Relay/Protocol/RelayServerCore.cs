@@ -2,16 +2,14 @@ using Mosaik.Quic;
 
 namespace Mosaik.Relay.Protocol;
 
-/// <summary>
-/// What a relay does with its admitted connections: passes datagrams on by id, and finds out who is gone.
-/// </summary>
+/// <summary>Forwards datagrams between a relay's authenticated clients by node id, and detects dead connections.</summary>
 /// <remarks>
-/// Of several connections with one id the newest gets what is sent to it. The others are told and stay: they may send, and the next
-/// newest takes over when it ends. Nothing is kept for nodes that are not there.
+/// If several connections have the same id, the newest receives its datagrams. The others are notified, stay connected and can still send.
+/// When the newest closes, the previous one takes over. Datagrams for nodes that are not connected are dropped.
 /// </remarks>
-/// <param name="random">Fills pings, and keeps clients apart.</param>
-/// <param name="maxWaitingBytes">How much may wait for all clients together.</param>
-/// <param name="bytesPerSecond">To how much a client is held; null = to nothing.</param>
+/// <param name="random">Generates ping payloads and ping jitter.</param>
+/// <param name="maxWaitingBytes">The limit for all send queues together.</param>
+/// <param name="bytesPerSecond">The rate limit per client, or null for none.</param>
 internal sealed class RelayServerCore(RandomSource random, long maxWaitingBytes, int? bytesPerSecond = null)
 {
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(1);
@@ -23,25 +21,25 @@ internal sealed class RelayServerCore(RandomSource random, long maxWaitingBytes,
     private readonly RelayBudget _budget = new(maxWaitingBytes);
     private TimeSpan _lookAt;
 
-    /// <summary>What has passed.</summary>
     public RelayServerCounters Counters { get; } = new();
 
-    /// <summary>How many connections there are.</summary>
     public int Connections => _clients.Count;
 
-    /// <summary>How many ids they have.</summary>
+    /// <summary>The number of distinct node ids that are connected.</summary>
     public int Nodes => _active.Count;
 
-    /// <summary>How many bytes wait for all of them.</summary>
+    /// <summary>The total size of all send queues.</summary>
     public long WaitingBytes => _budget.Taken;
 
-    /// <summary>When <see cref="HandleTimeout"/> has something to do, at the latest.</summary>
+    /// <summary>The time at which <see cref="HandleTimeout"/> must be called next.</summary>
     public TimeSpan NextTimeout => _clients.Count == 0 ? TimeSpan.MaxValue : _lookAt;
 
-    /// <summary>A connection is admitted, which is the first that its client hears: from then on the datagrams for it arrive.</summary>
-    /// <param name="id">Who it is.</param>
-    /// <param name="knowsStatus">Whether it speaks the second version of the protocol.</param>
-    /// <param name="connection">What carries its frames.</param>
+    /// <summary>
+    /// Registers a client and queues the authentication confirmation as its first frame, so a confirmed client is already reachable.
+    /// </summary>
+    /// <param name="id">The authenticated node id.</param>
+    /// <param name="knowsStatus">Whether the client uses protocol version 2.</param>
+    /// <param name="connection">The client's transport.</param>
     /// <param name="now">The time.</param>
     public RelayServerClient Add(RelayId id, bool knowsStatus, IRelayConnection connection, TimeSpan now)
     {
@@ -63,7 +61,7 @@ internal sealed class RelayServerCore(RandomSource random, long maxWaitingBytes,
         return client;
     }
 
-    /// <summary>A connection has ended.</summary>
+    /// <summary>Unregisters a closed connection.</summary>
     public void Remove(RelayServerClient client)
     {
         client.IsLeaving = true;
@@ -75,7 +73,7 @@ internal sealed class RelayServerCore(RandomSource random, long maxWaitingBytes,
         if (newest != client)
         {
             while (newest.Older != client)
-                newest = newest.Older!; // the client is in this line
+                newest = newest.Older!; // not null: the client is in this list
             newest.Older = client.Older;
         }
         else if (client.Older is { } older)
@@ -92,8 +90,8 @@ internal sealed class RelayServerCore(RandomSource random, long maxWaitingBytes,
         }
     }
 
-    /// <summary>Takes a message of a client over.</summary>
-    /// <returns>How long to wait before more of it is read.</returns>
+    /// <summary>Handles a client's message and takes ownership of it.</summary>
+    /// <returns>How long to wait before reading more from this client.</returns>
     public TimeSpan Receive(RelayServerClient from, RelayMessage message, TimeSpan now)
     {
         from.Link.ReceiveAny(now);
@@ -125,13 +123,12 @@ internal sealed class RelayServerCore(RandomSource random, long maxWaitingBytes,
         return pause;
     }
 
-    /// <summary>What to write to a client next. The caller says <see cref="Written"/> when the client has taken it.</summary>
+    /// <summary>Dequeues the next message for a client. Call <see cref="Written"/> when the write completes.</summary>
     public static bool TryTake(RelayServerClient client, TimeSpan now, out RelayMessage message) => client.Link.TryTake(now, out message);
 
-    /// <summary>What was taken has been written.</summary>
     public static void Written(RelayServerClient client) => client.Link.Written();
 
-    /// <summary>Pings who is silent, and gives up who does not answer.</summary>
+    /// <summary>Pings idle clients and disconnects unresponsive ones.</summary>
     public void HandleTimeout(TimeSpan now)
     {
         if (now < _lookAt)
@@ -148,7 +145,7 @@ internal sealed class RelayServerCore(RandomSource random, long maxWaitingBytes,
         }
     }
 
-    /// <summary>The relay ends: clients are told to come back soon, and leave when that is written.</summary>
+    /// <summary>On shutdown, asks all clients to reconnect soon. Each connection closes after its queue is written.</summary>
     public void Restart()
     {
         foreach (var client in _clients)
@@ -159,9 +156,7 @@ internal sealed class RelayServerCore(RandomSource random, long maxWaitingBytes,
         }
     }
 
-    /// <summary>
-    /// A node that has changed its relay, or ended, is nowhere to be found here. Those it has talked to hear it now and not by time-outs.
-    /// </summary>
+    /// <summary>Notifies the recipients of a node that has stopped or switched relays, so that they need not wait for a timeout.</summary>
     private void TellGone(RelayServerClient client)
     {
         Span<byte> id = stackalloc byte[RelayFrame.IdLength];

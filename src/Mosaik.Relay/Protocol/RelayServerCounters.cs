@@ -1,20 +1,20 @@
 namespace Mosaik.Relay.Protocol;
 
-/// <summary>What has passed a relay since it was started.</summary>
+/// <summary>A relay's traffic totals since it started.</summary>
 internal sealed class RelayServerCounters
 {
-    /// <summary>Frames with datagrams that were passed on.</summary>
+    /// <summary>The number of datagram frames forwarded.</summary>
     public long Frames { get; set; }
 
-    /// <summary>Their bytes.</summary>
+    /// <summary>The payload bytes of the forwarded frames.</summary>
     public long Bytes { get; set; }
 
-    /// <summary>Frames for nodes that are not there.</summary>
+    /// <summary>The number of frames dropped because the destination was not connected.</summary>
     public long Unknown { get; set; }
 
-    /// <summary>Frames for nodes that did not take them in time.</summary>
+    /// <summary>The number of frames dropped because the destination's queue was full.</summary>
     public long Overflowed { get; set; }
 
-    /// <summary>Frames that could not be read.</summary>
+    /// <summary>The number of frames that could not be parsed.</summary>
     public long Malformed { get; set; }
 }

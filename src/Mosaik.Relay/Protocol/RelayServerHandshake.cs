@@ -8,9 +8,9 @@ internal sealed class RelayServerHandshake
     private readonly byte[] _challenge = new byte[RelayFrame.ChallengeLength];
     private readonly Func<RelayId, bool> _isAllowed;
 
-    /// <summary>Draws a challenge.</summary>
-    /// <param name="random">Where it comes from.</param>
-    /// <param name="isAllowed">Who may use the relay.</param>
+    /// <summary>Generates a random challenge.</summary>
+    /// <param name="random">The source of the challenge.</param>
+    /// <param name="isAllowed">Returns whether a node may use the relay.</param>
     public RelayServerHandshake(RandomSource random, Func<RelayId, bool> isAllowed)
     {
         random.Fill(_challenge);
@@ -20,11 +20,11 @@ internal sealed class RelayServerHandshake
     /// <summary>The first frame of the connection.</summary>
     public byte[] Challenge => RelayFrameWriter.Challenge(_challenge);
 
-    /// <summary>Who was admitted; null if the client was refused.</summary>
+    /// <summary>The id of the admitted client, or null if it was rejected.</summary>
     public RelayId? Client { get; private set; }
 
-    /// <summary>Takes the first frame of the client.</summary>
-    /// <returns>The last frame of the connection; null if the client is admitted. <see cref="RelayServerCore.Add"/> tells it so.</returns>
+    /// <summary>Verifies the client's response to the challenge.</summary>
+    /// <returns>The rejection frame, or null if the client is admitted. <see cref="RelayServerCore.Add"/> sends the confirmation.</returns>
     public byte[]? Receive(ReadOnlySpan<byte> message)
     {
         if (!RelayFrame.TryRead(message, out var frame) || !RelayAuthentication.Verify(_challenge, frame))

@@ -1,14 +1,14 @@
 namespace Mosaik.Relay.Protocol;
 
-/// <summary>What a relay tells about a connection. Other values may come.</summary>
+/// <summary>The connection status that a relay reports. Other relays may send values that are not listed here.</summary>
 internal enum RelayStatus : byte
 {
-    /// <summary>All is well.</summary>
+    /// <summary>The connection is working normally.</summary>
     Healthy = 0,
 
-    /// <summary>A newer connection has the same id, and gets what is sent to it.</summary>
+    /// <summary>A newer connection has the same node id and now receives its datagrams.</summary>
     SameIdElsewhere = 1,
 
-    /// <summary>The client sends more than the relay takes.</summary>
+    /// <summary>The client has exceeded the relay's rate limit.</summary>
     RateLimited = 2,
 }

@@ -5,22 +5,18 @@ using System.Net;
 namespace Mosaik.Relay.Protocol;
 
 /// <summary>
-/// Asks a server from which address a datagram has come, and answers (RFC 8489 §3): a Binding request without attributes, and a
-/// success response with XOR-MAPPED-ADDRESS.
+/// Encodes and decodes STUN Binding messages (RFC 8489 §3): a request without attributes, and a success response with XOR-MAPPED-ADDRESS.
 /// </summary>
 /// <remarks>
-/// A node sends the request from the socket of its QUIC connections, whose public address it learns. What comes back is told apart
-/// from QUIC by <see cref="IsMessage"/> (RFC 9443).
+/// A node sends the request from its QUIC socket to learn that socket's public address. <see cref="IsMessage"/> distinguishes responses
+/// from QUIC packets (RFC 9443).
 /// </remarks>
 internal static class StunBinding
 {
-    /// <summary>Bytes of a transaction id.</summary>
     public const int TransactionIdLength = 12;
 
-    /// <summary>Bytes of a request.</summary>
     public const int RequestLength = HeaderLength;
 
-    /// <summary>Bytes of the longest response that is written.</summary>
     public const int MaxResponseLength = HeaderLength + (2 * AttributeHeaderLength) + (2 * MaxUnknown) + ReasonLength;
 
     private const int HeaderLength = 20, AttributeHeaderLength = 4, TransactionIdAt = 8;
@@ -36,11 +32,10 @@ internal static class StunBinding
         && BinaryPrimitives.ReadUInt16BigEndian(datagram[2..]) == datagram.Length - HeaderLength && datagram.Length % 4 == 0;
 
     /// <summary>Writes a request.</summary>
-    /// <param name="to">Has room for <see cref="RequestLength"/> bytes.</param>
-    /// <param name="transactionId">12 random bytes, by which the answer is known.</param>
+    /// <param name="to">The output buffer, of at least <see cref="RequestLength"/> bytes.</param>
+    /// <param name="transactionId">12 random bytes that match the response to the request.</param>
     public static void WriteRequest(Span<byte> to, ReadOnlySpan<byte> transactionId) => WriteHeader(to, Request, 0, transactionId);
 
-    /// <summary>Reads a request.</summary>
     public static bool TryReadRequest(ReadOnlySpan<byte> datagram, out ReadOnlySpan<byte> transactionId)
     {
         var isRequest = IsMessage(datagram) && BinaryPrimitives.ReadUInt16BigEndian(datagram) == Request;
@@ -49,13 +44,13 @@ internal static class StunBinding
     }
 
     /// <summary>
-    /// Answers a request: with the address it has come from, or with error 420 if it asks for something that it wants to be understood, and
-    /// that is not (RFC 8489 §6.3.1). What belongs to passwords, which this server does not ask for, is no such thing.
+    /// Responds with the request's source address, or with error 420 if the request has unknown comprehension-required attributes (RFC 8489
+    /// §6.3.1). Credential attributes are ignored, because this server requires no authentication.
     /// </summary>
-    /// <param name="to">Has room for <see cref="MaxResponseLength"/> bytes.</param>
+    /// <param name="to">The output buffer, of at least <see cref="MaxResponseLength"/> bytes.</param>
     /// <param name="request">The request.</param>
-    /// <param name="source">Where it has come from.</param>
-    /// <returns>The length of the response; 0 if it was no request.</returns>
+    /// <param name="source">The request's source endpoint.</param>
+    /// <returns>The length of the response, or 0 if the datagram is not a valid request.</returns>
     public static int Answer(Span<byte> to, ReadOnlySpan<byte> request, IPEndPoint source)
     {
         if (!TryReadRequest(request, out var transactionId))
@@ -100,9 +95,9 @@ internal static class StunBinding
     }
 
     /// <summary>Writes the response to a request.</summary>
-    /// <param name="to">Has room for <see cref="MaxResponseLength"/> bytes.</param>
-    /// <param name="transactionId">That of the request.</param>
-    /// <param name="source">Where the request has come from.</param>
+    /// <param name="to">The output buffer, of at least <see cref="MaxResponseLength"/> bytes.</param>
+    /// <param name="transactionId">The request's transaction id.</param>
+    /// <param name="source">The request's source endpoint.</param>
     /// <returns>The length of the response.</returns>
     public static int WriteResponse(Span<byte> to, ReadOnlySpan<byte> transactionId, IPEndPoint source)
     {
@@ -120,9 +115,9 @@ internal static class StunBinding
     }
 
     /// <summary>Reads the response to a request.</summary>
-    /// <param name="datagram">What has come.</param>
-    /// <param name="transactionId">That of the request.</param>
-    /// <param name="address">Where the server has seen the request come from.</param>
+    /// <param name="datagram">The received datagram.</param>
+    /// <param name="transactionId">The request's transaction id.</param>
+    /// <param name="address">The request's source endpoint as observed by the server.</param>
     public static bool TryReadResponse(
         ReadOnlySpan<byte> datagram, ReadOnlySpan<byte> transactionId, [NotNullWhen(true)] out IPEndPoint? address)
     {
@@ -138,7 +133,7 @@ internal static class StunBinding
                 return false;
             if (type == XorMappedAddress)
                 return TryReadAddress(rest.Slice(AttributeHeaderLength, length), datagram, out address);
-            rest = rest[padded..]; // others may be there, and change nothing
+            rest = rest[padded..]; // ignore other attributes
         }
 
         return false;
@@ -166,8 +161,7 @@ internal static class StunBinding
     }
 
     /// <summary>
-    /// The address is covered by cookie and transaction id, which stand behind each other: some NATs rewrite addresses that they
-    /// find in datagrams.
+    /// XORs the address with the magic cookie and the transaction id that follows it, because some NATs rewrite addresses in payloads.
     /// </summary>
     private static void Mask(Span<byte> address, ReadOnlySpan<byte> message)
     {

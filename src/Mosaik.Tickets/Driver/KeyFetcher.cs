@@ -5,21 +5,21 @@ using Mosaik.Networking.Driver;
 
 namespace Mosaik.Tickets.Driver;
 
-/// <summary>Asks a provider for its keys, as OpenID Connect Discovery 1.0 says.</summary>
+/// <summary>Fetches an identity provider's signing keys through OpenID Connect Discovery 1.0.</summary>
 internal sealed class KeyFetcher(Uri issuer, HttpClient? shared) : IDisposable
 {
     private const int MaxBytes = 1024 * 1024, MaxKeys = 64, LeastRsaBits = 2048;
 
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
 
-    // A redirect could lead to an address that IsSafe has not seen.
+    // Redirects are disabled, because they would bypass IsSafe.
     private readonly HttpClient _http = shared ?? new HttpClient(new SocketsHttpHandler { AllowAutoRedirect = false, PooledConnectionLifetime = Limit });
 
-    /// <summary>Whether nobody on the way can put keys of their own into the answer.</summary>
+    /// <summary>Whether the URL is protected against key injection by an on-path attacker: HTTPS, or HTTP on loopback.</summary>
     public static bool IsSafe(Uri address) =>
         address.IsAbsoluteUri && (address.Scheme == Uri.UriSchemeHttps || (address.Scheme == Uri.UriSchemeHttp && address.IsLoopback));
 
-    /// <exception cref="IdentityProviderException">Whatever went wrong.</exception>
+    /// <exception cref="IdentityProviderException">A request failed, or its response is unusable.</exception>
     public async Task<(string Issuer, JwtKey[] Keys)> FetchAsync(CancellationToken cancellationToken)
     {
         var expected = issuer.AbsoluteUri.TrimEnd('/');
@@ -50,14 +50,14 @@ internal sealed class KeyFetcher(Uri issuer, HttpClient? shared) : IDisposable
     private static string? Text(JsonElement json, string name) =>
         json.TryGetProperty(name, out var value) && value.ValueKind == JsonValueKind.String ? value.GetString() : null;
 
-    /// <summary>Null for a key that is for something else, or not understood: RFC 7517 §5 has those left out.</summary>
+    /// <summary>Parses a signing key. Returns null for other and unsupported keys, which RFC 7517 §5 says to ignore.</summary>
     private static JwtKey? KeyOf(JsonElement json)
     {
         try
         {
             var key = new JsonWebKey(json.GetRawText());
 
-            // A secret that is published is none, so keys of the type oct never count.
+            // Symmetric (oct) keys are never accepted, because anyone could sign with a published secret.
             var usual = (key.Kty, key.Crv) switch
             {
                 ("RSA", _) when key.KeySize >= LeastRsaBits => "RS256",

@@ -33,11 +33,11 @@ public sealed record TdxMeasurements
         static (id, register) => id.Derive(
             register.Value is { } value ? Convert.FromHexString(value) : Enumerable.Repeat(register.Filler, Bytes).ToArray()));
 
-    /// <summary>Each with the byte that stands for it in a signature where it is not named.</summary>
+    /// <summary>The registers, each with the filler byte that represents it in the signature when it is not set.</summary>
     private (string Name, string? Value, byte Filler)[] Registers =>
         [("MRTD", Mrtd, 9), ("RTMR0", Rtmr0, 1), ("RTMR1", Rtmr1, 2), ("RTMR2", Rtmr2, 3), ("RTMR3", Rtmr3, 4)];
 
-    /// <summary>The first register that is named here and has another value there, with that value; null if there is none.</summary>
+    /// <summary>Returns the name and actual value of the first required register that does not match, or null if all match.</summary>
     internal string? DifferenceOf(TdxMeasurements actual) => Registers.Zip(actual.Registers)
         .Where(static pair => pair.First.Value is not null && pair.First.Value != pair.Second.Value)
         .Select(static pair => $"{pair.Second.Name} {pair.Second.Value}").FirstOrDefault();

@@ -104,7 +104,7 @@ public sealed class TdxTicket
             || !reader.TryReadVariant(2, out var ends) || (ends == 1 && !reader.TryReadTimestamp(out end)))
             return false;
 
-        // The quote covers whole seconds only, and "never" as the first second of 1970: what it does not tell apart is not taken.
+        // The digest covers whole seconds and encodes "never" as Unix time 0, so an expiration at time 0 is ambiguous and rejected.
         if (ends == 1 && end.ToUnixTimeSeconds() == 0)
             return false;
         var expiration = ends == 1 ? Expiration.At(Whole(end)) : Expiration.Never;

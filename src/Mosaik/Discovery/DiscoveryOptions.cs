@@ -98,15 +98,13 @@ public sealed record DiscoveryOptions
 
     internal long MaxTimeDriftMs => (long)MaxTimeDrift.TotalMilliseconds;
 
-    /// <summary>
-    /// How old an entry may be that is announced: young enough for whoever tolerates less than this node.
-    /// </summary>
+    /// <summary>The maximum age of an entry when it is announced. It leaves a margin for peers that tolerate less clock skew.</summary>
     internal long MaxAnnouncedAgeMs => Math.Min(5_000, MaxTimeDriftMs / 2);
 
     private const string Record = nameof(DiscoveryOptions) + ".";
 
-    /// <summary>Refuses values that cannot work.</summary>
-    /// <exception cref="MosaikConfigurationException">Names the property.</exception>
+    /// <summary>Validates the options.</summary>
+    /// <exception cref="MosaikConfigurationException">An option is invalid.</exception>
     internal void Validate()
     {
         OptionCheck.Require(EventsBacklog >= 1, Record + nameof(EventsBacklog), "must be at least 1");
@@ -139,6 +137,6 @@ public sealed record DiscoveryOptions
             Record + nameof(DhtPublishInterval),
             "must be between 10 s and 10 min");
         OptionCheck.Require(Gossip is not null, Record + nameof(Gossip), "must not be null");
-        Gossip!.Validate(); // checked by the line before
+        Gossip!.Validate(); // not null: checked above
     }
 }

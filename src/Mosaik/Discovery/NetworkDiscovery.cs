@@ -220,9 +220,7 @@ public sealed class NetworkDiscovery
         }
     }
 
-    /// <summary>
-    /// The same for a peer that has to know this node before it talks to it. That its clock differs does not matter then.
-    /// </summary>
+    /// <summary>Syncs with a peer that must have this node's entry before it accepts a link. Clock skew is not an error here.</summary>
     internal async ValueTask MeetAsync(EndpointAddress address, CancellationToken cancellationToken)
     {
         try
@@ -231,7 +229,7 @@ public sealed class NetworkDiscovery
         }
         catch (DiscoveryException e) when (e.Error == DiscoveryError.ClocksDiffer)
         {
-            // Both catalogs were merged, and a person was told.
+            // Both catalogs were merged, and the skew has been logged.
         }
     }
 
@@ -260,9 +258,8 @@ public sealed class NetworkDiscovery
     });
 
     /// <summary>
-    /// The producers of a stream: those known now, then changes. Whatever their round-trip time;
-    /// <see cref="Catalog.Get"/> tells whether it is within the limit. To be disposed. A reader that waits for other
-    /// things as well gives its own signal. A stream may have a second id, under which some producers list it.
+    /// Subscribes to the producers of a stream, under its id and an optional alias. Producers are not filtered by round-trip time; use
+    /// <see cref="Catalog.Get"/> for that. Pass a signal to share it with other event sources. The caller must dispose the result.
     /// </summary>
     internal StreamPeers FollowStream(StreamId stream, Signal? signal = null, StreamId? alias = null) => _driver.Hub.Follow(
         alias is { } second ? [stream, second] : [stream],
@@ -277,15 +274,13 @@ public sealed class NetworkDiscovery
         },
         signal);
 
-    /// <summary>Follows single peers, to be named later. To be disposed.</summary>
+    /// <summary>Creates an initially empty subscription to individual peers. The caller must dispose it.</summary>
     internal PeerFollower FollowPeers(Signal signal) => new(_driver.Hub, signal);
 
-    /// <summary>Takes in a round-trip time measured on a connection to a peer.</summary>
+    /// <summary>Records a round-trip time measured on a connection to a peer.</summary>
     internal void SampleRtt(PeerId peer, TimeSpan rtt) => _driver.SampleRtt(peer, rtt);
 
-    /// <summary>
-    /// The smoothed round-trip time as it will be with one more sample; for those who decide by that sample.
-    /// </summary>
+    /// <summary>Computes the smoothed round-trip time including a sample that the loop has not processed yet.</summary>
     internal TimeSpan? RttWith(PeerId peer, TimeSpan? sample)
     {
         if (peer == _driver.Node.Id)

@@ -5,8 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery;
 
-// Operations that give a changed entry. The version advances once per operation, and only if it changed something; on a
-// free-standing entry it advances to max(update, now) + 1.
+// Operations that return a modified entry. Each effective change advances the version once, to max(update, now) + 1.
 public sealed partial class PeerEntry
 {
     /// <summary>Returns a copy of this entry with a different address. The version always advances.</summary>
@@ -108,8 +107,7 @@ public sealed partial class PeerEntry
     }
 
     /// <summary>
-    /// Puts ids into a list, or takes them out, by copying the bytes around them: a node with thousands of streams adds one without making
-    /// objects of the others.
+    /// Adds or removes ids by copying the encoded bytes around them, so that an entry with thousands of streams need not be decoded.
     /// </summary>
     private PeerEntry Change<T>(PeerEntryLayout.IdSpan list, ReadOnlySpan<T> items, Func<T, UniqueId> idOf, bool isAdded, DateTimeOffset now)
     {

@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery;
 
-// Encoding and decoding of the fields. Entries are only ever made canonical.
+// Encodes and decodes the fields. Entries are always encoded in canonical form.
 public sealed partial class PeerEntry
 {
     /// <summary>Encodes fields into a new entry.</summary>
@@ -53,7 +53,7 @@ public sealed partial class PeerEntry
             : throw new InvalidOperationException($"A peer entry was not encoded canonically: {reader.Error}.");
     }
 
-    /// <summary>The same content under another version.</summary>
+    /// <summary>Returns a copy with a different version.</summary>
     internal PeerEntry WithVersion(PeerVersion version)
     {
         var bytes = _bytes.Span;
@@ -71,7 +71,7 @@ public sealed partial class PeerEntry
         var reader = new PostcardReader(_bytes.Span[_layout.AddressStart..]);
         reader.TryReadRaw(PeerId.Length, out _);
         var addresses = new List<TransportAddress>();
-        // Cannot fail: the bytes have been walked in canonical form, in which every relay is a URL.
+        // Cannot fail: the bytes were validated as canonical, so every relay is a valid URL.
         EndpointAddress.TryWalk(ref reader, addresses);
         return new EndpointAddress(Id, addresses);
     }
@@ -106,7 +106,7 @@ public sealed partial class PeerEntry
 
     private delegate T FromRaw<out T>(ReadOnlySpan<byte> raw);
 
-    /// <summary>The fields as objects, for changing some of them.</summary>
+    /// <summary>The decoded fields, from which a modified entry can be encoded.</summary>
     private sealed record Fields(
         string Protocol,
         NetworkId Network,

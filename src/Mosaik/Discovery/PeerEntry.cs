@@ -15,18 +15,18 @@ namespace Mosaik.Discovery;
 /// </remarks>
 public sealed partial class PeerEntry : IEquatable<PeerEntry>
 {
-    /// <summary>What this implementation writes into the protocol field: the wire generation it implements.</summary>
+    /// <summary>The wire protocol version that this implementation writes into the protocol field.</summary>
     internal const string OwnProtocolVersion = "0.3.18";
 
     /// <summary>
-    /// Ends the protocol field of the nodes of this implementation, as build metadata that others need not know.
+    /// The suffix of the protocol field that identifies .NET nodes. It is semver build metadata, which other implementations can ignore.
     /// </summary>
     internal static ReadOnlySpan<byte> ImplementationMark => "+net"u8;
 
     private readonly ReadOnlyMemory<byte> _bytes;
     private readonly PeerEntryLayout _layout;
 
-    // Decoded when first read. Two threads may both decode; either result serves.
+    // Decoded lazily. A race is harmless, because both threads compute the same value.
     private EndpointAddress? _address;
     private ImmutableSortedSet<Tag>? _tags;
     private ImmutableSortedSet<StreamId>? _streams;
@@ -34,12 +34,12 @@ public sealed partial class PeerEntry : IEquatable<PeerEntry>
     private ImmutableSortedDictionary<UniqueId, Ticket>? _tickets;
     private string? _protocol;
 
-    /// <summary>The entry in canonical bytes that have been walked.</summary>
+    /// <summary>Wraps canonical bytes whose layout has already been parsed.</summary>
     internal PeerEntry(ReadOnlyMemory<byte> bytes, in PeerEntryLayout layout)
     {
         _bytes = bytes;
         _layout = layout;
-        Id = PeerId.FromRawUnchecked(bytes.Span.Slice(layout.AddressStart, PeerId.Length)); // proven by what made the bytes
+        Id = PeerId.FromRawUnchecked(bytes.Span.Slice(layout.AddressStart, PeerId.Length)); // validated by the caller
         NetworkId = NetworkId.FromRaw(bytes.Span.Slice(layout.NetworkStart, UniqueId.Length));
     }
 
@@ -87,8 +87,8 @@ public sealed partial class PeerEntry : IEquatable<PeerEntry>
     internal PeerEntryLayout Layout => _layout;
 
     /// <summary>
-    /// Whether the node is of another implementation (or a release of this one that did not say so): nothing can be
-    /// expected of it but what Rust nodes do.
+    /// Whether the entry lacks the .NET marker (a "plain peer" in docs/protocol/). The node may also be an older .NET release, but only the
+    /// behavior of Rust nodes can be assumed.
     /// </summary>
     internal bool IsPlain => _layout.IsPlain(_bytes.Span);
 
@@ -104,14 +104,14 @@ public sealed partial class PeerEntry : IEquatable<PeerEntry>
         return Create(OwnProtocolVersion, networkId, address, version);
     }
 
-    /// <summary>The entry of this very node, which says what it is.</summary>
+    /// <summary>Creates the local node's entry, which carries the .NET marker.</summary>
     internal static PeerEntry CreateOwn(NetworkId networkId, EndpointAddress address, PeerVersion version) =>
         Create(OwnProtocolVersion + Encoding.ASCII.GetString(ImplementationMark), networkId, address, version);
 
     private static PeerEntry Create(string protocol, NetworkId networkId, EndpointAddress address, PeerVersion version) =>
         Encode(new Fields(protocol, networkId, version, address, [], [], [], ImmutableSortedDictionary<UniqueId, Ticket>.Empty));
 
-    /// <summary>Whether it has a stream, without decoding them all.</summary>
+    /// <summary>Checks for a stream without decoding the stream list.</summary>
     internal bool Lists(StreamId stream) => _layout.Streams.Find(_bytes.Span, stream.AsSpan()) >= 0;
 
     /// <summary>Returns the time since the node's process started. The result is never negative.</summary>

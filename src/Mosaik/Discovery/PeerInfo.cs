@@ -27,9 +27,7 @@ public sealed class PeerInfo
         }
     }
 
-    /// <summary>
-    /// Whether somebody asked for the round-trip time: who does wants to be asked again when it changes.
-    /// </summary>
+    /// <summary>Whether <see cref="Rtt"/> was read. A predicate that reads it must be reevaluated when it changes.</summary>
     internal bool RttWasRead { get; private set; }
 
     /// <inheritdoc cref="PeerEntry.Id"/>

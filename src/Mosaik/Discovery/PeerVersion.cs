@@ -64,9 +64,7 @@ public readonly partial record struct PeerVersion(long Start, long Update) : ICo
     /// <summary>The first version of a process.</summary>
     internal static PeerVersion First(long nowMs) => new(nowMs, nowMs);
 
-    /// <summary>
-    /// The version after this high-water mark: later than everything signed before, whatever the clock does.
-    /// </summary>
+    /// <summary>Returns the next version, which is greater than this one even if the clock has moved back.</summary>
     internal PeerVersion Next(long nowMs)
     {
         var floor = Math.Max(Update, nowMs);
@@ -74,8 +72,8 @@ public readonly partial record struct PeerVersion(long Start, long Update) : ICo
     }
 
     /// <summary>
-    /// The first version of another run: later than this one, with the time the clock shows now. Receivers compare the
-    /// start first, so the update may be earlier than before.
+    /// Returns a greater version with a new start and the current time as its update. The update may decrease, because the start is
+    /// compared first.
     /// </summary>
     internal PeerVersion NextRun(long nowMs) => new(Math.Max(Saturating.Add(Start, 1), nowMs), nowMs);
 

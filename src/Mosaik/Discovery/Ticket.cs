@@ -38,7 +38,7 @@ public sealed class Ticket : IEquatable<Ticket>
     /// <summary>The ticket's opaque content.</summary>
     public ReadOnlyMemory<byte> Data { get; }
 
-    /// <summary>A ticket of a received entry: the key is taken as it is, as Rust does.</summary>
+    /// <summary>Creates a ticket from a received entry. As in Rust, the id is not checked against the content.</summary>
     internal static Ticket AsStored(UniqueId id, TicketClass ticketClass, ReadOnlyMemory<byte> data) =>
         new(id, ticketClass, data);
 

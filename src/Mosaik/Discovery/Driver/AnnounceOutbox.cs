@@ -7,16 +7,12 @@ using Mosaik.Waiting;
 namespace Mosaik.Discovery.Driver;
 
 /// <summary>
-/// What discovery wants gossip to do, carried out by a loop of its own, so that a full queue of gossip never holds up
-/// discovery. It keeps facts, not messages: that the own entry is due (the latest one, whenever its turn comes), which
-/// entries of others are, whom to join, and the farewell, after which nothing follows.
+/// Passes discovery's requests to gossip on a separate loop, so that a full gossip queue never blocks discovery. Pending requests are
+/// coalesced: announcing the latest local entry, forwarding other entries, joining peers, and finally announcing the departure.
 /// </summary>
 internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
 {
-    /// <summary>
-    /// Most peers that wait to be joined, and most entries of others: the rounds of joining and the next keep-alives bring
-    /// up what had no room.
-    /// </summary>
+    /// <summary>The limit for each pending collection. Later join rounds and keep-alives make up for dropped items.</summary>
     private const int MaxWaiting = 1_024;
 
     private readonly Lock _lock = new();
@@ -31,7 +27,7 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
     private Task _loop = Task.CompletedTask;
     private int _stopped;
 
-    /// <summary>The topic to send to; null while there is none, and then nothing is kept.</summary>
+    /// <summary>The topic to send to. While it is null, requests are discarded.</summary>
     public IGossipTopic? Topic
     {
         get => Volatile.Read(ref _topic);
@@ -40,7 +36,7 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
 
     public void Start() => _loop = driver.Scheduler.Start(RunAsync);
 
-    /// <summary>The own entry is to be broadcast.</summary>
+    /// <summary>Requests a broadcast of the local entry.</summary>
     public void Announce()
     {
         lock (_lock)
@@ -48,13 +44,12 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
         _work.Set();
     }
 
-    /// <summary>Entries of others are to be broadcast.</summary>
+    /// <summary>Requests a broadcast of other peers' entries.</summary>
     public void PassOn(IEnumerable<SignedPeerEntry> entries) => Keep(entries, _passedOn);
 
-    /// <summary>Peers are to be joined.</summary>
     public void Join(IEnumerable<PeerId> peers) => Keep(peers, _joins);
 
-    /// <summary>Peers need not be joined any more. Who is to be joined afterwards is.</summary>
+    /// <summary>Cancels pending joins. A later <see cref="Join"/> of the same peer still takes effect.</summary>
     public void Withdraw(IReadOnlyCollection<PeerId> peers)
     {
         lock (_lock)
@@ -62,7 +57,7 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
         Keep(peers, _withdrawn);
     }
 
-    /// <summary>Broadcasts a departure as the last thing; completes when it is queued, or cannot be.</summary>
+    /// <summary>Broadcasts the departure as the final message. Completes when gossip has queued it or failed to.</summary>
     public async ValueTask SayFarewellAsync(Departure departure, CancellationToken cancellationToken)
     {
         var farewell = new Farewell(departure, driver.Scheduler);
@@ -72,7 +67,7 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
         await farewell.Said.WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Ends the loop, if it has not ended with the farewell. May be called again.</summary>
+    /// <summary>Stops the loop. Idempotent.</summary>
     public async ValueTask StopAsync()
     {
         if (Interlocked.Exchange(ref _stopped, 1) == 0)
@@ -121,7 +116,7 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
         }
         catch (OperationCanceledException)
         {
-            // StopAsync.
+            // Canceled by StopAsync.
         }
     }
 
@@ -145,7 +140,7 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
         }
         catch (Exception e) when (e is MosaikException or ObjectDisposedException)
         {
-            DiscoveryLog.AnnouncingFailed(driver.Logger, e.Message); // the topic has ended; its reader deals with that
+            DiscoveryLog.AnnouncingFailed(driver.Logger, e.Message); // the topic was closed; the Announcer subscribes again
         }
     }
 
@@ -156,7 +151,7 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
     {
         lock (_lock)
         {
-            // Ascending: the order of a hash table must not show on the wire.
+            // Sort the peers, so that the message order does not depend on hash order.
             var work = new Work([.. _withdrawn.Order()], [.. _joins.Order()], _announce, [.. _passedOn], _farewell);
             _withdrawn.Clear();
             _joins.Clear();
@@ -166,7 +161,7 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
         }
     }
 
-    /// <summary>What is to be done, in this order; a farewell is all there is.</summary>
+    /// <summary>A batch of requests, in execution order. A departure supersedes all the others.</summary>
     private sealed record Work(
         PeerId[] Withdrawn, PeerId[] Joins, bool Announce, SignedPeerEntry[] PassedOn, Farewell? Farewell);
 

@@ -8,18 +8,15 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Driver;
 
-/// <summary>
-/// The node's place in the topic of its network: keeps it subscribed, reads what others announce, and sends what the
-/// core decides.
-/// </summary>
+/// <summary>Connects discovery to the network's gossip topic: maintains the subscription, and receives and sends announcements.</summary>
 /// <remarks>
-/// One loop reads. Contents are judged by their plain fields first; what is worth it is verified in batches beside the
-/// discovery loop, within the budget of signatures, and offered to the catalog. Reading slower than others announce
-/// ends in a lag, which costs one forced sync, and never in unbounded memory.
+/// A single loop reads announcements and prechecks them without their signatures. Those that pass are verified in batches, outside the
+/// discovery loop and within the signature budget, and then offered to the catalog. Memory is bounded: if the reader lags, events are
+/// dropped and one catalog sync recovers them.
 /// </remarks>
 internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsyncDisposable
 {
-    /// <summary>Subscriptions that end without having brought anything, in a row, until the node gives up.</summary>
+    /// <summary>The node fails after this many consecutive subscriptions close without delivering an event.</summary>
     private const int MaxFailures = 3;
     private const int MaxBatch = 256;
     private const int MaxLoggedHops = 1_024;
@@ -34,31 +31,31 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
     private Task _loop = Task.CompletedTask;
     private int _stopped;
 
-    /// <summary>The longest content that gossip takes.</summary>
+    /// <summary>The maximum size of an announcement, in bytes.</summary>
     public int MaxContentLength => _outbox.Topic?.MaxContentBytes ?? Announcement.DefaultMaxLength;
 
-    /// <summary>The direct neighbors now; none while the topic is not subscribed.</summary>
+    /// <summary>The current gossip neighbors; empty while the topic is not subscribed.</summary>
     public IReadOnlyCollection<PeerId> Neighbors => _outbox.Topic?.Neighbors ?? [];
 
-    /// <summary>The node is online: subscribes, now and whenever the topic ends.</summary>
+    /// <summary>Subscribes to the topic, and resubscribes whenever it closes. Called when the node is online.</summary>
     public void Start()
     {
         if (Volatile.Read(ref _stopped) != 0)
-            return; // it left before it was online
+            return; // the node stopped before it came online
         _outbox.Start();
         _loop = driver.Scheduler.Start(RunAsync);
     }
 
-    /// <summary>Broadcasts the own entry, the latest one when its turn comes.</summary>
+    /// <summary>Broadcasts the version of the local entry that is current at send time.</summary>
     public void Announce() => _outbox.Announce();
 
-    /// <summary>Broadcasts entries of others, which are the messages that their peers have sent.</summary>
+    /// <summary>Rebroadcasts other peers' entries, byte for byte as those peers announced them.</summary>
     public void PassOn(IEnumerable<SignedPeerEntry> entries) => _outbox.PassOn(entries);
 
     /// <summary>Asks gossip to join peers.</summary>
     public void Join(IEnumerable<PeerId> peers) => _outbox.Join(peers);
 
-    /// <summary>Gossip need not join these peers any more, unless it has reached them.</summary>
+    /// <summary>Cancels the joins of peers that gossip has not reached yet.</summary>
     public void Withdraw(IReadOnlyCollection<PeerId> peers) => _outbox.Withdraw(peers);
 
     /// <summary>Broadcasts the departure, and gives it time to spread.</summary>
@@ -68,7 +65,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
         await new Signal(driver.Scheduler, driver.TimeProvider).WaitAsync(window, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Ends both loops. May be called again.</summary>
+    /// <summary>Stops the reader and the outbox. Idempotent.</summary>
     public async ValueTask StopAsync()
     {
         if (Interlocked.Exchange(ref _stopped, 1) == 0)
@@ -98,7 +95,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
         }
         catch (OperationCanceledException)
         {
-            // StopAsync.
+            // Canceled by StopAsync.
         }
         catch (Exception e)
         {
@@ -110,13 +107,13 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
         }
     }
 
-    /// <summary>Subscribes and reads until the topic ends. Whether there was anything to read.</summary>
+    /// <summary>Subscribes and reads until the topic closes. Returns whether any event arrived.</summary>
     private async ValueTask<bool> TrySubscribeAsync()
     {
         IGossipTopic topic;
         try
         {
-            // Joining is up to the core, which knows more peers than those of the configuration.
+            // No bootstrap peers are passed. The core decides which peers to join, because it knows more than the configured ones.
             topic = await gossip.SubscribeAsync(TopicId.Of(driver.Node.NetworkId), [], _stop.Token).ConfigureAwait(false);
         }
         catch (MosaikException) when (!_stop.IsCancellationRequested)
@@ -139,9 +136,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
         }
     }
 
-    /// <summary>
-    /// Takes what has arrived. Entries wait for each other; everything else keeps its place among them.
-    /// </summary>
+    /// <summary>Handles the queued events. Entries are batched, and the batch is flushed before any other event to preserve order.</summary>
     private async ValueTask ReadAsync(IGossipTopic topic, IGossipEvents events)
     {
         for (var i = 0; i < MaxBatch && events.TryRead(out var item); i++)
@@ -180,7 +175,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
         }
         else if (departure is not null)
         {
-            await FlushAsync().ConfigureAwait(false); // an entry before it must not come after it
+            await FlushAsync().ConfigureAwait(false); // earlier entries must be applied before the departure
             await TakeAsync(departure, received.DeliveredFrom).ConfigureAwait(false);
         }
         else if (entry is { } parsed)
@@ -192,7 +187,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
     private void Take(in ParsedPeerEntry entry, PeerId hop, CatalogState state)
     {
         var refused = Announcement.Precheck(entry, state, driver.Local.IsOwn, driver.WallMs);
-        // From its own node it is as fresh as it can be, so the clocks are to blame.
+        // An entry received directly from its owner is fresh, so a timestamp out of range indicates clock skew.
         if (hop == entry.Id && refused is UpsertResult.FromFuture or UpsertResult.Outdated)
             driver.Clocks.Compare(hop);
         if (refused is null && !driver.Verification.TryTake(hop))
@@ -213,7 +208,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
             OnInvalid(hop, "a leave notification has an invalid signature");
     }
 
-    /// <summary>Verifies what has been gathered and offers it to the catalog.</summary>
+    /// <summary>Verifies the batched entries and offers them to the catalog.</summary>
     private async ValueTask FlushAsync()
     {
         if (_refused.Count > 0)

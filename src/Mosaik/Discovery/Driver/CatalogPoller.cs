@@ -10,7 +10,7 @@ namespace Mosaik.Discovery.Driver;
 /// </summary>
 internal sealed class CatalogPoller(DiscoveryDriver driver)
 {
-    /// <summary>The most syncs, and the most pings, that run at a time. Those to a node that does not answer last for seconds.</summary>
+    /// <summary>The limit for concurrent syncs, and separately for pings. Each can last seconds if the node does not respond.</summary>
     private const int MaxRunning = 32;
 
     private static readonly TimeSpan ShortestPause = TimeSpan.FromSeconds(1);
@@ -73,7 +73,7 @@ internal sealed class CatalogPoller(DiscoveryDriver driver)
             driver.Start(() => RemoveIfGoneAsync(entry));
     }
 
-    /// <summary>The next peer in the order of ids, without those that have not answered their last sync yet.</summary>
+    /// <summary>Picks the next peer, round-robin by id, skipping peers whose last sync is still running.</summary>
     private PeerId? TakeNext()
     {
         var known = driver.State.Signed;

@@ -9,13 +9,13 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Driver;
 
-/// <summary>The full exchange of catalogs with one peer over one link.</summary>
+/// <summary>Exchanges full catalog snapshots with one peer over one link.</summary>
 /// <remarks>
-/// <para>Initiator: connect → send snapshot → receive snapshot → check the network → merge → close 200.
-/// Responder: receive snapshot → check the network (101) → take own snapshot → merge → send it → wait for the close.
-/// The responder merges before it sends, so both catalogs are merged when the initiator is done.</para>
-/// <para>Limits: 64 MiB per frame (the protocol's), 10 s without progress, 60 s in total. Entries are judged one by
-/// one; only a list that cannot be walked voids a snapshot and closes with 400.</para>
+/// <para>Initiator: connect → send snapshot → receive snapshot → check the network → merge → close with code 200. Responder: receive
+/// snapshot → check the network (close with code 101 on mismatch) → capture the local snapshot → merge → send → wait for the close. The
+/// responder merges before it sends, so both catalogs are merged when the initiator is done.</para> <para>Limits: 64 MiB per frame, 10 s
+/// without progress, 60 s in total. Entries are accepted or rejected individually. Only a list that cannot be parsed invalidates the
+/// snapshot, and closes the link with code 400.</para>
 /// </remarks>
 internal static class CatalogSync
 {
@@ -25,7 +25,7 @@ internal static class CatalogSync
 
     /// <summary>Syncs with a peer; all addresses come from the address book.</summary>
     /// <exception cref="DiscoveryException">
-    /// Among others <see cref="DiscoveryError.ClocksDiffer"/>: both catalogs were merged all the same.
+    /// The sync failed. With <see cref="DiscoveryError.ClocksDiffer"/>, both catalogs were still merged.
     /// </exception>
     public static async ValueTask InitiateAsync(DiscoveryDriver driver, SyncStart start, CancellationToken cancellationToken)
     {
@@ -40,7 +40,7 @@ internal static class CatalogSync
                 return;
             }
 
-            // What an observer has learned from other nodes would introduce them to this one.
+            // An observer sends only its own entry, because its catalog would introduce other nodes to the peer.
             var offer = driver.Options.IsObserver ? CatalogSnapshot.Of([driver.Local.SignAsObserver()]) : Snapshot(driver, driver.Catalog, start.Peer);
             await link.SendAsync(offer, CatalogSnapshot.Codec.Instance, deadline).ConfigureAwait(false);
             deadline.StartStep();
@@ -78,7 +78,7 @@ internal static class CatalogSync
         var completed = false;
         try
         {
-            // A node that only an observer has contacted is still alone.
+            // A sync from an observer does not count as contact with a peer.
             completed = await AnswerAsync(driver, link, termination).ConfigureAwait(false) is { } scan
                 && await WaitForCloseAsync(driver, link, termination).ConfigureAwait(false) && !scan.IsFromObserver;
         }
@@ -102,7 +102,7 @@ internal static class CatalogSync
             await link.CloseAsync(CloseCode.DifferentNetwork).ConfigureAwait(false);
             return null;
         }
-        // Taken before merging. Who does not show an entry of its own gets only ours.
+        // Capture the snapshot before merging. A peer that did not include its own entry receives only ours.
         var catalog = driver.Catalog;
         var snapshot = scan.SenderNetwork is null
             ? CatalogSnapshot.Of([OwnEntry(driver, catalog)])
@@ -139,9 +139,8 @@ internal static class CatalogSync
         new(driver.TimeProvider, TotalLimit, "The catalog sync", peer, StallLimit, cancellationToken);
 
     /// <summary>
-    /// What this node knows, without entries that came from the future: passed from one to the next they would outlive their
-    /// nodes. The receiver gets its own all the same: an earlier run may have left it behind, and its entry has to go past
-    /// that to be heard here.
+    /// Builds the snapshot to send. Future-dated entries are omitted, because passing them on would keep them alive after their nodes stop.
+    /// The receiver's own entry is always included: if it is from an earlier run, the receiver must see it to publish a newer version.
     /// </summary>
     private static CatalogSnapshot Snapshot(DiscoveryDriver driver, Catalog catalog, PeerId to)
     {
@@ -180,7 +179,7 @@ internal static class CatalogSync
         }
     }
 
-    /// <summary>The exchange is complete; a peer that is gone already does not make it fail.</summary>
+    /// <summary>Closes the link after a complete exchange, ignoring link errors.</summary>
     private static async ValueTask CloseAsync(Link link)
     {
         try
@@ -189,7 +188,7 @@ internal static class CatalogSync
         }
         catch (LinkException)
         {
-            // It closed first; everything had been received.
+            // The peer closed first, after all data was received.
         }
     }
 

@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Driver;
 
-/// <summary>Serves inbound catalog syncs, each in a task of its own: a slow peer harms nobody else.</summary>
+/// <summary>Serves inbound catalog syncs. Each runs in a separate task, so a slow peer does not delay the others.</summary>
 internal sealed class CatalogSyncHandler(DiscoveryDriver driver) : IProtocolHandler
 {
     public async ValueTask ServeAsync(InboundConnection inbound, CancellationToken termination)

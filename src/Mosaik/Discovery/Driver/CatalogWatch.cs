@@ -7,8 +7,8 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Driver;
 
-/// <summary>One watcher of the catalog: gathers which peers changed until the watcher looks again.</summary>
-/// <remarks>The cost of a change is that of the change; snapshots are never compared.</remarks>
+/// <summary>Accumulates catalog changes for one watcher until it reads the next update.</summary>
+/// <remarks>Changes are recorded incrementally, so snapshots never need to be compared.</remarks>
 internal sealed class CatalogWatch
 {
     private readonly Lock _lock = new();
@@ -20,14 +20,14 @@ internal sealed class CatalogWatch
     private bool _ended;
     private Exception? _failure;
 
-    /// <summary>Begins to watch; what is in the state is not news.</summary>
+    /// <summary>Starts watching for changes made after <paramref name="initial"/>.</summary>
     public CatalogWatch(CatalogState initial, TaskScheduler scheduler)
     {
         _initial = _state = initial;
         _signal = new Signal(scheduler);
     }
 
-    /// <summary>Changes of the catalog and the state that contains them.</summary>
+    /// <summary>Records changes, together with the state that includes them.</summary>
     public void Post(IReadOnlyList<PeerChange> changes, CatalogState state)
     {
         lock (_lock)
@@ -41,7 +41,7 @@ internal sealed class CatalogWatch
         _signal.Set();
     }
 
-    /// <summary>The own entry changed.</summary>
+    /// <summary>Records that the local entry changed.</summary>
     public void PostLocal()
     {
         lock (_lock)
@@ -49,8 +49,8 @@ internal sealed class CatalogWatch
         _signal.Set();
     }
 
-    /// <summary>There will be no more changes.</summary>
-    /// <param name="failure">Why the node has failed, if it has.</param>
+    /// <summary>Ends the sequence of updates.</summary>
+    /// <param name="failure">The node's failure, or null after a normal shutdown.</param>
     public void End(Exception? failure)
     {
         lock (_lock)
@@ -58,15 +58,15 @@ internal sealed class CatalogWatch
         _signal.Set();
     }
 
-    /// <summary>The first update: everything there was when the watch began.</summary>
+    /// <summary>Returns the first update, which lists all peers of the initial state as added.</summary>
     public CatalogUpdate First(Func<CatalogState, Catalog> toCatalog)
     {
         var catalog = toCatalog(_initial);
         return new CatalogUpdate(catalog, [.. catalog.Peers.Select(static p => p.Id)], [], []);
     }
 
-    /// <summary>Waits for changes since the last time; null when there will be none any more.</summary>
-    /// <exception cref="NetworkClosedException">There will be none any more because the node has failed.</exception>
+    /// <summary>Waits for the next update. Returns null after the node has stopped.</summary>
+    /// <exception cref="NetworkClosedException">The node has failed.</exception>
     public async ValueTask<CatalogUpdate?> NextAsync(
         Func<CatalogState, Catalog> toCatalog, CancellationToken cancellationToken)
     {
@@ -75,7 +75,7 @@ internal sealed class CatalogWatch
             if (TryTake(toCatalog, out var update, out var ended))
                 return update;
             if (ended)
-                return _failure is null ? null : throw new NetworkClosedException(_failure); // written before the end, for good
+                return _failure is null ? null : throw new NetworkClosedException(_failure); // no lock needed: set once, with _ended
             await _signal.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
     }
@@ -95,7 +95,7 @@ internal sealed class CatalogWatch
             _changes.Clear();
             _local = false;
         }
-        update = new CatalogUpdate(toCatalog(state), added, updated, removed); // signs the own entry outside of the lock
+        update = new CatalogUpdate(toCatalog(state), added, updated, removed); // may sign the local entry, so outside the lock
         return true;
     }
 

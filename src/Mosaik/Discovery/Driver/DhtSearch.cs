@@ -10,8 +10,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Discovery.Driver;
 
 /// <summary>
-/// Finds a first peer in the Mainline DHT, and lets itself be found there: one loop, and what its two ways of keeping records
-/// have in common.
+/// The base class of the two DHT discovery schemes. It runs the loop that finds bootstrap peers in the Mainline DHT and publishes this
+/// node.
 /// </summary>
 internal abstract class DhtSearch : ISubsystem
 {
@@ -42,17 +42,17 @@ internal abstract class DhtSearch : ISubsystem
 
     protected ILogger Logger { get; }
 
-    /// <summary>Cancelled when the node leaves.</summary>
+    /// <summary>Canceled when the node shuts down.</summary>
     protected CancellationToken End => _end.Token;
 
-    /// <summary>Whether the node has no neighbor.</summary>
+    /// <summary>Whether the node has no gossip neighbor.</summary>
     protected bool IsAlone => Discovery.IsAlone;
 
     /// <inheritdoc/>
     public void OnOnline() => _loop = Options.Scheduler.Start(RunAsync);
 
     /// <inheritdoc/>
-    public ValueTask LeaveAsync(CancellationToken cancellationToken) => DisposeAsync(); // what it has published expires by itself
+    public ValueTask LeaveAsync(CancellationToken cancellationToken) => DisposeAsync(); // published records expire on their own
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
@@ -62,10 +62,10 @@ internal abstract class DhtSearch : ISubsystem
         await _loop.ConfigureAwait(false);
     }
 
-    /// <summary>Searches until the node leaves.</summary>
+    /// <summary>Polls and publishes until the node shuts down.</summary>
     protected abstract Task SearchAsync(DhtNode dht);
 
-    /// <summary>Waits for a time, or until the node leaves.</summary>
+    /// <summary>Waits for the given time. Throws if the node shuts down.</summary>
     protected async ValueTask PauseAsync(TimeSpan time)
     {
         if (time > TimeSpan.Zero && !_end.IsCancellationRequested)
@@ -73,7 +73,7 @@ internal abstract class DhtSearch : ISubsystem
         _end.Token.ThrowIfCancellationRequested();
     }
 
-    /// <summary>Says once when no node of the DHT answers.</summary>
+    /// <summary>Logs one warning each time the DHT becomes unreachable.</summary>
     protected void Watch(DhtNode dht)
     {
         if (_isReached && dht.KnownNodes == 0)
@@ -82,17 +82,18 @@ internal abstract class DhtSearch : ISubsystem
     }
 
     /// <summary>
-    /// The sequence number of what follows an item: the time in microseconds, or more; null if nothing can follow it.
+    /// Returns a sequence number greater than <paramref name="old"/> and at least the Unix time in microseconds, or null if none is
+    /// greater.
     /// </summary>
     protected long? NextSequence(long? old)
     {
         if (old == long.MaxValue)
-            return null; // nodes forget it after some hours
+            return null; // DHT nodes expire the item after a few hours
         var now = (Options.TimeProvider.GetUtcNow() - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
         return _lastSequence = Math.Max(Math.Max(now, _lastSequence + 1), (old ?? 0) + 1);
     }
 
-    /// <summary>Makes a node known; true if it was not, or is elsewhere now.</summary>
+    /// <summary>Reports a peer to the address book and to discovery. Returns true if the peer is new or its address changed.</summary>
     protected bool Contact(EndpointAddress address)
     {
         if (address.Id == Node.Id)
@@ -121,11 +122,11 @@ internal abstract class DhtSearch : ISubsystem
             }
             catch (OperationCanceledException) when (_end.IsCancellationRequested)
             {
-                return; // the node leaves
+                return; // shutting down
             }
             catch (Exception e)
             {
-                // The system gives no socket, or has taken it away. The node does without the DHT meanwhile.
+                // The socket could not be opened or has failed. The node runs without the DHT until the next retry.
                 DiscoveryLog.NoDht(Logger, e.Message);
             }
 

@@ -5,28 +5,28 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Driver;
 
-// What gossip tells the loop, and leaving.
+// Gossip events, the size of announcements, and graceful shutdown.
 internal sealed partial class DiscoveryDriver
 {
     private bool _oversized;
-    private int _toldLength; // of which a person was warned last; 0 while there is no reason
+    private int _toldLength; // the entry size in the last warning; 0 while the entry is small enough
 
-    /// <summary>The direct neighbors in gossip now.</summary>
+    /// <summary>The current gossip neighbors.</summary>
     public IReadOnlyCollection<PeerId> Neighbors => _announcer?.Neighbors ?? [];
 
-    /// <summary>The gossip of the node; null without.</summary>
+    /// <summary>Null if the node runs without gossip.</summary>
     internal IGossip? Gossip => _gossip;
 
-    /// <summary>Says goodbye if somebody hears it, and leaves gossip.</summary>
+    /// <summary>Announces the node's departure if it has neighbors, then leaves gossip.</summary>
     public async ValueTask LeaveAsync(CancellationToken cancellationToken)
     {
         if (_announcer is null || _gossip is null)
-            return; // nobody is told without gossip
+            return; // departures are sent only by gossip
         var listeners = await AskAsync(_ => _core.Leave(), cancellationToken).ConfigureAwait(false);
         if (listeners > 0)
         {
             DiscoveryLog.Leaving(Logger, listeners);
-            // Its version is newer than everything that was signed before, ping answers included.
+            // The departure gets a newer version than everything signed before, including ping responses.
             var departure = Local.SignDeparture(TimeProvider.GetUtcNow());
             await _announcer.SayFarewellAsync(departure, _options.GracefulDepartureWindow, cancellationToken).ConfigureAwait(false);
         }
@@ -34,10 +34,10 @@ internal sealed partial class DiscoveryDriver
         await _gossip.LeaveAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>The topic of the network is subscribed.</summary>
+    /// <summary>Called when the network's gossip topic has been subscribed.</summary>
     public ValueTask OnSubscribedAsync() => TellAsync(now =>
     {
-        TellLength(contentChanged: true, now); // the limit is known for sure now
+        TellLength(contentChanged: true, now); // the topic's actual size limit is known only now
         _core.OnSubscribed(now);
     });
 
@@ -45,7 +45,7 @@ internal sealed partial class DiscoveryDriver
 
     public ValueTask OnNeighborDownAsync(PeerId peer) => TellAsync(now => _core.OnNeighborDown(peer, now));
 
-    /// <summary>Events of gossip were lost; these are the neighbors now.</summary>
+    /// <summary>Resynchronizes the neighbor set after gossip events were dropped.</summary>
     public ValueTask OnGossipLaggedAsync(IReadOnlyCollection<PeerId> neighbors) =>
         TellAsync(now => _core.OnLagged(neighbors, now));
 
@@ -56,7 +56,7 @@ internal sealed partial class DiscoveryDriver
         Post(new DiscoveryInput.Act(_core.OnAddressChanged));
     }
 
-    /// <summary>Tells the core what was published, and a person if it does not fit.</summary>
+    /// <summary>Passes the published entry's version to the core, and warns if the entry is near or over the gossip size limit.</summary>
     private void TellLength(bool contentChanged, DiscoveryTime now)
     {
         if (_announcer is null)

@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Driver;
 
-// Carrying out what the core decided, and publishing the own entry.
+// Applies the core's effects and publishes the local entry.
 internal sealed partial class DiscoveryDriver
 {
     private void CarryOut(DiscoveryTime now)
@@ -64,7 +64,7 @@ internal sealed partial class DiscoveryDriver
         }
         catch (Exception e) when (e is MosaikException or OperationCanceledException)
         {
-            DiscoveryLog.PingFailed(Logger, peer, e.Message); // there is another round
+            DiscoveryLog.PingFailed(Logger, peer, e.Message); // retried in the next round
         }
     }
 
@@ -79,12 +79,12 @@ internal sealed partial class DiscoveryDriver
             switch (change.Kind)
             {
                 case PeerChangeKind.Added:
-                    DiscoveryLog.Discovered(Logger, change.New!); // added ones have an entry
-                    if (change.New!.StartedAt > _published.Entry.StartedAt) // the others were there before
+                    DiscoveryLog.Discovered(Logger, change.New!); // not null for Added
+                    if (change.New!.StartedAt > _published.Entry.StartedAt) // a peer that started before this node has not just joined
                         Node.Note(new NodeEvent(NodeEventKind.Joined, change.Id));
                     break;
                 case PeerChangeKind.Updated:
-                    DiscoveryLog.Updated(Logger, change.New!); // so have these
+                    DiscoveryLog.Updated(Logger, change.New!); // not null for Updated
                     break;
                 default:
                     DiscoveryLog.Departed(Logger, change.Id);
@@ -95,8 +95,7 @@ internal sealed partial class DiscoveryDriver
     }
 
     /// <summary>
-    /// The address book asks the catalog where a peer is. What an entry no longer says is told to the book before it is
-    /// gone from there.
+    /// Copies addresses that were dropped from an entry into the address book, which otherwise reads them only from the catalog.
     /// </summary>
     private void KeepFormerAddresses(IReadOnlyList<PeerChange> changes)
     {
@@ -122,10 +121,10 @@ internal sealed partial class DiscoveryDriver
     private void OnLocalChanged()
     {
         if (Interlocked.Exchange(ref _localChanged, 1) == 0)
-            _mailbox.TryPost(DiscoveryInput.Wake); // a full mailbox is a loop that is awake
+            _mailbox.TryPost(DiscoveryInput.Wake); // if the mailbox is full, the loop is already awake
     }
 
-    /// <summary>Changes of the own entry within 5 ms become one version.</summary>
+    /// <summary>Coalesces changes of the local entry within 5 ms into one signed version.</summary>
     private void CheckWindow(DiscoveryTime now)
     {
         if (_windowEnd is null && Interlocked.Exchange(ref _localChanged, 0) != 0)
@@ -133,12 +132,12 @@ internal sealed partial class DiscoveryDriver
         if (_windowEnd is not { } end || now.Monotonic < end)
             return;
         _windowEnd = null;
-        // Changes made meanwhile are signed with the others; they need no window of their own.
+        // This signature also covers changes made during the window, so they need no new window.
         Interlocked.Exchange(ref _localChanged, 0);
         SignBeside(() => Local.Sign(WallMs));
     }
 
-    /// <summary>Signs in a task of its own; the loop hears of the result.</summary>
+    /// <summary>Signs in a background task and posts the result to the loop.</summary>
     private void SignBeside(Func<SignedPeerEntry> sign) => _tasks.Start(async () =>
     {
         var signed = sign();
@@ -148,7 +147,7 @@ internal sealed partial class DiscoveryDriver
     private void OnOwnEntrySigned(SignedPeerEntry signed, DiscoveryTime now)
     {
         if (!signed.Version.IsNewerThan(_published.Version))
-            return; // two of them crossed, and the later one has been published
+            return; // a concurrent task has already published a later version
         var contentChanged = !signed.Entry.ContentEquals(_published.Entry);
         Volatile.Write(ref _published, signed);
         Hub.PostLocal(signed.Entry, contentChanged);

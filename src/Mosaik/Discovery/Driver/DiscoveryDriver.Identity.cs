@@ -6,13 +6,12 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Driver;
 
-// Other processes with the same identity.
+// Detects duplicates: other processes that use this node's identity key.
 internal sealed partial class DiscoveryDriver
 {
-    /// <summary>Looks for them.</summary>
     public TwinWatch Twins { get; }
 
-    /// <summary>A process has contacted us under our own identity.</summary>
+    /// <summary>Called when a process connects with this node's own id.</summary>
     public ValueTask OnTwinSeenAsync(IPEndPoint at) =>
         TellAsync(now => _core.OnTwinSeen(new TransportAddress.Ip(at), now));
 
@@ -38,7 +37,7 @@ internal sealed partial class DiscoveryDriver
         if (news.Verdict.Report || news.Verdict.IsOver)
             Node.Note(new NodeEvent(news.Verdict.IsOver ? NodeEventKind.IdentityFree : NodeEventKind.IdentityShared) { Text = news.Twin?.Where ?? news.LookedAt });
 
-        // The goodbye of the other process covers all that this one has signed before it.
+        // The duplicate's departure invalidates all versions that this process signed earlier, so sign a new one.
         if (news.Verdict is { IsOver: true, Overtake: null })
             SignBeside(() => Local.Restamp(WallMs));
         if (news.Verdict.Overtake is not { } found)

@@ -8,17 +8,16 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Driver;
 
-// Running syncs and probes, and letting callers join them.
+// Runs catalog syncs and RTT probes. Concurrent callers can share a sync.
 internal sealed partial class DiscoveryDriver
 {
-    /// <summary>Callers within this time of the beginning of a sync share its failure, too.</summary>
+    /// <summary>A caller that joins a sync within this time of its start also shares its failure, instead of retrying.</summary>
     private static readonly TimeSpan SameAttempt = TimeSpan.FromSeconds(1);
 
     private readonly Dictionary<long, SyncRun> _runs = [];
     private readonly Dictionary<PeerId, List<SyncWaiter>> _waiting = [];
 
-    // Peers named by the user with which no sync has ended yet. The first failure is told aloud: a wrong address or id
-    // would be silence otherwise.
+    // User-specified peers with no finished sync yet. Their first failure logs a warning, so that a wrong address or id is noticed.
     private readonly HashSet<PeerId> _untried = [];
 
     /// <summary>Syncs with a peer; see <see cref="SyncTable"/> for when callers share one.</summary>
@@ -41,7 +40,7 @@ internal sealed partial class DiscoveryDriver
         }
     }
 
-    /// <summary>Records addresses and observes the peers; completes when that is queued.</summary>
+    /// <summary>Records the peers' addresses and schedules syncs and joins with them. Completes when those are queued.</summary>
     public async ValueTask DialAsync(IReadOnlyList<EndpointAddress> peers, CancellationToken cancellationToken)
     {
         Contacts.Expect(peers.Select(static p => p.Id).Where(id => id != Node.Id));
@@ -60,24 +59,23 @@ internal sealed partial class DiscoveryDriver
             cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Goes on trying a peer that was dialled, without telling of a failure again.</summary>
+    /// <summary>Retries a peer that was dialed before, without repeating the failure warning.</summary>
     public ValueTask DialAgainAsync(PeerId peer) => TellAsync(now => _core.Dial([peer], now));
 
     /// <summary>
-    /// A sync is about to send its snapshot: what is asked for from now on is not in it. False when it is to be left to
-    /// others.
+    /// Called just before a sync sends its snapshot, after which no caller can join it. Returns false if the sync is to be deferred.
     /// </summary>
     public ValueTask<bool> OnSnapshotSentAsync(long syncId, CancellationToken cancellationToken) => AskAsync(
         _ =>
         {
             _core.OnSnapshotSent(syncId);
-            var run = _runs[syncId]; // it runs
+            var run = _runs[syncId]; // present while the sync runs
             run.IsLeftToOthers = run.Waiters.Count == 0 && _core.IsLeftToOthers(syncId);
             return !run.IsLeftToOthers;
         },
         cancellationToken);
 
-    /// <summary>A peer has synced with us, or began to and did not end it properly.</summary>
+    /// <summary>Called when an inbound sync completes or fails.</summary>
     public ValueTask OnInboundSyncAsync(PeerId peer, bool completed) => TellAsync(now =>
     {
         _core.OnInboundSync(peer, completed, now);
@@ -118,7 +116,7 @@ internal sealed partial class DiscoveryDriver
         return true;
     }
 
-    /// <summary>A caller no longer waits. A sync that nobody else wants ends.</summary>
+    /// <summary>Removes a canceled caller, and cancels the sync if nothing else needs it.</summary>
     private void Withdraw(PeerId peer, SyncWaiter waiter)
     {
         if (_waiting.TryGetValue(peer, out var waiters) && waiters.Remove(waiter) && waiters.Count == 0)
@@ -129,7 +127,7 @@ internal sealed partial class DiscoveryDriver
             run.Cancellation.Cancel();
     }
 
-    /// <summary>The loop has ended: nobody will complete those who wait but this.</summary>
+    /// <summary>Fails all waiting callers after the loop has exited.</summary>
     private void AbandonSyncs()
     {
         var closed = new NetworkClosedException();
@@ -194,18 +192,18 @@ internal sealed partial class DiscoveryDriver
         if (outcome == SyncOutcome.Failed && error is not NetworkClosedException)
             Postpone(start.Peer, run);
         run.Complete(error);
-        run.Cancellation.Dispose(); // not before: callers who gave up meanwhile were heard first, and cancel it
-        // A slot is free: the first of those who wait starts a sync, the others join it.
+        run.Cancellation.Dispose(); // not earlier: until now, a canceled caller could still cancel it
+        // A slot is free. The first waiter starts a sync and the others join it.
         if (!_waiting.Remove(start.Peer, out var waiters))
             return;
-        CarryOut(now); // a sync that the end of this one has begun is there to be joined
+        CarryOut(now); // first start any follow-up sync, so that the waiters can join it
         foreach (var waiter in waiters)
             Enlist(start.Peer, waiter);
     }
 
     /// <summary>
-    /// Callers who joined a sync of ours, or of an earlier caller, that has failed have one of their own coming: it may have begun with
-    /// older addresses, or when the peer was not there yet.
+    /// Gives another attempt to callers that joined a failed sync started earlier. That sync may have used stale addresses, or started
+    /// before the peer was running.
     /// </summary>
     private void Postpone(PeerId peer, SyncRun run)
     {
@@ -216,7 +214,6 @@ internal sealed partial class DiscoveryDriver
         }
     }
 
-    /// <summary>Has a caller wait for the next sync.</summary>
     private void Keep(PeerId peer, SyncWaiter waiter)
     {
         if (!_waiting.TryGetValue(peer, out var waiters))
@@ -228,7 +225,7 @@ internal sealed partial class DiscoveryDriver
     {
         if (Node.TryGetRtt(peer) is { } live)
         {
-            // A connection that is open anyway knows it without a ping.
+            // An existing connection already provides the RTT, so no ping is needed.
             SampleRtt(peer, live);
             await TellAsync(now => _core.OnProbeFinished(peer, now)).ConfigureAwait(false);
             return;
@@ -268,7 +265,7 @@ internal sealed partial class DiscoveryDriver
                     waiter.Done.TrySetException(error);
             }
 
-            Waiters.Clear(); // who gives up from now on has nothing to cancel any more
+            Waiters.Clear(); // a later cancellation must not touch the disposed token source
         }
     }
 
@@ -278,7 +275,7 @@ internal sealed partial class DiscoveryDriver
 
         public SyncRun? Run { get; set; }
 
-        /// <summary>Whether a failure does not count: its first sync was begun for something else.</summary>
+        /// <summary>Set if the caller's first sync was started in the background or by an earlier caller.</summary>
         public bool GetsAnother { get; set; }
     }
 }

@@ -18,13 +18,11 @@ using Mosaik.Waiting;
 namespace Mosaik.Discovery.Driver;
 
 /// <summary>
-/// Owns the <see cref="DiscoveryCore"/>: one loop that reads a bounded mailbox, keeps the timer, and carries out the
-/// effects.
+/// Runs the <see cref="DiscoveryCore"/> on a single loop that reads a bounded mailbox, manages the timer and applies the core's effects.
 /// </summary>
 /// <remarks>
-/// Verifying, signing and everything on the network happens in tasks beside the loop, which it owns; their results come
-/// back through the mailbox and are checked again against the state of that moment. The published catalog is one
-/// volatile reference. A failure of the loop itself stops the node.
+/// Verification, signing and network I/O run in background tasks that the driver owns. Their results return through the mailbox and are
+/// rechecked against the current state. The catalog is published through one volatile reference. A failure of the loop stops the node.
 /// </remarks>
 internal sealed partial class DiscoveryDriver : ISubsystem
 {
@@ -50,13 +48,13 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     private Task _loop = Task.CompletedTask;
     private int _localChanged;
 
-    /// <summary>Makes the driver of one node.</summary>
+    /// <summary>Creates the driver without starting it.</summary>
     /// <param name="node">The node.</param>
-    /// <param name="options">Its settings.</param>
-    /// <param name="random">Its randomness.</param>
-    /// <param name="meter">Where its instruments belong.</param>
-    /// <param name="logger">Where it logs.</param>
-    /// <param name="gossip">How it announces; owned by the driver. Null: nothing is announced, syncs do it all.</param>
+    /// <param name="options">The discovery options.</param>
+    /// <param name="random">The random source.</param>
+    /// <param name="meter">The meter for discovery metrics.</param>
+    /// <param name="logger">The logger.</param>
+    /// <param name="gossip">The gossip layer, which the driver disposes. If null, entries propagate only through syncs.</param>
     public DiscoveryDriver(
         LocalNode node, DiscoveryOptions options, RandomSource random, Meter meter, ILogger logger, IGossip? gossip = null)
     {
@@ -87,7 +85,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         Readiness = new ReadinessRegistry(Seeds);
         Poller = options.IsObserver ? new CatalogPoller(this) : null;
         _published = Local.LastSigned;
-        _alarm = new Alarm(TimeProvider, () => _mailbox.TryPost(DiscoveryInput.Wake)); // busy if full, and then it looks anyway
+        _alarm = new Alarm(TimeProvider, () => _mailbox.TryPost(DiscoveryInput.Wake)); // if the mailbox is full, the loop is awake
     }
 
     /// <inheritdoc/>
@@ -101,7 +99,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
 
     public DiscoveryOptions Options => _options;
 
-    /// <summary>How far away peers may be; null = they may be anywhere.</summary>
+    /// <summary>The maximum round-trip time of usable peers, or null for no limit.</summary>
     public TimeSpan? MaxRtt => _options.MaxRtt;
 
     public LocalEntry Local { get; }
@@ -110,16 +108,16 @@ internal sealed partial class DiscoveryDriver : ISubsystem
 
     public EntryVerification Verification { get; }
 
-    /// <summary>Whom it still expects to hear.</summary>
+    /// <summary>Tracks the peers that the node still expects a first catalog from.</summary>
     public FirstContacts Contacts { get; }
 
-    /// <summary>What is known about the addresses of the configured peers.</summary>
+    /// <summary>Tracks the reachability of the configured peers' addresses.</summary>
     public SeedSurvey Seeds { get; }
 
-    /// <summary>The parts that decide whether the node is ready.</summary>
+    /// <summary>The components that determine whether the node is ready.</summary>
     public ReadinessRegistry Readiness { get; }
 
-    /// <summary>Tells of peers whose clocks differ.</summary>
+    /// <summary>Detects and reports clock skew.</summary>
     public PeerClocks Clocks { get; }
 
     /// <summary>Reads the catalogs of other nodes if this node is an observer; otherwise null.</summary>
@@ -137,16 +135,16 @@ internal sealed partial class DiscoveryDriver : ISubsystem
 
     public DiscoveryTime Now => new(WallMs, TimeProvider.GetElapsedTime(_epoch));
 
-    /// <summary>The own entry as published last.</summary>
+    /// <summary>The last published version of the local entry.</summary>
     public SignedPeerEntry Published => Volatile.Read(ref _published);
 
-    /// <summary>What is known of other nodes; one volatile read.</summary>
+    /// <summary>The current snapshot of other nodes' entries. Reading it takes no lock.</summary>
     public CatalogState State => Volatile.Read(ref _state);
 
-    /// <summary>The catalog with the own entry, which is signed now if it has changed.</summary>
+    /// <summary>The current catalog. Reading it signs the local entry if that has changed.</summary>
     public Catalog Catalog => CatalogOf(State);
 
-    /// <summary>A catalog of a state that was read before.</summary>
+    /// <summary>Combines a state snapshot with the signed local entry.</summary>
     public Catalog CatalogOf(CatalogState state) => new(state, Local.Sign(WallMs), TimeProvider);
 
     /// <inheritdoc/>
@@ -156,7 +154,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         Local.Changed = OnLocalChanged;
         Node.AddressChanged = OnAddressChanged;
         Node.ConnectionLost = peer => Post(new DiscoveryInput.Act(now => _core.OnConnectionLost(peer, now)));
-        Local.Change(e => e.WithAddress(Node.Address, TimeProvider.GetUtcNow())); // it may have changed since the entry was made
+        Local.Change(e => e.WithAddress(Node.Address, TimeProvider.GetUtcNow())); // may have changed since construction
         Node.Links.RttObserver = SampleRtt;
         Node.Redials = peer => _options.BootstrapPeers.Any(p => p.Id == peer) ? WayIn.DrawRedials(Random) : [];
         Node.UpdateAddresses((book, now) =>
@@ -181,7 +179,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
             Start(poller.RunAsync);
     }
 
-    /// <summary>Ends the loops and waits for everything they started.</summary>
+    /// <summary>Stops the loops and waits for their background tasks.</summary>
     public async ValueTask DisposeAsync()
     {
         Node.AddressChanged = null;
@@ -199,7 +197,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         Hub.End(Node.Failure);
     }
 
-    /// <summary>Runs something on the loop and waits for its result, which comes after its effects.</summary>
+    /// <summary>Runs a function on the loop, and returns its result after its effects have been applied.</summary>
     /// <exception cref="NetworkClosedException">The node is stopping.</exception>
     public async ValueTask<T> AskAsync<T>(Func<DiscoveryTime, T> body, CancellationToken cancellationToken = default)
     {
@@ -209,11 +207,11 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         return await ask.Completion.WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Runs something on the loop, waiting only for room. Nothing happens when the loop has ended.</summary>
+    /// <summary>Queues an action for the loop, waiting only for mailbox capacity. Does nothing if the loop has exited.</summary>
     public async ValueTask TellAsync(Action<DiscoveryTime> body) =>
         await _mailbox.PostAsync(new DiscoveryInput.Act(body)).ConfigureAwait(false);
 
-    /// <summary>Takes in a round-trip time. One that finds no room is not missed.</summary>
+    /// <summary>Records an RTT sample, or drops it if the mailbox is full.</summary>
     public void SampleRtt(PeerId peer, TimeSpan rtt) =>
         _mailbox.TryPost(new DiscoveryInput.Act(now => _core.SampleRtt(peer, rtt, now)));
 
@@ -222,15 +220,13 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         IReadOnlyList<SignedPeerEntry> entries, EntrySource source, CancellationToken cancellationToken = default) =>
         AskAsync(now => _core.Offer(entries, source, now), cancellationToken);
 
-    /// <summary>Puts in an unsigned entry.</summary>
+    /// <summary>Inserts an unsigned entry.</summary>
     public ValueTask<bool> InsertAsync(PeerEntry entry, CancellationToken cancellationToken) =>
         AskAsync(now => _core.Insert(entry, now), cancellationToken);
 
-    /// <summary>Removes an unsigned entry.</summary>
     public ValueTask<bool> RemoveUnsignedAsync(PeerId id, CancellationToken cancellationToken) =>
         AskAsync(now => _core.RemoveUnsigned(id, now), cancellationToken);
 
-    /// <summary>Removes all unsigned entries.</summary>
     public ValueTask<bool> ClearUnsignedAsync(CancellationToken cancellationToken) => AskAsync(_core.ClearUnsigned, cancellationToken);
 
     /// <summary>Applies a departure whose signature has been verified.</summary>
@@ -240,15 +236,15 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     /// <summary>An observer has found that the process which signed an entry has left.</summary>
     public ValueTask OnFoundGoneAsync(SignedPeerEntry entry) => TellAsync(now => _core.Depart(entry.Id, entry.Version, now.WallMs, now));
 
-    /// <summary>A peer of this network may be where the address book has just been told. One that finds no room comes again.</summary>
+    /// <summary>
+    /// Reports a possible peer whose address was just added to the address book. Hints repeat, so one is dropped if the mailbox is full.
+    /// </summary>
     public void OnHint(PeerId peer) => _mailbox.TryPost(new DiscoveryInput.Act(now => _core.OnHint(peer, now)));
 
-    /// <summary>
-    /// Counts entries that were refused before they got as far as the core, and says what a person should know.
-    /// </summary>
+    /// <summary>Counts the entries of a sync that were rejected before they reached the core, and logs the invalid ones.</summary>
     public void CountRefused(PeerId sender, IReadOnlyList<(PeerId Id, UpsertResult Result)> refused, IReadOnlyList<EntryFault> unverified)
     {
-        // What is invalid before its signature was looked at is so by its length.
+        // Before signature verification, an entry can be invalid only because of its size.
         var faults = unverified.Concat(refused.Where(static r => r.Result == UpsertResult.Invalid).Select(static _ => EntryFault.TooLarge));
         foreach (var (fault, count) in faults.CountBy(static f => f).OrderBy(static f => f.Key))
         {
@@ -267,14 +263,14 @@ internal sealed partial class DiscoveryDriver : ISubsystem
             _metrics.OnEntry(result);
     }
 
-    /// <summary>Says so if a tag was made from nothing, as from a setting that was forgotten.</summary>
+    /// <summary>Warns about an empty tag, which usually comes from a missing configuration value.</summary>
     public void WarnOfEmpty(ReadOnlySpan<Tag> tags)
     {
         if (tags.Contains(EmptyTag))
             DiscoveryLog.EmptyTag(Logger);
     }
 
-    /// <summary>Starts work beside the loop, which the driver waits for at its end.</summary>
+    /// <summary>Starts a background task, which the driver awaits on disposal.</summary>
     public void Start(Func<Task> work) => _tasks.Start(work);
 
     private static string WordsFor(EntryFault fault) => fault switch
@@ -299,7 +295,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         {
             while (await _mailbox.WaitToReadAsync().ConfigureAwait(false))
             {
-                // Bounded, so that the timers are looked at however much there is to read.
+                // The batch is bounded, so that a busy mailbox cannot starve the timers.
                 for (var i = 0; i < InputsPerTurn && _mailbox.TryRead(out current); i++)
                 {
                     var now = Now;
@@ -317,7 +313,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         }
         catch (Exception e)
         {
-            // Whatever it is, the state can no longer be trusted: the whole node stops.
+            // After any exception the state may be inconsistent, so the whole node stops.
             _mailbox.Complete();
             Node.Fail("discovery", e);
         }

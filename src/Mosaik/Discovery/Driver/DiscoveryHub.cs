@@ -6,13 +6,11 @@ using Mosaik.Waiting;
 namespace Mosaik.Discovery.Driver;
 
 /// <summary>
-/// Who wants to hear of changes: event subscriptions, catalog watchers, consumers of streams. Posting never waits for
-/// any of them.
+/// Distributes catalog changes to event subscriptions, catalog watchers and stream consumers, without waiting for any of them.
 /// </summary>
 /// <remarks>
-/// The loop posts while it holds the lock, and a subscription begins under it, so that a subscriber sees every change
-/// after its beginning and none before. Event subscriptions that nobody enumerates any more are dropped when they are
-/// found.
+/// Posting and subscribing use the same lock, so a subscriber sees exactly the changes made after it subscribed. Abandoned event
+/// subscriptions are removed lazily.
 /// </remarks>
 internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
 {
@@ -25,7 +23,7 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
     private bool _ended;
     private Exception? _failure;
 
-    /// <summary>Makes a state visible and tells of the changes it contains.</summary>
+    /// <summary>Publishes a state and notifies subscribers of its changes, atomically.</summary>
     public void Post(IReadOnlyList<PeerChange> changes, CatalogState state, Action<CatalogState> publish)
     {
         lock (_lock)
@@ -44,7 +42,7 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
         }
     }
 
-    /// <summary>The smoothed round-trip times of these peers have changed; the published state has them.</summary>
+    /// <summary>Notifies followers that the published state has new smoothed round-trip times for these peers.</summary>
     public void PostRtts(IReadOnlyList<PeerId> peers)
     {
         lock (_lock)
@@ -56,7 +54,7 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
         }
     }
 
-    /// <summary>The own entry was published in a new version.</summary>
+    /// <summary>Notifies subscribers of a new version of the local entry.</summary>
     public void PostLocal(PeerEntry entry, bool contentChanged)
     {
         lock (_lock)
@@ -71,7 +69,6 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
         }
     }
 
-    /// <summary>Begins an event subscription.</summary>
     public EventSubscription Subscribe(DiscoveryEventOptions options)
     {
         var subscription = new EventSubscription(options, eventsBacklog, scheduler, SetAwaited);
@@ -85,7 +82,6 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
         return subscription;
     }
 
-    /// <summary>Begins to watch the catalog.</summary>
     public CatalogWatch Watch(Func<CatalogState> current)
     {
         lock (_lock)
@@ -105,7 +101,7 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
             _watches.Remove(watch);
     }
 
-    /// <summary>Begins to follow the producers of a stream, by all its ids; those there now come first.</summary>
+    /// <summary>Subscribes to the producers of a stream under all of its ids. The current producers are delivered first.</summary>
     public StreamPeers Follow(
         StreamId[] streams, PeerId self, Func<StreamId[], IEnumerable<PeerEntry>> current, Signal? signal = null)
     {
@@ -130,7 +126,7 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
         return peers;
     }
 
-    /// <summary>Begins to tell a follower of a peer.</summary>
+    /// <summary>Subscribes a follower to one peer's updates.</summary>
     public void FollowPeer(PeerId peer, PeerFollower follower)
     {
         lock (_lock)
@@ -142,7 +138,6 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
         }
     }
 
-    /// <summary>Ends <see cref="FollowPeer"/>.</summary>
     public void UnfollowPeer(PeerId peer, PeerFollower follower)
     {
         lock (_lock)
@@ -152,7 +147,6 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
         }
     }
 
-    /// <summary>Ends everything a follower began.</summary>
     public void UnfollowAll(PeerFollower follower)
     {
         lock (_lock)
@@ -165,8 +159,8 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
         }
     }
 
-    /// <summary>Nothing more will come.</summary>
-    /// <param name="failure">Why the node has failed, if it has: then subscribers and watchers see no normal end.</param>
+    /// <summary>Completes all subscriptions.</summary>
+    /// <param name="failure">The node's failure, if any. Subscribers and watchers then get an exception.</param>
     public void End(Exception? failure)
     {
         lock (_lock)
@@ -203,8 +197,8 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
 
     private static DiscoveryEvent ToEvent(PeerChange change) => change.Kind switch
     {
-        PeerChangeKind.Added => new DiscoveryEvent.PeerDiscovered(change.New!, change.Signed), // added ones have an entry
-        PeerChangeKind.Updated => new DiscoveryEvent.PeerUpdated(change.New!, change.Signed, change.ContentChanged), // so have these
+        PeerChangeKind.Added => new DiscoveryEvent.PeerDiscovered(change.New!, change.Signed), // not null for Added
+        PeerChangeKind.Updated => new DiscoveryEvent.PeerUpdated(change.New!, change.Signed, change.ContentChanged), // or for Updated
         _ => new DiscoveryEvent.PeerDeparted(change.Id),
     };
 
@@ -223,11 +217,11 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
     {
         if (_streams.Count == 0)
             return;
-        // Only the followers of streams that the peer lists or listed: a keep-alive costs nothing to the others.
+        // Notify only the followers of streams in the peer's old or new entry, so a keep-alive costs the others nothing.
         IEnumerable<StreamId> concerned = change.Old?.Streams ?? [];
         if (change.ContentChanged && change.New is not null)
             concerned = concerned.Union(change.New.Streams);
-        // Who follows a stream by two ids hears of a change once.
+        // A follower that is registered under two ids is notified only once.
         foreach (var peers in concerned.Where(_streams.ContainsKey).SelectMany(id => _streams[id]).Distinct())
             peers.Post(change);
     }

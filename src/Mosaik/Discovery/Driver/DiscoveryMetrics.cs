@@ -55,7 +55,7 @@ internal sealed class DiscoveryMetrics
 
     public void SetOversized(bool isOversized) => _oversized.Record(isOversized ? 1 : 0, _network);
 
-    /// <summary>An entry was offered to the catalog. What is older than the stored one is not worth a number.</summary>
+    /// <summary>Counts the result of an upsert. Entries that are merely not newer than the stored version are not counted.</summary>
     public void OnEntry(UpsertResult result)
     {
         switch (result)

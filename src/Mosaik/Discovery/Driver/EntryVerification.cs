@@ -5,23 +5,21 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Driver;
 
-/// <summary>Verifies many entries at once, outside of the loop, on all cores.</summary>
+/// <summary>Verifies batches of peer entries in parallel, outside the discovery loop.</summary>
 internal sealed class EntryVerification(
     SignatureVerifier verifier, SignatureBudget budget, TaskScheduler scheduler, TimeProvider timeProvider)
 {
-    /// <summary>Fewer are not worth a task of their own.</summary>
+    /// <summary>A smaller batch does not justify a separate task.</summary>
     private const int SmallestBatch = 8;
 
     private readonly long _epoch = timeProvider.GetTimestamp();
 
     public SignatureVerifier Verifier => verifier;
 
-    /// <summary>Whether something that a neighbor has passed on may be verified now.</summary>
+    /// <summary>Charges one verification to a neighbor's budget. Returns false if the budget is exhausted.</summary>
     public bool TryTake(PeerId neighbor) => budget.TryTake(neighbor, timeProvider.GetElapsedTime(_epoch));
 
-    /// <summary>
-    /// The verified ones, in the given order, and what is wrong with each of the others. Waits while verifications are scarce.
-    /// </summary>
+    /// <summary>Waits for signature budget, then returns the valid entries in input order and the faults of the others.</summary>
     public async ValueTask<(List<SignedPeerEntry> Verified, List<EntryFault> Faults)> SortOutAsync(
         IReadOnlyList<ParsedPeerEntry> candidates, CancellationToken cancellationToken)
     {
@@ -36,7 +34,7 @@ internal sealed class EntryVerification(
             [.. results.Where(static r => r.Entry is null).Select(static r => r.Fault)]);
     }
 
-    /// <summary>The same for who only counts the others.</summary>
+    /// <summary>Like <see cref="SortOutAsync"/>, but returns only the number of invalid entries.</summary>
     public async ValueTask<(List<SignedPeerEntry> Verified, int Failed)> VerifyAsync(
         IReadOnlyList<ParsedPeerEntry> candidates, CancellationToken cancellationToken)
     {
@@ -44,9 +42,7 @@ internal sealed class EntryVerification(
         return (verified, faults.Count);
     }
 
-    /// <summary>
-    /// One result for each candidate, without an entry for those that are not valid. The budget was asked before.
-    /// </summary>
+    /// <summary>Returns one result per candidate, with a null entry if it is invalid. The caller must have charged the budget.</summary>
     public async ValueTask<(SignedPeerEntry? Entry, EntryFault Fault)[]> VerifyEachAsync(
         IReadOnlyList<ParsedPeerEntry> candidates, CancellationToken cancellationToken)
     {
@@ -69,7 +65,7 @@ internal sealed class EntryVerification(
         }
         finally
         {
-            // The frame the candidates lie in must not be given back before the last of them is done.
+            // The candidates point into the caller's frame buffer, so all workers must finish before this method returns.
             foreach (var other in others)
                 await other.ConfigureAwait(false);
         }

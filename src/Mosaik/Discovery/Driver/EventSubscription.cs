@@ -4,15 +4,13 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Driver;
 
 /// <summary>
-/// One subscriber's bounded queue of events. The writer never waits: when it is full, the oldest event goes and is
-/// counted.
+/// One subscriber's bounded event queue. The writer never blocks: when the queue is full, the oldest event is dropped and counted.
 /// </summary>
-/// <param name="options">What it is told.</param>
-/// <param name="backlog">How many events may wait.</param>
-/// <param name="scheduler">Where the subscriber continues.</param>
+/// <param name="options">Selects the events to deliver.</param>
+/// <param name="backlog">The capacity of the queue.</param>
+/// <param name="scheduler">Runs the subscriber's continuations.</param>
 /// <param name="setAwaited">
-/// Told when somebody begins and ends to wait for an event: nothing else may refer to who waits, and then the
-/// collector would take him.
+/// Called before and after each wait, so that the hub holds a strong reference. A waiting subscriber could otherwise be garbage collected.
 /// </param>
 internal sealed class EventSubscription(
     DiscoveryEventOptions options, int backlog, TaskScheduler scheduler, Action<EventSubscription, bool> setAwaited)
@@ -24,7 +22,7 @@ internal sealed class EventSubscription(
     private Exception? _failure;
     private bool _enumerated;
 
-    /// <summary>Whether nobody will ever read again.</summary>
+    /// <summary>Whether the enumeration has finished.</summary>
     public bool IsAbandoned => _abandoned;
 
     public void Post(DiscoveryEvent item)
@@ -33,15 +31,15 @@ internal sealed class EventSubscription(
             _queue.Post(item);
     }
 
-    /// <summary>Nothing more will come; what is queued can still be read.</summary>
-    /// <param name="failure">Why the node has failed, if it has: what is queued comes first, then an exception.</param>
+    /// <summary>Completes the subscription. Queued events can still be read.</summary>
+    /// <param name="failure">The node's failure, if any. The enumeration then throws after the queued events.</param>
     public void End(Exception? failure)
     {
         _failure = failure;
         _queue.End();
     }
 
-    /// <summary>Ties the subscription to the token it was made with.</summary>
+    /// <summary>Sets a token that cancels the enumeration, in addition to the enumerator's token.</summary>
     public EventSubscription With(CancellationToken cancellationToken)
     {
         _cancellationToken = cancellationToken;

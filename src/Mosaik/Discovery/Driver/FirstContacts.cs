@@ -3,12 +3,12 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Driver;
 
 /// <summary>
-/// Whether the node has heard of all that it can expect to hear of, so that what its catalog does not name is probably not there
-/// (docs/protocol/groups.md#a-new-group). Thread-safe.
+/// Tracks whether the node has received catalogs from all peers that it expects. After that, a group missing from its catalog probably does
+/// not exist (docs/protocol/groups.md#a-new-group). Thread-safe.
 /// </summary>
 internal sealed class FirstContacts(TimeProvider time)
 {
-    /// <summary>How long others get to answer, or to find this node.</summary>
+    /// <summary>How long peers have to respond, or to find this node.</summary>
     public static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
 
     private readonly Lock _lock = new();
@@ -19,7 +19,7 @@ internal sealed class FirstContacts(TimeProvider time)
     private TimeSpan? _metAt;
     private bool _isAwaited;
 
-    /// <summary>Told when <see cref="TimeLeft"/> has become shorter than it said. Quick, must not throw.</summary>
+    /// <summary>Called when the wait last returned by <see cref="TimeLeft"/> has become shorter. Must not block or throw.</summary>
     public Action? Changed { get; set; }
 
     /// <summary>The time since the node received the first catalog of a peer; null if it has received none.</summary>
@@ -37,7 +37,9 @@ internal sealed class FirstContacts(TimeProvider time)
 
     private TimeSpan Now => time.GetElapsedTime(_epoch);
 
-    /// <summary>How long it takes if nobody answers any more; zero = it has heard all, null = it has heard none of those it was told of.</summary>
+    /// <summary>
+    /// Returns the remaining wait if no more peers respond: zero when it is over, or null (unbounded) while no expected peer has responded.
+    /// </summary>
     public TimeSpan? TimeLeft()
     {
         lock (_lock)
@@ -51,14 +53,14 @@ internal sealed class FirstContacts(TimeProvider time)
         }
     }
 
-    /// <summary>The node looks for peers by itself, which takes some time.</summary>
+    /// <summary>Extends the wait by the time that automatic peer discovery needs.</summary>
     public void ExpectSearch(TimeSpan duration)
     {
         lock (_lock)
             _searchesUntil = Now + duration;
     }
 
-    /// <summary>Others may know the node from an earlier run, and come by themselves.</summary>
+    /// <summary>Extends the wait for peers that may know this node from an earlier run and connect to it.</summary>
     public void ExpectCallers()
     {
         lock (_lock)
@@ -68,7 +70,7 @@ internal sealed class FirstContacts(TimeProvider time)
         }
     }
 
-    /// <summary>The node was told of peers.</summary>
+    /// <summary>Starts waiting for explicitly specified peers.</summary>
     public void Expect(IEnumerable<PeerId> peers)
     {
         lock (_lock)
@@ -85,7 +87,7 @@ internal sealed class FirstContacts(TimeProvider time)
         }
     }
 
-    /// <summary>The node has the catalog of a peer, whoever has asked.</summary>
+    /// <summary>Records that a peer's catalog arrived, in an inbound or outbound sync.</summary>
     public void OnHeard(PeerId peer)
     {
         lock (_lock)

@@ -11,8 +11,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Discovery.Driver;
 
 /// <summary>
-/// Looks up the hosts of bootstrap peers for as long as the node runs: of containers that start together some have no address yet, and
-/// one that was replaced has another. To contact the peers is left to discovery.
+/// Periodically resolves the host names of bootstrap peers, because a container may have no address yet at startup and gets a new address
+/// when it is replaced. Discovery then connects to the peers.
 /// </summary>
 internal sealed partial class HostNameSearch(
     LocalNode node,
@@ -41,7 +41,7 @@ internal sealed partial class HostNameSearch(
     /// <inheritdoc/>
     public void OnOnline()
     {
-        foreach (var host in _hosts) // each by itself: a name that does not exist may take a long time to fail
+        foreach (var host in _hosts) // one task each: a nonexistent name may take a long time to fail
             _tasks.Start(() => FollowAsync(host, node.Termination));
     }
 
@@ -66,7 +66,7 @@ internal sealed partial class HostNameSearch(
                 if (await RenewAsync(host, end).ConfigureAwait(false))
                     await discovery.DialAsync([new EndpointAddress(host.Peer)], end).ConfigureAwait(false);
 
-                // One that was replaced stays in the catalog for minutes, so those that are known are looked up as well.
+                // Known peers are resolved too, because a replaced peer stays in the catalog for minutes.
                 var isKnown = discovery.Catalog.Get(host.Peer) is not null;
                 await clock.WaitAsync(isKnown ? PauseWhileKnown : pause, end).ConfigureAwait(false);
                 pause = isKnown ? FirstPause : pause < LongestPauseWhileMissing ? pause * 2 : pause;
@@ -78,7 +78,7 @@ internal sealed partial class HostNameSearch(
         }
     }
 
-    /// <summary>Notes the addresses that the host has now. True if one of them is new.</summary>
+    /// <summary>Resolves the host and updates the address book. Returns true if an address is new.</summary>
     private async Task<bool> RenewAsync(Host host, CancellationToken cancellationToken)
     {
         IPAddress[] found = [];

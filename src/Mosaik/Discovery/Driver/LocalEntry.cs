@@ -5,28 +5,23 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Driver;
 
-/// <summary>
-/// This node's own entry: changed from any thread, visible at once, signed when somebody needs the signature.
-/// </summary>
+/// <summary>This node's own peer entry. Any thread can change it. Changes are visible immediately, and are signed on demand.</summary>
 /// <remarks>
-/// <para>The whole state is one immutable object replaced by compare-and-swap, so that nothing is hashed or signed
-/// under a lock and a change never waits for a signature.</para>
-/// <para>The high-water mark is the greatest version this run has assigned to anything it signs: published entries,
-/// ping answers, departures. Every newly signed version is the next one after it. A pending entry gets its version when
-/// it is signed, not when it is changed, so that changes within a window cost one version and one signature.</para>
-/// <para>It has no timer: the owner of the window calls <see cref="Sign"/> when it ends.</para>
+/// <para>The state is one immutable object replaced by compare-and-swap, so nothing is hashed or signed under a lock and a change never
+/// waits for a signature.</para> <para>The high-water mark is the greatest version that this process has assigned to a published entry,
+/// ping response or departure. Each new version follows it. A pending entry gets its version only when it is signed, so a burst of changes
+/// costs one version and one signature.</para> <para>This class has no timer. The driver calls <see cref="Sign"/> at the end of its
+/// coalescing window.</para>
 /// </remarks>
 internal sealed class LocalEntry
 {
-    /// <summary>Most tickets of the own entry.</summary>
     public const int MaxTickets = 16;
 
-    /// <summary>Most bytes of ticket data in the own entry.</summary>
+    /// <summary>The limit for the data of all tickets together.</summary>
     public const int MaxTicketBytes = 64 * 1024;
 
     /// <summary>
-    /// Most bytes of the own entry that a program can cause: what others accept, less the signature and room for addresses, which come
-    /// unasked.
+    /// The size limit for the application's changes: the size that peers accept, minus a reserve for the signature and future addresses.
     /// </summary>
     public const int MaxBytes = ParsedPeerEntry.MaxLength - 1024;
 
@@ -50,9 +45,7 @@ internal sealed class LocalEntry
         _state = new Snapshot(entry, entry.Sign(secretKey), first, [first.Start], Pending: false, Forced: false, Assigned: false);
     }
 
-    /// <summary>
-    /// Called after every change of the content, by the thread that made it. Must be quick and not throw.
-    /// </summary>
+    /// <summary>Called after every content change, on the changing thread. Must not block or throw.</summary>
     public Action? Changed { get; set; }
 
     /// <summary>The entry with all changes made so far; possibly not signed yet.</summary>
@@ -64,12 +57,9 @@ internal sealed class LocalEntry
     /// <summary>When this process started, by its clock at that time.</summary>
     public long FirstStart { get; }
 
-    /// <summary>The entry signed last.</summary>
     public SignedPeerEntry LastSigned => Volatile.Read(ref _state).LastSigned;
 
-    /// <summary>
-    /// Applies a change; false when it changed nothing, and then nothing will be signed or announced.
-    /// </summary>
+    /// <summary>Applies a change. Returns false if the content is unchanged, in which case nothing is signed or announced.</summary>
     public bool Change(Func<PeerEntry, PeerEntry> change)
     {
         while (true)
@@ -81,7 +71,7 @@ internal sealed class LocalEntry
             CheckTickets(changed);
             if (changed.Bytes.Length > MaxBytes && ListedBytes(changed) > ListedBytes(state.Entry))
                 throw new EntryLimitException(changed);
-            // Undone before anybody saw it signed: there is nothing to publish.
+            // If the change restores the last signed content, there is nothing to publish.
             var undone = !state.Forced && changed.ContentEquals(state.LastSigned.Entry);
             var next = undone
                 ? state with { Entry = state.LastSigned.Entry, Pending = false, Assigned = false }
@@ -93,9 +83,7 @@ internal sealed class LocalEntry
         }
     }
 
-    /// <summary>
-    /// The signed form of the entry with all changes made so far. Signs only if there is something to sign.
-    /// </summary>
+    /// <summary>Returns the signed entry, signing it first if changes are pending.</summary>
     public SignedPeerEntry Sign(long nowMs)
     {
         while (true)
@@ -103,7 +91,7 @@ internal sealed class LocalEntry
             var state = Volatile.Read(ref _state);
             if (!state.Pending)
                 return state.LastSigned;
-            // An assigned version is no longer good once something else was signed with a later one.
+            // The assigned version is stale if something else has since been signed with a later version.
             if (!state.Assigned || state.Entry.Version != state.HighWater)
             {
                 var version = state.HighWater.Next(nowMs);
@@ -128,10 +116,7 @@ internal sealed class LocalEntry
         }
     }
 
-    /// <summary>
-    /// The current content under a fresh version, signed for one answer: newer than everything published before, but
-    /// neither stored nor announced.
-    /// </summary>
+    /// <summary>Signs the current content with a new version for a ping response. The result is neither stored nor announced.</summary>
     public SignedPeerEntry SignForAnswer(long nowMs)
     {
         while (true)
@@ -143,9 +128,7 @@ internal sealed class LocalEntry
         }
     }
 
-    /// <summary>
-    /// The answer to a process that has our identity as well: says when this one was started. For nobody else.
-    /// </summary>
+    /// <summary>Signs an entry with this process's real start time. Send it only to another process that has the same node id.</summary>
     public SignedPeerEntry SignForTwin(long nowMs) =>
         Entry.WithVersion(new PeerVersion(FirstStart, nowMs)).Sign(_secretKey);
 
@@ -171,7 +154,7 @@ internal sealed class LocalEntry
         }
     }
 
-    /// <summary>Moves past a version of ourselves that an earlier run has left behind.</summary>
+    /// <summary>Signs the entry with a version greater than <paramref name="foreign"/>, which another process published under this id.</summary>
     public SignedPeerEntry Overtake(PeerVersion foreign, long nowMs)
     {
         while (true)
@@ -183,9 +166,8 @@ internal sealed class LocalEntry
     }
 
     /// <summary>
-    /// The wall clock was set: the entry begins anew at the time it shows now, as if the process had started then. Begun
-    /// under a clock that was behind, it would be taken for a run before one that has left since; under one that was
-    /// ahead, all it says would be from the future until that time has come.
+    /// Resets the version after a clock jump, as if the process had just started. A version from a slow clock could be mistaken for one
+    /// that predates a departed run. Versions from a fast clock would stay future-dated until real time catches up.
     /// </summary>
     public SignedPeerEntry BeginRun(long nowMs)
     {
@@ -207,7 +189,9 @@ internal sealed class LocalEntry
         Assigned = true,
     });
 
-    /// <summary>Tags, streams, groups and tickets: a new address and a removal are never refused.</summary>
+    /// <summary>
+    /// Returns the size of the tags, streams, groups and tickets. Only their growth is rejected, never an address change or a removal.
+    /// </summary>
     private static int ListedBytes(PeerEntry entry) => entry.Layout.Length - entry.Layout.Tags.CountStart;
 
     private static void CheckTickets(PeerEntry entry)
@@ -224,12 +208,12 @@ internal sealed class LocalEntry
         ReferenceEquals(Interlocked.CompareExchange(ref _state, next, state), state);
 
     /// <param name="Entry">The entry with all changes.</param>
-    /// <param name="LastSigned">What was signed last; its entry is <paramref name="Entry"/> unless pending.</param>
+    /// <param name="LastSigned">The last signed entry, which equals <paramref name="Entry"/> unless changes are pending.</param>
     /// <param name="HighWater">The greatest version assigned.</param>
-    /// <param name="Starts">The starts under which this process has signed, the latest last.</param>
-    /// <param name="Pending">The entry is to be signed.</param>
-    /// <param name="Forced">Even if its content is that of the one signed last.</param>
-    /// <param name="Assigned">The entry carries the version it will be signed with.</param>
+    /// <param name="Starts">The start times that this process has used in versions, oldest first.</param>
+    /// <param name="Pending">Whether the entry needs to be signed.</param>
+    /// <param name="Forced">Whether to sign it even if its content is unchanged.</param>
+    /// <param name="Assigned">Whether the entry already has the version that it will be signed with.</param>
     private sealed record Snapshot(
         PeerEntry Entry,
         SignedPeerEntry LastSigned,

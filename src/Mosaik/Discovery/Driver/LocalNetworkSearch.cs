@@ -13,10 +13,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Driver;
 
-/// <summary>Finds nodes by multicast DNS (docs/protocol/discovery.md#on-the-local-network), and lets itself be found.</summary>
+/// <summary>Discovers peers and announces this node through multicast DNS (docs/protocol/discovery.md#on-the-local-network).</summary>
 /// <remarks>
-/// What it hears are hints: where a peer may be. Nodes that say they belong to this network are contacted; of all others the
-/// address is remembered, in case that somebody wants to reach them.
+/// Announcements are only address hints. Nodes that claim to belong to this network are contacted. The addresses of all other nodes are
+/// only recorded, in case the application connects to them.
 /// </remarks>
 internal sealed class LocalNetworkSearch : ISubsystem, IAddressLookup
 {
@@ -72,7 +72,7 @@ internal sealed class LocalNetworkSearch : ISubsystem, IAddressLookup
     public void OnOnline() => _search.Start();
 
     /// <inheritdoc/>
-    public ValueTask LeaveAsync(CancellationToken cancellationToken) => DisposeAsync(); // so that nobody finds it any more
+    public ValueTask LeaveAsync(CancellationToken cancellationToken) => DisposeAsync(); // stops answering queries
 
     /// <inheritdoc/>
     public ValueTask DisposeAsync() => _search.DisposeAsync();
@@ -105,7 +105,7 @@ internal sealed class LocalNetworkSearch : ISubsystem, IAddressLookup
     private MdnsAnnouncement Describe()
     {
         var address = _node.Address;
-        ImmutableArray<string> texts = _discovery.Options.IsObserver ? [] : [$"{NetworkKey}={_mark}"]; // without the mark, no node contacts it
+        ImmutableArray<string> texts = _discovery.Options.IsObserver ? [] : [$"{NetworkKey}={_mark}"]; // peers contact only nodes with the marker
         if (address.Addresses.OfType<TransportAddress.Relay>().FirstOrDefault() is { } relay)
             texts = texts.Add($"{RelayKey}={relay.Url}");
         return new MdnsAnnouncement(_instance, [.. address.EndPoints], texts);
@@ -113,7 +113,7 @@ internal sealed class LocalNetworkSearch : ISubsystem, IAddressLookup
 
     private void OnHeard(MdnsAnnouncement heard, TimeSpan lifetime, bool isNews)
     {
-        var peer = PeerId.Parse(heard.Instance, null); // it was identified by that
+        var peer = PeerId.Parse(heard.Instance, null); // already validated by the mDNS driver
         IEnumerable<TransportAddress> addresses = heard.EndPoints.Select(static e => new TransportAddress.Ip(e));
         if (heard.Texts.ValueOf(RelayKey) is { } url && RelayUrl.IsCanonical(url))
             addresses = addresses.Append(new TransportAddress.Relay(url));
@@ -124,7 +124,7 @@ internal sealed class LocalNetworkSearch : ISubsystem, IAddressLookup
                 found.TrySetResult();
         }
 
-        // The first contact may fail. Who is alone tries again whenever it hears of the peer.
+        // The first attempt may fail, so an isolated node retries on every announcement.
         if (heard.Texts.ValueOf(NetworkKey) == _mark && (isNews || _discovery.IsAlone))
             _discovery.OnHint(peer);
         if (isNews)

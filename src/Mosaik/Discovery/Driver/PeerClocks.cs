@@ -6,12 +6,12 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Driver;
 
 /// <summary>
-/// Finds out by how much the clock of a peer differs whose entry seems to come from the wrong time, and tells a person:
-/// beyond <see cref="DiscoveryOptions.MaxTimeDrift"/> the two do not hear each other.
+/// Measures and logs the clock skew of peers whose entries have implausible timestamps. Nodes ignore each other's announcements if the skew
+/// exceeds <see cref="DiscoveryOptions.MaxTimeDrift"/>.
 /// </summary>
 /// <remarks>
-/// An entry may just be old, so the peer is pinged: the answer is signed at that moment. At most once a minute per peer
-/// without being asked, and four at a time. Thread-safe.
+/// An entry may just be old, so the peer is pinged for a freshly signed one. Background checks are limited to one per peer and minute, and
+/// four at a time. Thread-safe.
 /// </remarks>
 internal sealed class PeerClocks(DiscoveryDriver driver, TimeSpan tolerance)
 {
@@ -23,17 +23,16 @@ internal sealed class PeerClocks(DiscoveryDriver driver, TimeSpan tolerance)
     private readonly PeerLogLimiter _told = new(Interval, CatalogStore.MaxEntries);
     private int _running;
 
-    /// <summary>What is tolerated.</summary>
+    /// <summary>The maximum tolerated clock skew.</summary>
     public TimeSpan Tolerance => tolerance;
 
-    /// <summary>Called when a comparison that nobody has asked for finds a difference. Must not throw.</summary>
+    /// <summary>Called when a background check finds excessive skew. Must not throw.</summary>
     public Func<PeerId, CancellationToken, Task>? Differs { get; set; }
 
-    /// <summary>Whether the time of an entry that its own node has just sent is one that is not tolerated.</summary>
+    /// <summary>Whether the timestamp of an entry just received from its owner is outside the tolerance.</summary>
     public bool IsSuspicious(PeerVersion version) =>
         !Saturating.IsWithin(version.Update, driver.WallMs, (long)tolerance.TotalMilliseconds);
 
-    /// <summary>Compares the clocks beside everything else.</summary>
     public void Compare(PeerId peer)
     {
         lock (_lock)
@@ -57,10 +56,8 @@ internal sealed class PeerClocks(DiscoveryDriver driver, TimeSpan tolerance)
         });
     }
 
-    /// <summary>Compares the clocks now.</summary>
-    /// <returns>
-    /// By how much that of the peer is ahead, or below zero behind; null if that is tolerated, or it does not answer.
-    /// </returns>
+    /// <summary>Measures the skew with a ping.</summary>
+    /// <returns>How far the peer's clock is ahead (negative if behind), or null if the skew is tolerable or the ping fails.</returns>
     public async ValueTask<TimeSpan?> MeasureAsync(PeerId peer, CancellationToken cancellationToken)
     {
         PingResult answer;
@@ -86,7 +83,7 @@ internal sealed class PeerClocks(DiscoveryDriver driver, TimeSpan tolerance)
         return ahead;
     }
 
-    /// <summary>Such as <c>3 min ahead of</c>.</summary>
+    /// <summary>Formats a skew, for example as <c>3 min ahead of</c>.</summary>
     public static string Describe(TimeSpan ahead) =>
         TimeText.Of(ahead.Duration()) + (ahead > TimeSpan.Zero ? " ahead of" : " behind");
 }

@@ -7,8 +7,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Driver;
 
 /// <summary>
-/// Liveness, round-trip time and a fresh entry of one peer: an empty frame there, a signed entry back, close 200. The
-/// deadline of 5 s covers the whole operation, the connect included.
+/// Pings a peer to get its round-trip time and current entry: sends an empty frame, receives a signed entry, and closes with code 200. The
+/// 5 s deadline includes connecting.
 /// </summary>
 internal static class Ping
 {
@@ -33,7 +33,7 @@ internal static class Ping
         }
     }
 
-    /// <summary>The ping itself, over a link that is open.</summary>
+    /// <summary>Performs the ping on an open link.</summary>
     public static async ValueTask<PingResult> ExchangeAsync(DiscoveryDriver driver, Link link, PeerId dialled, Deadline deadline)
     {
         await link.SendRawAsync(ReadOnlyMemory<byte>.Empty, deadline).ConfigureAwait(false);

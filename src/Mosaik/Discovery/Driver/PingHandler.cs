@@ -5,8 +5,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Driver;
 
 /// <summary>
-/// Answers pings with the own entry under a fresh version. Pings within 50 ms get the same answer, provided nothing was
-/// signed in between.
+/// Answers pings with a newly versioned local entry. The response is cached for 50 ms, unless something else is signed meanwhile.
 /// </summary>
 internal sealed class PingHandler(DiscoveryDriver driver) : IProtocolHandler
 {
@@ -22,7 +21,7 @@ internal sealed class PingHandler(DiscoveryDriver driver) : IProtocolHandler
             var link = await inbound.AcceptLinkAsync(deadline, termination).ConfigureAwait(false);
             await using (link.ConfigureAwait(false))
             {
-                await link.ReceiveAsync(deadline).ConfigureAwait(false); // its content has no meaning
+                await link.ReceiveAsync(deadline).ConfigureAwait(false); // the request's content is ignored
                 var isTwin = inbound.RemoteId == driver.Node.Id;
                 await link.SendRawAsync(isTwin ? driver.Twins.Answer() : CurrentAnswer(), deadline).ConfigureAwait(false);
                 if (isTwin)
@@ -39,8 +38,8 @@ internal sealed class PingHandler(DiscoveryDriver driver) : IProtocolHandler
     private ReadOnlyMemory<byte> CurrentAnswer()
     {
         var now = driver.Now.Monotonic;
-        driver.Local.Sign(driver.WallMs); // a change that was not published yet is now
-        // Whatever was signed since then has a greater version, and the answer must be the newest.
+        driver.Local.Sign(driver.WallMs); // sign pending changes first
+        // The response must have the newest version, so the cache is valid only if nothing was signed since.
         if (Volatile.Read(ref _last) is { } last && now - last.At < Shared && last.Entry.Version == driver.Local.HighWater)
             return last.Entry.Bytes;
         var entry = driver.Local.SignForAnswer(driver.WallMs);

@@ -9,12 +9,11 @@ using Mosaik.Quic;
 namespace Mosaik.Discovery.Driver;
 
 /// <summary>
-/// What a room that is built on discovery shares with all its parts: identity, clock, scheduler, the catalog, and the way to open a
-/// link of its protocol.
+/// The node services shared by all classes of a module that builds on discovery: identity, clock, scheduler, catalog and opening links.
 /// </summary>
-/// <param name="discovery">Of the node.</param>
-/// <param name="protocol">Of the room.</param>
-/// <param name="logger">Where the room logs.</param>
+/// <param name="discovery">The node's discovery.</param>
+/// <param name="protocol">The module's wire protocol.</param>
+/// <param name="logger">The module's logger.</param>
 internal abstract class RoomContext(NetworkDiscovery discovery, WireProtocol protocol, ILogger logger)
 {
     private readonly LocalNode _node = discovery.Driver.Node;
@@ -36,25 +35,25 @@ internal abstract class RoomContext(NetworkDiscovery discovery, WireProtocol pro
 
     public ILogger Logger => logger;
 
-    /// <summary>Keeps messages that a peer can cause at will from flooding the log.</summary>
+    /// <summary>Rate limits log messages that a remote peer can trigger.</summary>
     public LogLimiter LogLimiter { get; } = new(discovery.Driver.Node.Links.TimeProvider);
 
-    /// <summary>Peers that are farther away are refused; null = nobody is.</summary>
+    /// <summary>Peers with a longer round-trip time are rejected. Null means no limit.</summary>
     public TimeSpan? MaxRtt => discovery.Driver.MaxRtt;
 
-    /// <summary>Monotonic time for the pure cores.</summary>
     /// <inheritdoc cref="LocalNode.Termination"/>
     public CancellationToken Termination => _node.Termination;
 
+    /// <summary>The monotonic time to pass to the protocol state machines.</summary>
     public TimeSpan Now => TimeProvider.GetElapsedTime(_epoch);
 
-    /// <summary>Something has happened that people may ask about later.</summary>
+    /// <summary>Adds an event to the node's diagnostic history.</summary>
     public void Note(NodeEvent item) => _node.Note(item);
 
-    /// <summary>Opens a link of the room's protocol to a peer.</summary>
+    /// <summary>Opens a link to a peer with the module's protocol.</summary>
     public ValueTask<Link> OpenLinkAsync(EndpointAddress address, CancellationToken cancellationToken) =>
         _node.OpenLinkAsync(protocol, address, _node.Termination, cancellationToken);
 
-    /// <summary>The same time for a timestamp of the clock: equal timestamps give equal times.</summary>
+    /// <summary>Converts a clock timestamp to the time scale of <see cref="Now"/>.</summary>
     public TimeSpan TimeOf(long timestamp) => TimeProvider.GetElapsedTime(_epoch, timestamp);
 }

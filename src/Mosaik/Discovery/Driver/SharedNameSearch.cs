@@ -12,20 +12,20 @@ using Mosaik.Waiting;
 namespace Mosaik.Discovery.Driver;
 
 /// <summary>
-/// Meets whoever listens at the addresses of names that replicas share (docs/protocol/discovery.md#by-a-shared-name). It only learns ids:
-/// discovery dials them as it dials all others.
+/// Discovers peers through DNS names that resolve to all replicas (docs/protocol/discovery.md#by-a-shared-name). This class only learns the
+/// node id at each address. Discovery then dials those peers as usual.
 /// </summary>
 internal sealed partial class SharedNameSearch(
     DiscoveryDriver discovery, IReadOnlyList<DnsEndPoint> names, Func<string, CancellationToken, Task<IPAddress[]>> lookUp) : ISubsystem
 {
-    /// <summary>Addresses of one name that are asked at a time. One member is enough to meet all that it knows.</summary>
+    /// <summary>The maximum number of addresses probed per name and round. One peer is enough to learn its whole catalog.</summary>
     internal const int MaxAsked = 8;
 
     private static readonly TimeSpan FirstPause = TimeSpan.FromSeconds(1), LongestPauseAlone = TimeSpan.FromSeconds(4);
     private static readonly TimeSpan LongestPause = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
 
-    /// <summary>Of replicas that start together one is the first: to find nobody is no news before.</summary>
+    /// <summary>Finding no peer is normal at first, because one replica has to start before the others.</summary>
     private static readonly TimeSpan AloneTooLong = TimeSpan.FromSeconds(10);
 
     private readonly LocalNode _node = discovery.Node;
@@ -39,15 +39,15 @@ internal sealed partial class SharedNameSearch(
     /// <inheritdoc/>
     public void OnOnline()
     {
-        foreach (var name in names) // each by itself: a name that does not exist may take a long time to fail
+        foreach (var name in names) // one task each: a nonexistent name may take a long time to fail
             _tasks.Start(() => FollowAsync(name, _node.Termination));
     }
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync() => await _tasks.WhenEmptyAsync().ConfigureAwait(false);
 
-    /// <summary>Who is at an address, or why that is not known.</summary>
-    /// <exception cref="OperationCanceledException">By the token.</exception>
+    /// <summary>Returns the id of the node at an address, or a description of the failure.</summary>
+    /// <exception cref="OperationCanceledException">The token was canceled.</exception>
     public static async Task<(PeerId? Peer, string Problem)> IdentifyAsync(LocalNode node, IPEndPoint at, TimeSpan patience, CancellationToken end)
     {
         const string Silent = "does not answer";
@@ -91,11 +91,11 @@ internal sealed partial class SharedNameSearch(
                     isTold = true;
                 }
 
-                // It goes on in company, too: others may have begun apart, while the name did not have all addresses yet.
+                // Keep polling even with neighbors: other replicas may have formed a separate cluster while the DNS record was incomplete.
                 var due = _node.Now + pause;
                 do
                     await clock.WaitAsync(pause < LongestPauseAlone ? pause : LongestPauseAlone, end).ConfigureAwait(false);
-                while (_node.Now < due && !IsAlone && !discovery.Options.IsObserver); // only the name leads an observer to an isolated node
+                while (_node.Now < due && !IsAlone && !discovery.Options.IsObserver); // an observer finds isolated nodes only through DNS
                 pause = 2 * pause < LongestPause ? 2 * pause : LongestPause;
             }
         }
@@ -105,8 +105,8 @@ internal sealed partial class SharedNameSearch(
         }
     }
 
-    /// <summary>Asks those addresses of a name at which no member is known.</summary>
-    /// <returns>Why nobody was found; null if somebody was, or nobody else is there.</returns>
+    /// <summary>Resolves a name and probes the addresses that belong to no known peer.</summary>
+    /// <returns>The reason why no peer was found; null if one was found or the name lists no other address.</returns>
     private async Task<ContactFault?> MeetAsync(DnsEndPoint name, Dictionary<IPEndPoint, PeerId> dialled, CancellationToken end)
     {
         IPAddress[] found;
@@ -146,7 +146,7 @@ internal sealed partial class SharedNameSearch(
         if (peer == _node.Id)
             return $"{at} is this node, or shares its secret key";
 
-        // As a hint, which ends: replicas may have another id at every start.
+        // Add the address as an expiring hint, because replicas may get a new id on every start.
         _node.UpdateAddresses((book, now) => book.Add(peer, AddressSource.Gossip, [new TransportAddress.Ip(at)], now));
         bool isNew;
         lock (dialled)

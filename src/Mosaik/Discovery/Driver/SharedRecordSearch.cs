@@ -10,11 +10,11 @@ using static Mosaik.Primitives.TimeMath;
 
 namespace Mosaik.Discovery.Driver;
 
-/// <summary>Searches by the <see cref="SharedRecord"/>: reads it often, and writes it when that is due.</summary>
+/// <summary>DHT discovery through the <see cref="SharedRecord"/>: polls the record, and periodically adds this node to it.</summary>
 internal sealed class SharedRecordSearch : DhtSearch
 {
     private const int MaxAttempts = 11;
-    private const int ManyPeers = 24; // of more than these only some keep trying to get into a full record
+    private const int ManyPeers = 24; // in larger networks, only a random subset of nodes competes for a full record
     private const uint TimeToLive = 900;
 
     private static readonly TimeSpan FirstPublication = TimeSpan.FromSeconds(3);
@@ -42,7 +42,7 @@ internal sealed class SharedRecordSearch : DhtSearch
         while (true)
         {
             if (IsAlone && !wasAlone)
-                pollAt = Node.Now; // a lost neighbor does not wait for the next poll
+                pollAt = Node.Now; // poll immediately after losing the last neighbor
             wasAlone = IsAlone;
             var addresses = Discovery.Options.IsObserver ? [] : AddressText.Choose(Node.Address); // without addresses, nothing is published
             if (!addresses.SequenceEqual(published) && publishedAt != TimeSpan.MinValue)
@@ -52,7 +52,7 @@ internal sealed class SharedRecordSearch : DhtSearch
                 var (entries, hasFound) = await PollAsync(dht).ConfigureAwait(false);
                 pollAt = Node.Now + _pace.Next(IsAlone, hasFound);
                 if (publishedAt != TimeSpan.MinValue && entries.All(e => e.Peer != Node.Id) && (IsAlone || !_record.IsFull(entries)))
-                    publishAt = Min(publishAt, publishedAt + ShortestInterval); // somebody has overwritten it
+                    publishAt = Min(publishAt, publishedAt + ShortestInterval); // another writer removed this node's entry
                 Watch(dht);
             }
 
@@ -69,7 +69,7 @@ internal sealed class SharedRecordSearch : DhtSearch
         }
     }
 
-    /// <summary>Reads the record, and contacts who is in it.</summary>
+    /// <summary>Reads the record and contacts the nodes in it.</summary>
     private async ValueTask<(IReadOnlyList<RecordEntry> Entries, bool HasFound)> PollAsync(DhtNode dht)
     {
         var item = await dht.GetMostRecentAsync(_record.Key.PeerId.ToByteArray(), End).ConfigureAwait(false);
@@ -77,10 +77,8 @@ internal sealed class SharedRecordSearch : DhtSearch
         return (entries, Contact(entries));
     }
 
-    /// <summary>
-    /// Puts the node into the record. Whoever else writes meanwhile is noticed, and the record is read again.
-    /// </summary>
-    /// <returns>False if it is to be tried again soon.</returns>
+    /// <summary>Adds this node to the record with compare-and-swap, rereading the record after each conflict.</summary>
+    /// <returns>False if publishing failed and should be retried soon.</returns>
     private async ValueTask<bool> PublishAsync(DhtNode dht, ImmutableArray<TransportAddress> addresses)
     {
         for (var attempt = 0; attempt < MaxAttempts; attempt++)
@@ -94,7 +92,7 @@ internal sealed class SharedRecordSearch : DhtSearch
             var others = SharedRecord.Age(entries, Node.Id, sequence, old?.Sequence ?? sequence);
             if (others.Count == entries.Count && _record.IsFull(others) && !IsAlone && peers > ManyPeers
                 && Options.Random.NextDouble() < 1 - ((double)ManyPeers / peers))
-                return true; // others can be found, and that is enough
+                return true; // the record already lists enough other nodes
 
             var merged = _record.Add(
                 others, count => RecordEntry.Of(Node.Id, TimeToLive, peers, addresses.Take(count)), addresses.Length, Options.Random,

@@ -3,19 +3,17 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Driver;
 
 /// <summary>
-/// How many verifications a node may spend: 2,000 per second with a burst of 20,000. Strangers can make identities
-/// faster than they can be checked; syncs wait for their share, gossip above it is dropped. When they are scarce, each
-/// neighbor gets a quarter at most, so that one flood does not silence the others.
+/// Limits signature verifications to 2,000 per second with a burst of 20,000, because attackers can create identities faster than a node
+/// can verify them. Over the limit, syncs wait and gossip is dropped. When the budget is low, each neighbor gets at most a quarter of it,
+/// so that one flooding neighbor cannot starve the others.
 /// </summary>
-/// <remarks>
-/// A bucket that may be overdrawn: a reservation is granted at once and says how long to wait. Thread-safe.
-/// </remarks>
+/// <remarks>This is a token bucket whose balance can go negative: a reservation always succeeds and returns a delay. Thread-safe.</remarks>
 internal sealed class SignatureBudget
 {
     public const int PerSecond = 2_000;
     public const int Burst = 20_000;
 
-    /// <summary>Below this, verifications are scarce.</summary>
+    /// <summary>Below this balance, the per-neighbor limit applies.</summary>
     private const int Scarce = Burst / 2;
     private const int ShareOfNeighbor = 4;
     private const int MaxNeighbors = 1_024;
@@ -24,9 +22,7 @@ internal sealed class SignatureBudget
     private readonly Dictionary<PeerId, Bucket> _neighbors = [];
     private readonly Bucket _all = new(1);
 
-    /// <summary>
-    /// Takes a number of verifications; the caller waits as long as the result says before it computes them.
-    /// </summary>
+    /// <summary>Reserves verifications. Returns how long the caller must wait before performing them.</summary>
     public TimeSpan Reserve(int count, TimeSpan now)
     {
         lock (_lock)
@@ -37,9 +33,7 @@ internal sealed class SignatureBudget
         }
     }
 
-    /// <summary>
-    /// Takes one verification of something a neighbor has passed on; false when there is none for it.
-    /// </summary>
+    /// <summary>Charges one verification for a neighbor's message. Returns false if the budget is exhausted.</summary>
     public bool TryTake(PeerId neighbor, TimeSpan now)
     {
         lock (_lock)
@@ -47,7 +41,7 @@ internal sealed class SignatureBudget
             if (!_neighbors.TryGetValue(neighbor, out var share))
             {
                 if (_neighbors.Count >= MaxNeighbors)
-                    _neighbors.Clear(); // there are a handful; these are long gone
+                    _neighbors.Clear(); // a node has few neighbors, so nearly all entries are stale
                 _neighbors[neighbor] = share = new Bucket(ShareOfNeighbor);
             }
             var left = share.Refill(now);
@@ -60,7 +54,7 @@ internal sealed class SignatureBudget
         }
     }
 
-    /// <summary>A part of the budget.</summary>
+    /// <summary>A token bucket with the total rate and burst size divided by <c>divisor</c>.</summary>
     private sealed class Bucket(int divisor)
     {
         private TimeSpan _updated;

@@ -10,8 +10,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Driver;
 
 /// <summary>
-/// Searches by the 16 slots of Rust <c>mosaik</c> (<see cref="SlotRecord"/>): asks who is in them, and takes one that is empty or
-/// whose node does not answer.
+/// DHT discovery through the 16 slots of Rust <c>mosaik</c> (<see cref="SlotRecord"/>): contacts the nodes in them, and claims a slot that
+/// is empty or whose node does not respond.
 /// </summary>
 internal sealed class SlotSearch : DhtSearch
 {
@@ -19,7 +19,7 @@ internal sealed class SlotSearch : DhtSearch
     private static readonly TimeSpan OwnRecord = TimeSpan.FromSeconds(600);
     private static readonly TimeSpan AfterConflict = TimeSpan.FromSeconds(1);
 
-    /// <summary>By then it shows whose a slot is that two have taken at once.</summary>
+    /// <summary>The delay before rereading a slot, to see which of two concurrent writers won.</summary>
     private static readonly TimeSpan AfterPublishing = TimeSpan.FromSeconds(5);
 
     private readonly SlotRecord[] _slots;
@@ -52,16 +52,16 @@ internal sealed class SlotSearch : DhtSearch
         }
     }
 
-    /// <summary>Reads all slots, and pings who is in them.</summary>
-    /// <returns>Slots that may be taken, whether the node is in one, and whether somebody was found.</returns>
+    /// <summary>Reads all slots and pings the nodes in them.</summary>
+    /// <returns>The slots that can be claimed, whether a slot has this node's current address, and whether a peer responded.</returns>
     private async ValueTask<(List<Place> Places, bool IsThere, bool HasFound)> ScanAsync(DhtNode dht)
     {
         var slots = await Task.WhenAll(_slots.Select(s => ReadAsync(dht, s).AsTask())).ConfigureAwait(false);
         if (_published is { } mine && Array.Exists(slots, s => s?.Slot == mine.Slot && s.Item?.Sequence > mine.Sequence))
-            _published = null; // somebody else has taken it at the same moment
+            _published = null; // another node claimed the slot concurrently
         if (slots.FirstOrDefault(s => s?.Node?.Id == Node.Id) is { } own)
         {
-            var isCurrent = own.Slot.Write(Node.Address).AsSpan().SequenceEqual(own.Item!.Value.Span); // it was read from there
+            var isCurrent = own.Slot.Write(Node.Address).AsSpan().SequenceEqual(own.Item!.Value.Span); // not null: Node was parsed from it
             if (!isCurrent)
                 _published = null;
             await ContactAllAsync(slots).ConfigureAwait(false);
@@ -82,11 +82,13 @@ internal sealed class SlotSearch : DhtSearch
         }
         catch (OperationCanceledException) when (limit.IsExpired)
         {
-            return null; // neither empty nor taken
+            return null; // the slot's state is unknown
         }
     }
 
-    /// <summary>Pings the nodes in the slots; those that answer are made known where they say they are.</summary>
+    /// <summary>
+    /// Pings the nodes in the slots. Reports those that respond to discovery, with their current addresses, and returns their ids.
+    /// </summary>
     private async ValueTask<HashSet<PeerId>> ContactAllAsync(IEnumerable<Place?> slots)
     {
         var pings = slots.Select(static s => s?.Node).OfType<EndpointAddress>().Where(n => n.Id != Node.Id).DistinctBy(static n => n.Id)
@@ -97,7 +99,7 @@ internal sealed class SlotSearch : DhtSearch
     private async ValueTask<bool> AnswersAsync(EndpointAddress node)
     {
         if (Discovery.State.Signed.ContainsKey(node.Id))
-            return true; // the catalog knows better than a ping whether it is there
+            return true; // the catalog is more reliable than a single ping
         try
         {
             var answer = await Ping.RunAsync(Discovery, node, End).ConfigureAwait(false);
@@ -112,12 +114,12 @@ internal sealed class SlotSearch : DhtSearch
     }
 
     /// <summary>Writes this node into a slot.</summary>
-    /// <returns>How soon to look again, if it matters.</returns>
+    /// <returns>The delay before the next scan, or null to use the normal interval.</returns>
     private async ValueTask<TimeSpan?> PublishAsync(DhtNode dht, Place place)
     {
         _published = null;
         if (NextSequence(place.Item?.Sequence) is not { } sequence)
-            return null; // nothing can follow what is there
+            return null; // the slot already has the maximum sequence number
         var item = MutableItem.Sign(place.Slot.Key.ExportSeed(), place.Slot.Write(Node.Address), sequence);
         var result = await dht.PutAsync(item, place.Item?.Sequence, End).ConfigureAwait(false);
         DiscoveryLog.PublishedInDht(Logger, 1, result);
@@ -131,9 +133,9 @@ internal sealed class SlotSearch : DhtSearch
         };
     }
 
-    /// <summary>A slot that was read.</summary>
+    /// <summary>The contents of a slot.</summary>
     private sealed record Place(SlotRecord Slot, MutableItem? Item, EndpointAddress? Node);
 
-    /// <summary>What this node has written last.</summary>
+    /// <summary>This node's last successful write.</summary>
     private sealed record Publication(SlotRecord Slot, long Sequence, TimeSpan At);
 }

@@ -4,31 +4,31 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Driver;
 
-/// <summary>What a consumer learns about a producer of its stream.</summary>
+/// <summary>The kind of a <see cref="StreamPeerDelta"/>.</summary>
 internal enum StreamPeerDeltaKind
 {
-    /// <summary>The peer lists the stream; or it did and has a newer entry.</summary>
+    /// <summary>The peer advertises the stream, either for the first time or in a newer entry.</summary>
     Current,
 
-    /// <summary>The peer no longer lists the stream, or is gone.</summary>
+    /// <summary>The peer no longer advertises the stream, or has left.</summary>
     Removed,
 
-    /// <summary>Our own entry changed, which may change what producers answer.</summary>
+    /// <summary>The local entry changed, which may change whether producers accept this node.</summary>
     OwnEntryChanged,
 }
 
-/// <summary>One delta.</summary>
+/// <summary>A change in the producers of a stream.</summary>
 /// <param name="Kind">What happened.</param>
 /// <param name="PeerId">The peer; this node for <see cref="StreamPeerDeltaKind.OwnEntryChanged"/>.</param>
-/// <param name="Entry">Its entry now; null when removed.</param>
-/// <param name="ContentChanged">Whether more than the version changed since the delta before.</param>
-/// <param name="Restarted">Whether the start of the peer's process advanced since the delta before.</param>
+/// <param name="Entry">The peer's current entry; null when removed.</param>
+/// <param name="ContentChanged">Whether more than the version changed since the previous delta.</param>
+/// <param name="Restarted">Whether the peer restarted since the previous delta.</param>
 internal sealed record StreamPeerDelta(
     StreamPeerDeltaKind Kind, PeerId PeerId, PeerEntry? Entry, bool ContentChanged, bool Restarted);
 
 /// <summary>
-/// The producers of one stream, as deltas: first all there are, then changes. At most one delta per peer is pending,
-/// merged, so that a slow reader costs no more memory than there are peers. One reader.
+/// Delivers the current producers of a stream, and then their changes, to a single reader. Deltas are coalesced per peer, so a slow
+/// reader's memory is bounded by the number of peers.
 /// </summary>
 internal sealed class StreamPeers : IDisposable
 {
@@ -45,9 +45,8 @@ internal sealed class StreamPeers : IDisposable
 
     /// <param name="streams">The ids of the stream: a producer lists at least one of them.</param>
     /// <param name="self">This node.</param>
-    /// <param name="signal">Set when there is something to take; of the reader's own, if it waits for other things as
-    /// well.</param>
-    /// <param name="disposed">Told of the end.</param>
+    /// <param name="signal">Set when a delta is available. The reader may share it with other event sources.</param>
+    /// <param name="disposed">Called on disposal.</param>
     public StreamPeers(IReadOnlyList<StreamId> streams, PeerId self, Signal signal, Action<StreamPeers> disposed)
     {
         Streams = streams;
@@ -58,13 +57,13 @@ internal sealed class StreamPeers : IDisposable
 
     public IReadOnlyList<StreamId> Streams { get; }
 
-    /// <summary>Whether there will be no delta any more besides those that can be taken.</summary>
+    /// <summary>Whether the subscription has stopped. Queued deltas can still be read.</summary>
     public bool IsEnded => _ended;
 
-    /// <summary>Takes the oldest delta.</summary>
+    /// <summary>Dequeues the oldest delta.</summary>
     public bool TryTake(out StreamPeerDelta? delta) => _pending.TryTake(out delta);
 
-    /// <summary>A change of the catalog, if it concerns the stream.</summary>
+    /// <summary>Queues a delta if the catalog change affects the stream.</summary>
     internal void Post(PeerChange change)
     {
         var before = Lists(change.Old);
@@ -80,7 +79,7 @@ internal sealed class StreamPeers : IDisposable
         }
     }
 
-    /// <summary>A producer that is there from the beginning.</summary>
+    /// <summary>Queues a producer that was already known when the subscription started.</summary>
     internal void PostInitial(PeerEntry entry) =>
         Add(new StreamPeerDelta(StreamPeerDeltaKind.Current, entry.Id, entry, ContentChanged: true, Restarted: false));
 

@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace Mosaik.Discovery.Driver;
 
-/// <summary>Durations for people, in the two largest units: <c>3 min 2 s</c>.</summary>
+/// <summary>Formats a duration with its two largest units, such as <c>3 min 2 s</c>.</summary>
 internal static class TimeText
 {
     public static string Of(TimeSpan duration)

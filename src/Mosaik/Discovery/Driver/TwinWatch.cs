@@ -5,19 +5,15 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Driver;
 
-/// <summary>
-/// Looks for another process that uses this node's identity, where an entry with our id says that we are, and answers
-/// such a process when it looks for us.
-/// </summary>
+/// <summary>Probes for a duplicate (another process with this node's identity key), and answers such probes.</summary>
 /// <remarks>
-/// It is a ping of our own id at an address that is not ours: who answers has proved that it holds the same key. A node
-/// answers its like with an entry that has the true start of its process, which its own entry may have moved past, so
-/// that both agree about who was first. It may be this very process, at an address that it does not know as its own;
-/// then the answer is one that it has signed.
+/// A probe pings the local node id at an address that is not local, and a response proves that the responder has the same key. The response
+/// contains the real start time of the process, which its published version may have moved past, so both agree on which started first. A
+/// probe can also reach this process through an address that it does not know. It recognizes that case by the response's signature.
 /// </remarks>
 internal sealed class TwinWatch(DiscoveryDriver driver)
 {
-    /// <summary>How long a look may take: whoever is there answers within some round trips.</summary>
+    /// <summary>A running process responds within a few round trips.</summary>
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(2);
 
     private const int MaxAnswers = 16;
@@ -26,16 +22,15 @@ internal sealed class TwinWatch(DiscoveryDriver driver)
     private readonly Queue<Signature> _answers = new();
     private Twin? _known;
 
-    /// <summary>Called when the answer to <see cref="MustYield"/> has changed. On any thread; quick, must not throw.</summary>
+    /// <summary>Called on any thread when <see cref="MustYield"/> changes. Must not block or throw.</summary>
     public Action? Changed { get; set; }
 
     /// <summary>
-    /// Whether another process that was started before this one uses the same identity: this one must not act under it
-    /// where that does harm.
+    /// Whether a duplicate started before this process. If so, this process must avoid actions for which a shared id is unsafe.
     /// </summary>
     public bool MustYield => Volatile.Read(ref _known) is { WasFirst: true };
 
-    /// <summary>What the core knows now.</summary>
+    /// <summary>Publishes the result of the latest probe.</summary>
     public void Publish(Twin? twin)
     {
         var before = MustYield;
@@ -44,7 +39,7 @@ internal sealed class TwinWatch(DiscoveryDriver driver)
             Changed?.Invoke();
     }
 
-    /// <summary>Asks at these addresses; null if nobody answers there but this process itself.</summary>
+    /// <summary>Probes the addresses. Returns null if no other process responds.</summary>
     public async ValueTask<Twin?> FindAsync(IEnumerable<TransportAddress> addresses, CancellationToken cancellationToken)
     {
         TransportAddress[] others = [.. addresses.Except(driver.Local.Entry.Address.Addresses)];
@@ -68,7 +63,7 @@ internal sealed class TwinWatch(DiscoveryDriver driver)
         }
     }
 
-    /// <summary>What a process gets to hear that pings us under our own identity.</summary>
+    /// <summary>Signs and remembers the response to a probe.</summary>
     public ReadOnlyMemory<byte> Answer()
     {
         var answer = driver.Local.SignForTwin(driver.WallMs);

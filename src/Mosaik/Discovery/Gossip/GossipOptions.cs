@@ -128,11 +128,11 @@ public sealed record GossipOptions
 
     private const string Record = nameof(GossipOptions) + ".";
 
-    /// <summary>For the simulation: the node behaves as one of Rust does, here and in its entry.</summary>
+    /// <summary>For simulations: makes the node's gossip behavior and peer entry match those of a Rust node.</summary>
     internal bool IsPlain { get; init; }
 
-    /// <summary>Refuses values that cannot work.</summary>
-    /// <exception cref="MosaikConfigurationException">Names the property.</exception>
+    /// <summary>Validates the options.</summary>
+    /// <exception cref="MosaikConfigurationException">An option is invalid.</exception>
     internal void Validate()
     {
         OptionCheck.Within(ActiveViewCapacity, 1, 256, Record + nameof(ActiveViewCapacity));

@@ -3,11 +3,11 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip;
 
-/// <summary>The gossip of one node, for all its topics. Thread-safe.</summary>
+/// <summary>A node's gossip layer, shared by all its topics. Thread-safe.</summary>
 /// <remarks>
-/// Life: made and registered with the router before accepting starts → <see cref="Start"/> →
-/// <see cref="SubscribeAsync"/> … → <see cref="LeaveAsync"/> → <see cref="IAsyncDisposable.DisposeAsync"/>; after an
-/// abort only the last step comes.
+/// Create the instance and register it with the router before the node accepts connections. Then call <see cref="Start"/>,
+/// <see cref="SubscribeAsync"/>, <see cref="LeaveAsync"/> and <see cref="IAsyncDisposable.DisposeAsync"/>, in that order. An aborted node
+/// skips to disposal.
 /// </remarks>
 internal interface IGossip : IAsyncDisposable
 {
@@ -15,27 +15,21 @@ internal interface IGossip : IAsyncDisposable
     void Start();
 
     /// <summary>
-    /// Creates or joins a topic. Neighbors the topic already has are reported to the new subscriber first; then the
-    /// given peers are asked once to let this node in. Without peers the topic exists and answers others.
+    /// Subscribes to a topic, creating it if needed. Existing neighbors are reported first, and then each given peer is sent one Join. A
+    /// topic without bootstrap peers still accepts joins.
     /// </summary>
     /// <param name="topic">The topic.</param>
-    /// <param name="bootstrap">Peers to ask. Their addresses must be in the address book, or be known to a
-    /// lookup.</param>
-    /// <param name="cancellationToken">Abandons the call; the topic ends then.</param>
-    /// <returns>The handle. It lives until it is disposed.</returns>
-    /// <exception cref="NetworkClosedException">Gossip has ended.</exception>
+    /// <param name="bootstrap">The peers to join. Their addresses must be in the address book or resolvable by a lookup.</param>
+    /// <param name="cancellationToken">Cancels the call and the subscription.</param>
+    /// <returns>The handle, which the caller must dispose.</returns>
+    /// <exception cref="NetworkClosedException">Gossip has stopped.</exception>
     ValueTask<IGossipTopic> SubscribeAsync(
         TopicId topic, IReadOnlyCollection<PeerId> bootstrap, CancellationToken cancellationToken = default);
 
-    /// <summary>
-    /// This node's own address has changed: from now on messages carry the new one. Quick, any thread.
-    /// </summary>
+    /// <summary>Updates the local address that future messages carry. Does not block, and may be called from any thread.</summary>
     void OnAddressChanged(EndpointAddress address);
 
-    /// <summary>
-    /// Leaves all topics, waits until what was said is acknowledged, at most 5 s, and closes all connections with code
-    /// 0.
-    /// </summary>
-    /// <param name="cancellationToken">Ends the wait sooner; the connections are closed nevertheless.</param>
+    /// <summary>Leaves all topics, waits up to 5 s for sent messages to be acknowledged, and closes all connections with code 0.</summary>
+    /// <param name="cancellationToken">Cancels the wait. The connections are still closed.</param>
     ValueTask LeaveAsync(CancellationToken cancellationToken);
 }

@@ -3,8 +3,8 @@ using System.Diagnostics.CodeAnalysis;
 namespace Mosaik.Discovery.Gossip;
 
 /// <summary>
-/// One subscriber's bounded queue of events, with a single reader. When it is full, the oldest events go, and the next
-/// event read is <see cref="GossipEvent.Lagged"/>.
+/// One subscriber's bounded event queue, with a single reader. On overflow the oldest events are dropped, and the next event read is
+/// <see cref="GossipEvent.Lagged"/>.
 /// </summary>
 internal interface IGossipEvents : IDisposable
 {
@@ -13,7 +13,7 @@ internal interface IGossipEvents : IDisposable
     bool TryRead([MaybeNullWhen(false)] out GossipEvent item);
 
     /// <summary>Waits until there is an event.</summary>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    /// <returns>False when no event will come any more: the node has left the topic, or gossip has ended.</returns>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>False if no more events will arrive, because the node has left the topic or gossip has stopped.</returns>
     ValueTask<bool> WaitToReadAsync(CancellationToken cancellationToken = default);
 }

@@ -5,57 +5,48 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Gossip;
 
 /// <summary>
-/// A handle of a topic: sends, and reads through <see cref="Events"/>. Thread-safe. The node leaves the topic when all
-/// handles and all event streams of the topic are disposed; nobody is told then that neighbors went.
+/// A thread-safe handle for sending to a topic and reading its <see cref="Events"/>. When all handles and event streams of a topic are
+/// disposed, the node leaves it without raising NeighborDown events.
 /// </summary>
 internal interface IGossipTopic : IDisposable
 {
-    /// <summary>The topic.</summary>
     TopicId Id { get; }
 
-    /// <summary>
-    /// The exact direct neighbors now, ascending; one volatile read. Up to date before the event is read.
-    /// </summary>
+    /// <summary>The current direct neighbors, sorted by id. Lock-free, and updated before the corresponding event can be read.</summary>
     IReadOnlyCollection<PeerId> Neighbors { get; }
 
-    /// <summary>Largest content in bytes that <see cref="BroadcastAsync"/> takes.</summary>
+    /// <summary>The maximum content size for <see cref="BroadcastAsync"/>, in bytes.</summary>
     int MaxContentBytes { get; }
 
-    /// <summary>
-    /// What happens in the topic from the subscription on. Lives on its own: it must be disposed beside the handle.
-    /// </summary>
+    /// <summary>The topic's events since the subscription. Dispose this object in addition to the handle.</summary>
     IGossipEvents Events { get; }
 
     /// <summary>
-    /// Broadcasts. Without neighbors it goes nowhere. The same bytes within 90 s are taken for a repetition and are
-    /// not delivered again.
+    /// Broadcasts content, which is lost if there are no neighbors. Identical content within 90 s is treated as a duplicate and not
+    /// delivered again.
     /// </summary>
     /// <param name="content">The bytes, which are copied.</param>
     /// <param name="scope">Swarm or neighbors.</param>
-    /// <param name="cancellationToken">Ends the wait for room in the queue of commands.</param>
-    /// <returns>A task that completes when it is queued, normally at once.</returns>
-    /// <exception cref="GossipMessageTooLargeException">It is too large; thrown by the call itself, nothing is
-    /// queued.</exception>
+    /// <param name="cancellationToken">Cancels the wait for space in the command queue.</param>
+    /// <returns>A task that completes when the broadcast is queued, usually synchronously.</returns>
+    /// <exception cref="GossipMessageTooLargeException">The content is too large. Thrown synchronously, before anything is queued.</exception>
     /// <exception cref="ObjectDisposedException">The handle was disposed.</exception>
-    /// <exception cref="NetworkClosedException">Gossip has ended.</exception>
+    /// <exception cref="NetworkClosedException">Gossip has stopped.</exception>
     ValueTask BroadcastAsync(ReadOnlyMemory<byte> content, GossipScope scope, CancellationToken cancellationToken = default);
 
-    /// <summary>Asks peers once to let this node in. Success shows as NeighborUp, failure not at all.</summary>
-    /// <param name="peers">Whom to ask.</param>
-    /// <param name="cancellationToken">Ends the wait for room in the queue of commands.</param>
-    /// <returns>A task that completes when it is queued.</returns>
+    /// <summary>Sends one Join to each peer. Success raises NeighborUp, and failure is not reported.</summary>
+    /// <param name="peers">The peers to join.</param>
+    /// <param name="cancellationToken">Cancels the wait for space in the command queue.</param>
+    /// <returns>A task that completes when the request is queued.</returns>
     /// <exception cref="ObjectDisposedException">The handle was disposed.</exception>
-    /// <exception cref="NetworkClosedException">Gossip has ended.</exception>
+    /// <exception cref="NetworkClosedException">Gossip has stopped.</exception>
     ValueTask JoinPeersAsync(IReadOnlyCollection<PeerId> peers, CancellationToken cancellationToken = default);
 
-    /// <summary>
-    /// Peers that were asked to let this node in and could not be reached yet are not asked any more. Nothing happens
-    /// to those who were.
-    /// </summary>
-    /// <param name="peers">Who need not be asked.</param>
-    /// <param name="cancellationToken">Ends the wait for room in the queue of commands.</param>
-    /// <returns>A task that completes when it is queued.</returns>
+    /// <summary>Cancels the joins of peers that have not been reached yet. Other peers are not affected.</summary>
+    /// <param name="peers">The peers whose joins to cancel.</param>
+    /// <param name="cancellationToken">Cancels the wait for space in the command queue.</param>
+    /// <returns>A task that completes when the request is queued.</returns>
     /// <exception cref="ObjectDisposedException">The handle was disposed.</exception>
-    /// <exception cref="NetworkClosedException">Gossip has ended.</exception>
+    /// <exception cref="NetworkClosedException">Gossip has stopped.</exception>
     ValueTask WithdrawJoinsAsync(IReadOnlyCollection<PeerId> peers, CancellationToken cancellationToken = default);
 }

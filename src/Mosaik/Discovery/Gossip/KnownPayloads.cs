@@ -3,19 +3,18 @@ using Mosaik.Discovery.Gossip.Protocol;
 namespace Mosaik.Discovery.Gossip;
 
 /// <summary>
-/// Payloads that came lately and have the id they claim, for the whole process: a payload comes from several
-/// neighbors, and to every node of the process. One that is known byte by byte is neither hashed nor copied again.
+/// A process-wide cache of recent payloads whose ids have been verified. The same payload arrives from several neighbors and at every node
+/// in the process, and a cache hit avoids hashing and copying it again.
 /// </summary>
 /// <remarks>
-/// Two generations: what is asked for moves into the young one, and when that is full the old one is forgotten.
-/// Thread-safe.
+/// The cache has two generations. Hits move to the young generation, and when that is full the old one is discarded. Thread-safe.
 /// </remarks>
 internal sealed class KnownPayloads
 {
-    /// <summary>Payloads of a generation.</summary>
+    /// <summary>The maximum number of payloads per generation.</summary>
     public const int MaxCount = 8192;
 
-    /// <summary>Bytes of a generation.</summary>
+    /// <summary>The maximum total size per generation.</summary>
     public const int MaxBytes = 4 * 1024 * 1024;
 
     private readonly Lock _lock = new();
@@ -23,10 +22,8 @@ internal sealed class KnownPayloads
     private Dictionary<MessageId, ReadOnlyMemory<byte>> _old = [];
     private long _youngBytes;
 
-    /// <summary>Those of the process.</summary>
     public static KnownPayloads Shared { get; } = new();
 
-    /// <summary>How many are known.</summary>
     public int Count
     {
         get
@@ -36,7 +33,7 @@ internal sealed class KnownPayloads
         }
     }
 
-    /// <summary>The payload with this id if it is known and consists of these bytes.</summary>
+    /// <summary>Returns the cached payload for the id if it equals <paramref name="content"/>.</summary>
     public bool TryGet(MessageId id, ReadOnlySpan<byte> content, out ReadOnlyMemory<byte> payload)
     {
         lock (_lock)
@@ -50,7 +47,7 @@ internal sealed class KnownPayloads
         }
     }
 
-    /// <summary>Remembers a payload whose hash is its id. The bytes must not change.</summary>
+    /// <summary>Caches a payload whose id has been verified. The bytes must not change afterward.</summary>
     public void Add(MessageId id, ReadOnlyMemory<byte> payload)
     {
         lock (_lock)

@@ -2,10 +2,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip;
 
-/// <summary>What a broadcast belongs to: 32 raw bytes. Mosaik uses one topic, the network id.</summary>
+/// <summary>The 32-byte id of a gossip topic. Mosaik uses a single topic, whose id is the network id.</summary>
 internal readonly record struct TopicId(UniqueId Value)
 {
-    /// <summary>The topic of a network: the same 32 bytes.</summary>
     public static TopicId Of(NetworkId network) => new(network);
 
     /// <inheritdoc/>

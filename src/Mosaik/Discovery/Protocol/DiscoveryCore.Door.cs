@@ -6,20 +6,20 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Protocol;
 
-// What every input begins and ends with.
+// The common processing before and after every input.
 internal sealed partial class DiscoveryCore
 {
-    private DiscoveryTime _now; // of the input that is being handled
+    private DiscoveryTime _now; // the time of the current input
     private long _departuresSeen;
 
-    /// <summary>The door: <c>using var input = Begin(now);</c> finishes the input on whichever way it is left.</summary>
+    /// <summary>Starts an input. Use it as <c>using var input = Begin(now);</c> so that <see cref="Finish"/> runs on every exit path.</summary>
     private Input Begin(DiscoveryTime now)
     {
         _now = now;
         return new Input(this);
     }
 
-    /// <summary>Carries what changed to the other parts, and publishes.</summary>
+    /// <summary>Propagates changes between the components, publishes the catalog, and collects the due syncs and probes.</summary>
     private void Finish(DiscoveryTime now)
     {
         if (_announce is not null)
@@ -27,7 +27,7 @@ internal sealed partial class DiscoveryCore
         foreach (var change in _catalog.Changes)
         {
             if (change.IsPurge && _catalog.GetSigned(change.Id) is null)
-                Miss(change.Old!, now); // what was removed was there
+                Miss(change.Old!, now); // not null for a removal
             if (change.Kind == PeerChangeKind.Removed)
                 OnRemoved(change.Id);
         }

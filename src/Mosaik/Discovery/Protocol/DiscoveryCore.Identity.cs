@@ -4,22 +4,22 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol;
 
-// Entries with our own id that this process has not signed.
+// Handles signs of a duplicate: another process that uses this node's id.
 internal sealed partial class DiscoveryCore
 {
     private ImmutableArray<TransportAddress> _twinAt = [];
 
-    /// <summary>A process has contacted us under our own identity.</summary>
+    /// <summary>Called when a process connects with this node's own id.</summary>
     public void OnTwinSeen(TransportAddress at, DiscoveryTime now)
     {
         using var input = Begin(now);
         Suspect(null, [at], now);
     }
 
-    /// <summary>The owner has looked who signs with our key, as <see cref="DiscoveryEffects.TwinAt"/> asked for.</summary>
-    /// <param name="twin">Who has answered; null for nobody.</param>
-    /// <param name="highWater">The greatest version of our own.</param>
-    /// <param name="now">Both clocks.</param>
+    /// <summary>Handles the result of the probe that <see cref="DiscoveryEffects.TwinAt"/> requested.</summary>
+    /// <param name="twin">The process that responded, or null if none did.</param>
+    /// <param name="highWater">The greatest version that this process has signed.</param>
+    /// <param name="now">The current time.</param>
     public void OnLookedForTwin(Twin? twin, PeerVersion highWater, DiscoveryTime now)
     {
         using var input = Begin(now);
@@ -30,7 +30,7 @@ internal sealed partial class DiscoveryCore
     private void OnOwnEntry(SignedPeerEntry entry, DiscoveryTime now) =>
         Suspect(entry.Version, entry.Entry.Address.Addresses, now);
 
-    /// <summary>Looks again, for what was found meanwhile, or whether a process that was there still is.</summary>
+    /// <summary>Repeats the probe when due, to check newer entries or to see whether a known duplicate is still running.</summary>
     private void LookForTwin(DiscoveryTime now)
     {
         if (!_left && now.Monotonic >= _identity.NextLook)

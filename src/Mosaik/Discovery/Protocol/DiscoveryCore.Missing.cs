@@ -3,30 +3,30 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol;
 
-// Looking for peers that went without a word.
+// Reconnects to missing peers, which disappeared without announcing a departure.
 internal sealed partial class DiscoveryCore
 {
     private readonly MissingPeers _missing = new();
     private TimeSpan _lookAt;
 
-    /// <summary>Whom to join: those who are there, and those who were.</summary>
+    /// <summary>Returns the join candidates: peers with fresh entries, and missing peers.</summary>
     private List<PeerId> JoinablePeers(DiscoveryTime now) =>
     [
         .. _catalog.State.Signed.Keys.Concat(_catalog.State.Unsigned.Keys).Where(id => _catalog.IsFresh(id, now.WallMs)),
         .. _missing.Ids.Where(id => !_catalog.IsFresh(id, now.WallMs)),
     ];
 
-    /// <summary>A peer is about to be dialled; nobody else may know where it was if it is missed.</summary>
+    /// <summary>Restores a missing peer's last address to the address book before a dial, because no other source may have it.</summary>
     private void Recall(PeerId id)
     {
         if (_missing.AddressOf(id) is { } address)
             Effects.Recalled.Add(address);
     }
 
-    /// <summary>Without announcements no keep-alive can fail to come.</summary>
+    /// <summary>Detecting missing peers requires gossip, because it relies on keep-alives.</summary>
     private bool IsLooking => _announce is not null && _online && !_left;
 
-    /// <summary>Searches the catalog for peers whose keep-alives fail to come, or that are about to be purged.</summary>
+    /// <summary>Scans the catalog for peers whose keep-alives are overdue, and expires old missing peers.</summary>
     private void Look(DiscoveryTime now)
     {
         if (!IsLooking || now.Monotonic < _lookAt)
@@ -37,12 +37,12 @@ internal sealed partial class DiscoveryCore
         foreach (var entry in _catalog.TakeOverdue(now.WallMs))
             Miss(entry.Entry, now);
         if (_announce is { IsAlone: true })
-            return; // nobody else is left
+            return; // an isolated node keeps its missing peers, because it has no others
         foreach (var id in _missing.TakeExpired(now.Monotonic))
             _syncs.EndLookingFor(id);
     }
 
-    /// <summary>A peer that did not say goodbye is not heard any more. Who was only fed in never was.</summary>
+    /// <summary>Starts reconnecting to a peer that has disappeared. Peers known only through fed entries are ignored.</summary>
     private void Miss(PeerEntry entry, DiscoveryTime now)
     {
         if (_left || _missing.Contains(entry.Id) || !_syncs.Knows(entry.Id) || !_syncs.IsDrawn())

@@ -7,19 +7,16 @@ using Mosaik.Quic;
 
 namespace Mosaik.Discovery.Protocol;
 
-/// <summary>Discovery as a pure state machine: inputs and both clocks go in, <see cref="Effects"/> come out.</summary>
+/// <summary>Discovery as a pure state machine. It takes inputs with the current time and produces <see cref="Effects"/>.</summary>
 /// <remarks>
-/// <para>Parts: the catalog (<see cref="CatalogStore"/>), when to sync with whom (<see cref="SyncTable"/>), when to
-/// refresh the own entry (<see cref="AnnounceClock"/>), when to broadcast it and whom to join
-/// (<see cref="AnnounceCore"/>), whom to look for (<see cref="MissingPeers"/>), whom to ping (<see cref="RttProber"/>,
-/// <see cref="PlainPeerPings"/>), and what to do about entries with our own id (<see cref="IdentityGuard"/>). They do not know each other; the core
-/// carries the facts between them: a new or updated peer is observed (unless it was fed in), a removed one forgotten or
-/// looked for.</para>
-/// <para>Use: any input, <see cref="GoOnline"/> among them once; after each input the owner executes the effects,
-/// clears them, and calls <see cref="HandleTimeout"/> no later than <see cref="NextTimeout"/>. Every input that has effects goes
-/// through one door, <see cref="Begin"/>.</para>
-/// <para>It verifies nothing, signs nothing and sends nothing: entries come in verified, syncs and pings are run by the
-/// owner, which reports how they ended. The own entry lives in <c>LocalEntry</c>.</para>
+/// <para>The core connects independent components: the catalog (<see cref="CatalogStore"/>), sync scheduling (<see cref="SyncTable"/>),
+/// keep-alives (<see cref="AnnounceClock"/>), announcing and joining (<see cref="AnnounceCore"/>), reconnection
+/// (<see cref="MissingPeers"/>), pings (<see cref="RttProber"/>, <see cref="PlainPeerPings"/>) and duplicate id detection
+/// (<see cref="IdentityGuard"/>). A new or updated peer becomes a sync candidate, unless the application fed its entry. A removed peer is
+/// discarded or marked as missing.</para> <para>The driver calls <see cref="GoOnline"/> once. After each input it applies and clears the
+/// effects, and it calls <see cref="HandleTimeout"/> no later than <see cref="NextTimeout"/>. Every input that has effects starts with
+/// <see cref="Begin"/>.</para> <para>The core does not verify, sign or send anything. The driver verifies entries, runs syncs and pings,
+/// and reports their results. <c>LocalEntry</c> holds the local entry.</para>
 /// </remarks>
 internal sealed partial class DiscoveryCore
 {
@@ -35,20 +32,18 @@ internal sealed partial class DiscoveryCore
     private bool _online;
     private bool _left;
 
-    // Made once: they are asked after every input.
+    // Cached delegates, because they are used after every input.
     private readonly Predicate<PeerId> _isFresh;
     private readonly Predicate<PeerId> _isFreshSigned;
     private readonly Func<IEnumerable<PeerId>> _signed;
     private readonly Func<List<PeerId>> _joinable;
 
-    /// <summary>Makes the core of one node.</summary>
+    /// <summary>Creates the core of one node.</summary>
     /// <param name="network">Its network.</param>
     /// <param name="self">Its id.</param>
     /// <param name="options">Its settings.</param>
     /// <param name="random">Its randomness.</param>
-    /// <param name="announces">
-    /// Whether the node has gossip. Without, its entry is kept alive by syncs alone.
-    /// </param>
+    /// <param name="announces">Whether the node uses gossip. If not, only syncs keep its entry alive.</param>
     public DiscoveryCore(NetworkId network, PeerId self, DiscoveryOptions options, RandomSource random, bool announces = false)
     {
         _options = options;
@@ -65,19 +60,19 @@ internal sealed partial class DiscoveryCore
         _joinable = () => JoinablePeers(_now);
     }
 
-    /// <summary>How often the entry of a node that is not announced reaches each peer.</summary>
+    /// <summary>How often each peer is synced while the local entry is not announced by gossip.</summary>
     private TimeSpan RefreshInterval => _options.PurgeAfter / 3;
 
-    /// <summary>What the owner has to do now.</summary>
+    /// <summary>The actions that the driver must perform.</summary>
     public DiscoveryEffects Effects { get; } = new();
 
     /// <summary>The catalog as published last.</summary>
     public CatalogState State => _catalog.State;
 
-    /// <summary>The own entry is about to be made with this time; later jumps of the wall clock are noticed.</summary>
+    /// <summary>Sets the baseline for detecting clock jumps. Call it before the local entry is created.</summary>
     public void WatchClock(DiscoveryTime now) => _wallClock.Look(now);
 
-    /// <summary>The node is online: the first refresh is due, and the bootstrap peers are observed.</summary>
+    /// <summary>Starts the timers and schedules syncs with the bootstrap peers.</summary>
     public void GoOnline(DiscoveryTime now)
     {
         if (_online)
@@ -94,7 +89,7 @@ internal sealed partial class DiscoveryCore
     /// <summary>Offers verified entries; the result has one item for each of them.</summary>
     /// <param name="entries">The entries.</param>
     /// <param name="source">Where they come from.</param>
-    /// <param name="now">Both clocks.</param>
+    /// <param name="now">The current time.</param>
     public UpsertResult[] Offer(
         IReadOnlyList<SignedPeerEntry> entries, EntrySource source, DiscoveryTime now)
     {
@@ -109,7 +104,7 @@ internal sealed partial class DiscoveryCore
             if (results[i] == UpsertResult.Self)
                 OnOwnEntry(entry, now);
         }
-        // Only now is it known how many there are, which tells how many of them are worth a sync.
+        // The sync sampling rate depends on the catalog size, which is known only after all upserts.
         _syncs.CatalogSize = _catalog.Count;
         for (var i = 0; i < entries.Count; i++)
         {
@@ -134,7 +129,7 @@ internal sealed partial class DiscoveryCore
         return results;
     }
 
-    /// <summary>Puts in an unsigned entry; false when it is refused.</summary>
+    /// <summary>Inserts an unsigned entry. Returns false if it is rejected.</summary>
     public bool Insert(PeerEntry entry, DiscoveryTime now)
     {
         using var input = Begin(now);
@@ -158,7 +153,7 @@ internal sealed partial class DiscoveryCore
     /// <summary>Applies a departure whose signature is valid.</summary>
     public DepartureDecision Depart(Departure departure, DiscoveryTime now) => Depart(departure.PeerId, departure.LastVersion, departure.TimestampMs, now);
 
-    /// <summary>The process that signed a version has left at the given time.</summary>
+    /// <summary>Applies the departure of the process that signed version <paramref name="last"/>.</summary>
     public DepartureDecision Depart(PeerId peer, PeerVersion last, long timestampMs, DiscoveryTime now)
     {
         using var input = Begin(now);
@@ -168,7 +163,6 @@ internal sealed partial class DiscoveryCore
         return decision;
     }
 
-    /// <summary>Takes in a measured round-trip time.</summary>
     public void SampleRtt(PeerId id, TimeSpan rtt, DiscoveryTime now)
     {
         using var input = Begin(now);
@@ -178,7 +172,7 @@ internal sealed partial class DiscoveryCore
             _prober.OnSample(id, now.Monotonic);
     }
 
-    /// <summary>The topic is subscribed: announcing and joining begin, or begin anew.</summary>
+    /// <summary>Starts or restarts announcing and joining after the topic was subscribed.</summary>
     public void OnSubscribed(DiscoveryTime now)
     {
         using var input = Begin(now);
@@ -186,14 +180,12 @@ internal sealed partial class DiscoveryCore
         _announce?.HandleTimeout(now, _joinable);
     }
 
-    /// <summary>Gossip has a new direct neighbor.</summary>
     public void OnNeighborUp(PeerId id, DiscoveryTime now)
     {
         using var input = Begin(now);
         _announce?.OnNeighborUp(id, _catalog.IsFreshSigned(id, now.WallMs), now);
     }
 
-    /// <summary>Gossip has lost a direct neighbor.</summary>
     public void OnNeighborDown(PeerId id, DiscoveryTime now)
     {
         using var input = Begin(now);
@@ -201,7 +193,7 @@ internal sealed partial class DiscoveryCore
         _announce?.HandleTimeout(now, _joinable);
     }
 
-    /// <summary>Gossip was read too slowly; these are the neighbors.</summary>
+    /// <summary>Replaces the neighbor set after gossip events were dropped.</summary>
     public void OnLagged(IReadOnlyCollection<PeerId> neighbors, DiscoveryTime now)
     {
         using var input = Begin(now);
@@ -209,7 +201,6 @@ internal sealed partial class DiscoveryCore
         _announce?.HandleTimeout(now, _joinable);
     }
 
-    /// <summary>The own entry was published in a new version.</summary>
     public void OnOwnPublished(PeerVersion version, bool isOversized, DiscoveryTime now)
     {
         if (_announce is null)
@@ -219,7 +210,7 @@ internal sealed partial class DiscoveryCore
         _syncs.SetRefreshInterval(_announce.IsOversized ? RefreshInterval : null, now.Monotonic);
     }
 
-    /// <summary>The own address has changed: who could not be reached may be now.</summary>
+    /// <summary>Retries unreachable peers after the local address has changed.</summary>
     public void OnAddressChanged(DiscoveryTime now)
     {
         using var input = Begin(now);
@@ -229,9 +220,7 @@ internal sealed partial class DiscoveryCore
         _announce?.HandleTimeout(now, _joinable);
     }
 
-    /// <summary>
-    /// The node leaves: nothing more is announced. Returns how many neighbors would hear a farewell.
-    /// </summary>
+    /// <summary>Stops announcing. Returns the number of neighbors that would receive a departure.</summary>
     public int Leave()
     {
         _left = true;
@@ -239,7 +228,7 @@ internal sealed partial class DiscoveryCore
         return _announce?.NeighborCount ?? 0;
     }
 
-    /// <summary>The user names peers: they are synced with and joined.</summary>
+    /// <summary>Syncs with and joins peers that the application has specified.</summary>
     public void Dial(IEnumerable<PeerId> peers, DiscoveryTime now)
     {
         using var input = Begin(now);
@@ -249,7 +238,7 @@ internal sealed partial class DiscoveryCore
         _announce?.OnDialled(others);
     }
 
-    /// <summary>A peer was heard of.</summary>
+    /// <summary>Makes a peer a candidate for a sync.</summary>
     public void Observe(PeerId id, SyncReason reason, DiscoveryTime now)
     {
         if (id == _catalog.State.Self)
@@ -258,9 +247,7 @@ internal sealed partial class DiscoveryCore
         _syncs.Observe(id, reason, now.Monotonic, _options.PurgeAfter);
     }
 
-    /// <summary>
-    /// The peer may be there, says somebody who need not be right. It is joined if the node is alone.
-    /// </summary>
+    /// <summary>Handles an unverified report of a peer. The peer becomes a sync candidate, and is joined if this node is isolated.</summary>
     public void OnHint(PeerId id, DiscoveryTime now)
     {
         if (id == _catalog.State.Self)
@@ -269,10 +256,7 @@ internal sealed partial class DiscoveryCore
         OnLearnt(id, now);
     }
 
-    /// <summary>
-    /// A connection with the peer has ended without a word from either end: it may have been started anew, and know
-    /// nobody.
-    /// </summary>
+    /// <summary>Handles a connection that was lost without a close. The peer may have restarted with an empty catalog.</summary>
     public void OnConnectionLost(PeerId id, DiscoveryTime now)
     {
         using var input = Begin(now);
@@ -281,7 +265,7 @@ internal sealed partial class DiscoveryCore
             Miss(entry.Entry, now);
     }
 
-    /// <summary>A peer has synced with us, or began to and did not end it properly.</summary>
+    /// <summary>Handles an inbound sync that has completed or failed.</summary>
     public void OnInboundSync(PeerId id, bool completed, DiscoveryTime now)
     {
         using var input = Begin(now);
@@ -297,21 +281,19 @@ internal sealed partial class DiscoveryCore
             _syncs.OnInboundFailed(id);
     }
 
-    /// <summary>A sync on request: joined, started, or null when it has to wait for a slot.</summary>
+    /// <summary>Starts or joins a sync for a caller. Returns null if the caller must wait for a slot.</summary>
     public SyncStart? RequestSync(PeerId id) => _syncs.Request(id);
 
-    /// <summary>A sync is about to send its snapshot.</summary>
+    /// <summary>Called just before a sync sends its snapshot.</summary>
     public void OnSnapshotSent(long syncId) => _syncs.OnSnapshotSent(syncId);
 
     /// <summary>
-    /// Whether a background sync that reaches its peer only now is to be left to others. A configured peer that comes
-    /// late was looked for by everybody: about 32 of them are enough to tell it all, the others hear of it by gossip, and
-    /// it of them. Who is not announced has to tell it by itself.
+    /// Whether to defer the first sync with a bootstrap peer. If that peer starts late, all nodes are retrying it, but about 32 syncs
+    /// suffice and gossip does the rest. A node whose entry is not announced by gossip never defers.
     /// </summary>
     public bool IsLeftToOthers(long syncId) =>
         _announce is { IsAlone: false, IsOversized: false } && _syncs.IsFirstContact(syncId) && !_syncs.IsDrawn();
 
-    /// <summary>A sync has ended.</summary>
     public void OnSyncFinished(SyncStart sync, SyncOutcome outcome, DiscoveryTime now)
     {
         using var input = Begin(now);
@@ -327,7 +309,7 @@ internal sealed partial class DiscoveryCore
         }
     }
 
-    /// <summary>A ping on behalf of <see cref="DiscoveryEffects.Probes"/> has ended.</summary>
+    /// <summary>Called when a ping requested through <see cref="DiscoveryEffects.Probes"/> has finished.</summary>
     public void OnProbeFinished(PeerId id, DiscoveryTime now)
     {
         using var input = Begin(now);
@@ -357,17 +339,13 @@ internal sealed partial class DiscoveryCore
         return next < TimeSpan.Zero ? TimeSpan.Zero : next;
     }
 
-    /// <summary>
-    /// Before every other input: what comes in must not be taken for something that was measured by the clock before it was
-    /// set.
-    /// </summary>
+    /// <summary>Call this before every input, so that timestamps recorded after a clock jump are not shifted with the earlier ones.</summary>
     public void LookAtClock(DiscoveryTime now)
     {
         if (_wallClock.Look(now) is var setBy && setBy != TimeSpan.Zero)
             OnClockSet(setBy, now);
     }
 
-    /// <summary>Time has passed.</summary>
     public void HandleTimeout(DiscoveryTime now)
     {
         using var input = Begin(now);
@@ -380,28 +358,24 @@ internal sealed partial class DiscoveryCore
     }
 
     /// <summary>
-    /// Where a sync brings something new to a node that knew most already, gossip has missed it: parts of the network
-    /// that began apart do not hear what was said in the others before. The entry is the message it was announced with,
-    /// so who had it does not pass it on again.
+    /// Rebroadcasts the entries that a sync added to a mostly complete catalog. Gossip missed them, for example because they were announced
+    /// before two partitions merged. The bytes equal the original announcement, so nodes that have seen it drop the duplicate.
     /// </summary>
     private void PassOnWhatGossipMissed(
         IReadOnlyList<SignedPeerEntry> entries, UpsertResult[] results, int before, DiscoveryTime now)
     {
         if (_catalog.Count - before > before)
-            return; // it is this node that is new
+            return; // the catalog more than doubled, so this node is the one that is new
         for (var i = 0; i < results.Length; i++)
         {
-            // Older ones would be taken for stale, and their peers are about to announce newer ones.
+            // Receivers would reject older entries as stale, and their owners will announce new versions soon.
             if (results[i] == UpsertResult.New
                 && Saturating.IsWithin(entries[i].Version.Update, now.WallMs, _options.MaxAnnouncedAgeMs))
                 Effects.PassedOn.Add(entries[i]);
         }
     }
 
-    /// <summary>
-    /// Times measured by the wall clock move along with it, and what was refused or failed by the wrong time is tried
-    /// again.
-    /// </summary>
+    /// <summary>Shifts the catalog's timestamps, and retries operations that may have failed because of the wrong time.</summary>
     private void OnClockSet(TimeSpan by, DiscoveryTime now)
     {
         _catalog.OnClockSet((long)by.TotalMilliseconds, now.WallMs);
@@ -418,7 +392,6 @@ internal sealed partial class DiscoveryCore
         _announce?.OnObserved(id, now);
     }
 
-    /// <summary>The peer has said goodbye.</summary>
     private void Forget(PeerId id)
     {
         _missing.Remove(id);

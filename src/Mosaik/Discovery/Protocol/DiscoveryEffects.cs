@@ -6,9 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol;
 
-/// <summary>
-/// What the owner of a <see cref="DiscoveryCore"/> has to do after an input. Taken and cleared by it.
-/// </summary>
+/// <summary>The actions that a <see cref="DiscoveryCore"/> requests after an input. The driver performs and clears them.</summary>
 internal sealed class DiscoveryEffects
 {
     /// <summary>Changes of the catalog, in order; the published state contains them.</summary>
@@ -20,48 +18,46 @@ internal sealed class DiscoveryEffects
     /// <summary>Peers whose smoothed round-trip time has changed.</summary>
     public List<PeerId> Rtts { get; } = [];
 
-    /// <summary>Where peers were that are looked for: for who dials them, should nobody else know.</summary>
+    /// <summary>The last known addresses of missing peers, to add to the address book before they are dialed.</summary>
     public List<EndpointAddress> Recalled { get; } = [];
 
     /// <summary>Background syncs to start.</summary>
     public List<SyncStart> Syncs { get; } = [];
 
-    /// <summary>Peers whose round-trip time is wanted.</summary>
+    /// <summary>The peers whose round-trip time to measure.</summary>
     public List<PeerId> Probes { get; } = [];
 
-    /// <summary>Peers to ping for the sake of a new connection, whatever others there are.</summary>
+    /// <summary>The peers to ping over a new connection, even if a connection exists.</summary>
     public List<PeerId> Pings { get; } = [];
 
-    /// <summary>The own entry, as published last, is to be broadcast.</summary>
+    /// <summary>Whether to broadcast the last published local entry.</summary>
     public bool Announce { get; set; }
 
-    /// <summary>Entries of others that announcing has missed here: they are to be broadcast as they are.</summary>
+    /// <summary>Other peers' entries that gossip missed, to rebroadcast unchanged.</summary>
     public List<SignedPeerEntry> PassedOn { get; } = [];
 
-    /// <summary>Peers that gossip is to join.</summary>
+    /// <summary>The peers to join through gossip.</summary>
     public List<PeerId> Joins { get; } = [];
 
-    /// <summary>
-    /// Peers that gossip need not join any more, unless it has reached them. Comes before <see cref="Joins"/>.
-    /// </summary>
+    /// <summary>The peers whose pending joins to cancel. Apply this before <see cref="Joins"/>.</summary>
     public List<PeerId> Withdrawn { get; } = [];
 
-    /// <summary>The own entry is to be refreshed.</summary>
+    /// <summary>Whether to sign a new version of the local entry.</summary>
     public bool Restamp { get; set; }
 
-    /// <summary>The wall clock was set by so much: the own entry is to begin anew at the time it shows now.</summary>
+    /// <summary>The size of a detected wall clock jump. The local entry's version must restart at the current time.</summary>
     public TimeSpan? ClockSetBy { get; set; }
 
-    /// <summary>Where the owner is to look for another process that has our identity.</summary>
+    /// <summary>The addresses to probe for another process with this node's id.</summary>
     public ImmutableArray<TransportAddress>? TwinAt { get; set; }
 
-    /// <summary>What the last look has brought.</summary>
+    /// <summary>The result of the latest such probe.</summary>
     public TwinNews? Twin { get; set; }
 
-    /// <summary>What became of entries, for the counters.</summary>
+    /// <summary>The upsert results, for metrics.</summary>
     public List<(PeerId Id, UpsertResult Result)> Results { get; } = [];
 
-    /// <summary>Signed entries that are gone, for the counter.</summary>
+    /// <summary>The number of signed entries removed, for metrics.</summary>
     public int SignedDepartures { get; set; }
 
     public void Clear()
@@ -86,8 +82,8 @@ internal sealed class DiscoveryEffects
     }
 }
 
-/// <summary>What a look for another process with our identity has brought.</summary>
+/// <summary>The result of a probe for another process with this node's id.</summary>
 /// <param name="Twin">The process; null if there is none.</param>
-/// <param name="Verdict">What is to be done.</param>
-/// <param name="LookedAt">Where it was looked for.</param>
+/// <param name="Verdict">The actions to take.</param>
+/// <param name="LookedAt">The probed addresses, for display.</param>
 internal sealed record TwinNews(Twin? Twin, IdentityVerdict Verdict, string LookedAt);

@@ -3,14 +3,14 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Protocol;
 
 /// <summary>
-/// Lets one log line per peer and interval through, and counts the others. The table is bounded: it is dropped when it
-/// could grow through made-up ids. Not thread-safe.
+/// Allows one log message per peer and interval, and counts the suppressed ones. The table is cleared when it is full, so forged ids cannot
+/// exhaust memory. Not thread-safe.
 /// </summary>
 internal sealed class PeerLogLimiter(TimeSpan interval, int capacity)
 {
     private readonly Dictionary<PeerId, (TimeSpan At, int Suppressed)> _last = [];
 
-    /// <summary>Whether this line may be written; if so, how many were not since the last one.</summary>
+    /// <summary>Returns whether a message may be logged and, if so, how many were suppressed since the last one.</summary>
     public bool TryPass(PeerId peer, TimeSpan now, out int suppressed)
     {
         suppressed = 0;

@@ -3,29 +3,29 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Protocol;
 
 /// <summary>
-/// Pings of plain peers in the minute after this node has started or changed its address (docs/protocol/discovery.md#with-rust-nodes).
+/// Schedules pings of Rust peers for one minute after this node starts or changes its address (docs/protocol/discovery.md#with-rust-nodes).
 /// </summary>
 /// <remarks>
-/// iroh 0.97 keeps one chosen address per peer for all its connections, and chooses anew only when a connection is added. While one with
-/// the node's predecessor still waits for its idle timeout, the choice is the dead address, and stays so for as long as any connection
-/// with this node lasts. A short connection after that timeout makes it choose again.
+/// iroh 0.97 uses one address for all connections to a peer, and reselects it only when a connection is added. Until a connection to this
+/// node's previous process times out, iroh selects the dead address, and keeps it while any connection to this node lasts. A short
+/// connection after that timeout forces a new selection.
 /// </remarks>
 internal sealed class PlainPeerPings
 {
-    /// <summary>Peers of one round; if there are more they take turns.</summary>
+    /// <summary>If there are more peers, they are pinged round-robin.</summary>
     public const int MaxPerRound = 16;
 
-    /// <summary>Between two rounds.</summary>
+    /// <summary>The time between rounds.</summary>
     public static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
 
-    /// <summary>For so long there are rounds: twice the idle timeout.</summary>
+    /// <summary>How long the rounds continue: twice the idle timeout.</summary>
     public static readonly TimeSpan Duration = TimeSpan.FromMinutes(1);
 
     private TimeSpan _next;
     private TimeSpan _end;
     private int _turn;
 
-    /// <summary>This node is at an address where others may not know it.</summary>
+    /// <summary>Starts or extends the ping period.</summary>
     public void Begin(TimeSpan now)
     {
         if (_next >= _end)
@@ -35,7 +35,7 @@ internal sealed class PlainPeerPings
 
     /// <summary>Adds the peers to ping now.</summary>
     /// <param name="now">Monotonic time.</param>
-    /// <param name="plainPeers">The fresh plain peers, ascending; walked only if a round is due.</param>
+    /// <param name="plainPeers">The Rust peers with fresh entries, sorted by id. Enumerated only if a round is due.</param>
     /// <param name="pings">Receives the peers.</param>
     public void TakeDue(TimeSpan now, IEnumerable<PeerId> plainPeers, List<PeerId> pings)
     {

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Discovery.Protocol;
 
-/// <summary>A smoothed round-trip time: α = 1/8, β = 1/4, nanoseconds, each product truncated.</summary>
+/// <summary>An exponentially weighted round-trip time estimate in nanoseconds, with α = 1/8 and β = 1/4. Each term is truncated.</summary>
 /// <param name="SmoothedNs">The smoothed time.</param>
 /// <param name="VarianceNs">The smoothed deviation.</param>
 [StructLayout(LayoutKind.Auto)]

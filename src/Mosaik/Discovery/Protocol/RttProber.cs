@@ -4,14 +4,10 @@ using Mosaik.Quic;
 
 namespace Mosaik.Discovery.Protocol;
 
-/// <summary>
-/// Which peers to ping for their round-trip time, and when: those that had no sample for
-/// an interval, at most 8 at once, spread over the interval.
-/// </summary>
+/// <summary>Schedules RTT probes for peers without a recent sample. At most 8 probes run concurrently.</summary>
 /// <remarks>
-/// One round per interval collects the peers that need a probe and gives each a time of its own within the round. A
-/// sample that arrives meanwhile makes its probe superfluous. A failed probe is tried again in the next round and has
-/// no other effect.
+/// Each round assigns those peers random times within the interval. A probe is skipped if a sample arrives first. A failed probe is retried
+/// in the next round and has no other effect.
 /// </remarks>
 internal sealed class RttProber(DiscoveryOptions options, RandomSource random)
 {
@@ -22,7 +18,7 @@ internal sealed class RttProber(DiscoveryOptions options, RandomSource random)
     private readonly HashSet<PeerId> _running = [];
     private TimeSpan _nextRound;
 
-    /// <summary>When <see cref="TakeDue"/> has something to do next.</summary>
+    /// <summary>The time at which <see cref="TakeDue"/> must be called next, or null if probing is disabled.</summary>
     public TimeSpan? NextDue => options.RttProbe == RttProbe.Never ? null
         : _running.Count < MaxRunning && _planned.TryPeek(out _, out var planned) && planned < _nextRound ? planned
         : _nextRound;
@@ -35,10 +31,10 @@ internal sealed class RttProber(DiscoveryOptions options, RandomSource random)
 
     public void OnProbeFinished(PeerId id) => _running.Remove(id);
 
-    /// <summary>The peers to ping now.</summary>
+    /// <summary>Collects the peers to ping now.</summary>
     /// <param name="now">Monotonic time.</param>
-    /// <param name="freshSigned">The fresh signed peers, ascending.</param>
-    /// <param name="isFresh">Whether a peer still is one of them.</param>
+    /// <param name="freshSigned">Returns the peers with fresh signed entries, sorted by id.</param>
+    /// <param name="isFresh">Returns whether a peer's entry is still fresh.</param>
     /// <param name="probes">Receives the peers.</param>
     public void TakeDue(
         TimeSpan now, Func<IEnumerable<PeerId>> freshSigned, Predicate<PeerId> isFresh, List<PeerId> probes)
@@ -49,7 +45,7 @@ internal sealed class RttProber(DiscoveryOptions options, RandomSource random)
         {
             var interval = Interval();
             _nextRound = now + interval;
-            _planned.Clear(); // what could not be started in its round is collected anew
+            _planned.Clear(); // probes left over from the last round are rescheduled below
             foreach (var id in freshSigned())
             {
                 if (IsNeeded && !_running.Contains(id) && !HasRecentSample(id, now))

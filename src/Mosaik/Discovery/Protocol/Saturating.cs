@@ -1,6 +1,6 @@
 namespace Mosaik.Discovery.Protocol;
 
-/// <summary>Arithmetic on times from the wire, which may be any 64-bit integer, stops at the ends.</summary>
+/// <summary>Saturating arithmetic for untrusted timestamps, which can be any 64-bit integer.</summary>
 internal static class Saturating
 {
     public static long Add(long x, long y)

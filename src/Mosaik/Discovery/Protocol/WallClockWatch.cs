@@ -1,8 +1,7 @@
 namespace Mosaik.Discovery.Protocol;
 
 /// <summary>
-/// Notices that the wall clock was set: it has moved by more than a tolerance against monotonic time since the last
-/// look. A clock that only runs a little fast or slow never does that between two looks.
+/// Detects wall clock jumps by tracking the offset from monotonic time. Ordinary drift between two checks stays within the tolerance.
 /// </summary>
 internal sealed class WallClockWatch
 {
@@ -11,8 +10,8 @@ internal sealed class WallClockWatch
 
     private TimeSpan? _lead;
 
-    /// <summary>Looks at both clocks.</summary>
-    /// <returns>By how much the wall clock was set since the last look; zero if it was not.</returns>
+    /// <summary>Compares the offset with that of the previous call.</summary>
+    /// <returns>The size of the jump, or zero if there was none.</returns>
     public TimeSpan Look(DiscoveryTime now)
     {
         var lead = TimeSpan.FromMilliseconds(now.WallMs) - now.Monotonic;

@@ -3,14 +3,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Signatures;
 
-/// <summary>
-/// Successful verifications: exact triples (key, digest, signature), least recently used out. Failures are not
-/// remembered.
-/// </summary>
+/// <summary>An LRU cache of successfully verified (key, digest, signature) triples. Failures are not cached.</summary>
 /// <remarks>
-/// A verification is a pure function, so one cache serves all networks of a process. For the same reason they may share
-/// the entries, which do not change: the cache knows them as long as somebody holds them, and keeps none alive.
-/// Thread-safe.
+/// Verification is a pure function, so all nodes in a process share one cache. They also share the immutable verified entries, to which the
+/// cache holds only weak references. Thread-safe.
 /// </remarks>
 internal sealed class SignatureCache
 {
@@ -19,7 +15,7 @@ internal sealed class SignatureCache
     private readonly Lock _lock = new();
     private readonly int _capacity;
     private readonly Dictionary<Triple, LinkedListNode<Item>> _known = [];
-    private readonly Dictionary<Signature, LinkedListNode<Item>> _bySignature = []; // of those with an entry
+    private readonly Dictionary<Signature, LinkedListNode<Item>> _bySignature = []; // only items with a shared entry
     private readonly LinkedList<Item> _recent = new();
 
     public SignatureCache(int capacity = DefaultCapacity)
@@ -28,7 +24,6 @@ internal sealed class SignatureCache
         _capacity = capacity;
     }
 
-    /// <summary>The cache of the process.</summary>
     public static SignatureCache Shared { get; } = new();
 
     /// <summary>Whether the triple is known to verify.</summary>
@@ -57,10 +52,7 @@ internal sealed class SignatureCache
         }
     }
 
-    /// <summary>
-    /// The entry that verified from exactly these bytes, which end with the signature; null when nobody holds it any
-    /// more.
-    /// </summary>
+    /// <summary>Returns the verified entry with exactly these bytes (including the signature), or null if none is cached and alive.</summary>
     public SignedPeerEntry? Recall(Signature signature, ReadOnlySpan<byte> bytes)
     {
         lock (_lock)
@@ -77,7 +69,7 @@ internal sealed class SignatureCache
         }
     }
 
-    /// <summary>Makes an entry known whose triple is remembered.</summary>
+    /// <summary>Attaches an entry to its cached triple, so that other nodes can reuse the instance.</summary>
     public void Keep(SignedPeerEntry entry)
     {
         lock (_lock)

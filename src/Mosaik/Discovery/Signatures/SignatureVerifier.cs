@@ -5,8 +5,8 @@ using Mosaik.Quic.Crypto;
 namespace Mosaik.Discovery.Signatures;
 
 /// <summary>
-/// Strict verification in front of which stands the cache: the same entry arrives from many neighbors, and a
-/// verification is the most expensive thing a node does in steady state. Thread-safe.
+/// Strict Ed25519 verification with a cache. The same entry arrives from many neighbors, and verification is a node's most expensive
+/// operation in steady state. Thread-safe.
 /// </summary>
 internal sealed class SignatureVerifier(SignatureCache cache)
 {
@@ -15,10 +15,10 @@ internal sealed class SignatureVerifier(SignatureCache cache)
     /// <summary>For callers that belong to no network.</summary>
     public static SignatureVerifier Shared { get; } = new(SignatureCache.Shared);
 
-    /// <summary>How many verifications were asked for, computed or remembered.</summary>
+    /// <summary>The number of verifications requested, including cache hits.</summary>
     public long Requested => Volatile.Read(ref _requested);
 
-    /// <summary>An entry of the process that was verified from these bytes, if somebody still holds it.</summary>
+    /// <summary>Finds a live entry that this process has already verified from the same bytes.</summary>
     public bool TryRecall(Signature signature, ReadOnlySpan<byte> bytes, [NotNullWhen(true)] out SignedPeerEntry? entry)
     {
         entry = cache.Recall(signature, bytes);
@@ -27,10 +27,9 @@ internal sealed class SignatureVerifier(SignatureCache cache)
         return entry is not null;
     }
 
-    /// <summary>Lets others have a verified entry instead of one of their own.</summary>
+    /// <summary>Makes a verified entry available for reuse within the process.</summary>
     public void Keep(SignedPeerEntry entry) => cache.Keep(entry);
 
-    /// <summary>Whether the signature over the digest is the key's.</summary>
     public bool Verify(PeerId key, UniqueId digest, Signature signature)
     {
         Interlocked.Increment(ref _requested);

@@ -2,20 +2,20 @@ using Mosaik.Discovery.Protocol.Readiness;
 
 namespace Mosaik.Discovery.Driver.Readiness;
 
-/// <summary>A group, collection, cache or broadcast, as the <see cref="ReadinessRegistry"/> sees it. Thread-safe.</summary>
+/// <summary>A group, collection, cache or broadcast that reports its state to the <see cref="ReadinessRegistry"/>. Thread-safe.</summary>
 internal interface IReadinessPart
 {
-    /// <summary>What it is, such as "map".</summary>
+    /// <summary>The kind of component, such as "map".</summary>
     string Kind { get; }
 
     string Name { get; }
 
-    /// <summary>Whether its verdict counts for the node.</summary>
+    /// <summary>Whether the node's readiness depends on this component.</summary>
     bool AffectsReadiness { get; }
 
-    /// <summary>Whether it is a group of several voters that is online.</summary>
+    /// <summary>Whether the component is an online group with several voters.</summary>
     bool HasQuorum => false;
 
-    /// <summary>Judges its current state. Does not block.</summary>
+    /// <summary>Evaluates the component's current state without blocking.</summary>
     PartVerdict Check(Surroundings node);
 }

@@ -4,7 +4,7 @@ namespace Mosaik.Discovery.Driver.Readiness;
 
 /// <summary>The readiness of a cache or a broadcast: it is ready once it has joined the other replicas, and then stays ready.</summary>
 /// <param name="time">The node's clock.</param>
-/// <param name="isJoining">Whether it is still connecting to peers that list it.</param>
+/// <param name="isJoining">Returns whether the component is still connecting to peers that advertise it.</param>
 internal sealed class JoiningPart(TimeProvider time, Func<bool> isJoining) : IReadinessPart
 {
     private readonly long _openedAt = time.GetTimestamp();
@@ -16,7 +16,7 @@ internal sealed class JoiningPart(TimeProvider time, Func<bool> isJoining) : IRe
 
     public required bool AffectsReadiness { get; init; }
 
-    /// <summary>Whether it has copied the data of the other replicas; null = it has no data.</summary>
+    /// <summary>Returns whether the other replicas' data has been copied. Null for a component without data.</summary>
     public Func<bool>? HasData { get; init; }
 
     public PartVerdict Check(Surroundings node)

@@ -11,7 +11,7 @@ internal sealed class ReadinessRegistry(SeedSurvey seeds)
     private readonly Lock _lock = new();
     private readonly List<IReadinessPart> _parts = [];
 
-    /// <summary>The parts, in the order in which they were opened.</summary>
+    /// <summary>The components, in the order in which they were opened.</summary>
     public IReadinessPart[] Parts
     {
         get
@@ -33,6 +33,6 @@ internal sealed class ReadinessRegistry(SeedSurvey seeds)
             _parts.Remove(part);
     }
 
-    /// <summary>The facts that all parts are judged by.</summary>
+    /// <summary>Returns the node-wide state that all components are evaluated against.</summary>
     public Surroundings Survey() => seeds.Look() with { HasQuorum = Array.Exists(Parts, static part => part.HasQuorum) };
 }

@@ -11,14 +11,14 @@ namespace Mosaik.Discovery.Driver.Readiness;
 /// been reached". Thread-safe.
 /// </summary>
 /// <remarks>
-/// Silence proves nothing, because a firewall is silent too. A closed port counts as "no node", although a firewall
-/// can report it too; <c>ClusterId</c> covers that case.
+/// A timeout proves nothing, because firewalls drop packets silently. A closed port counts as "no node", although a firewall can report
+/// that too; <c>ClusterId</c> covers that case.
 /// </remarks>
 internal sealed class SeedSurvey(DiscoveryDriver discovery)
 {
     private const int MaxProbes = 64, MaxNamed = 3;
 
-    /// <summary>A closed port may open at any time, so the finding is renewed, and expires.</summary>
+    /// <summary>A closed port may open at any time, so probes are repeated and their results expire.</summary>
     private static readonly TimeSpan ProbeInterval = TimeSpan.FromSeconds(5), ClosedLifetime = TimeSpan.FromSeconds(60);
 
     private readonly Lock _lock = new();
@@ -31,7 +31,7 @@ internal sealed class SeedSurvey(DiscoveryDriver discovery)
 
     private int _probes;
 
-    /// <summary>Whether the host of an address reports its port as closed; null = the node has no sockets to ask with.</summary>
+    /// <summary>Probes whether a host reports a port as closed. Null if the node has no sockets to probe with.</summary>
     public Func<IPEndPoint, CancellationToken, Task<bool>>? IsPortClosed { get; set; }
 
     /// <summary>Whether the node looks for peers by mDNS or in the DHT.</summary>
@@ -39,14 +39,14 @@ internal sealed class SeedSurvey(DiscoveryDriver discovery)
 
     private TimeSpan Now => discovery.TimeProvider.GetElapsedTime(_epoch);
 
-    /// <summary>The node is configured with a name, which has not been looked up yet.</summary>
+    /// <summary>Registers a configured DNS name that has not been resolved yet.</summary>
     public void Expect(DnsEndPoint name)
     {
         lock (_lock)
             _names.Add(new SharedName(name));
     }
 
-    /// <summary>A name was looked up.</summary>
+    /// <summary>Records the result of a DNS lookup.</summary>
     /// <param name="name">The name.</param>
     /// <param name="others">Its addresses, except for this node's.</param>
     /// <param name="listsSelf">Whether it also has an address of this node.</param>
@@ -62,7 +62,7 @@ internal sealed class SeedSurvey(DiscoveryDriver discovery)
         }
     }
 
-    /// <summary>A node has answered at an address, which its peer entry may not list.</summary>
+    /// <summary>Records which node responded at an address, since its peer entry may not list that address.</summary>
     public void OnAnswered(IPEndPoint at, PeerId peer)
     {
         lock (_lock)
@@ -72,7 +72,6 @@ internal sealed class SeedSurvey(DiscoveryDriver discovery)
         }
     }
 
-    /// <summary>A peer has sent its catalog.</summary>
     public void OnHeard(PeerId peer)
     {
         lock (_lock)
@@ -80,7 +79,7 @@ internal sealed class SeedSurvey(DiscoveryDriver discovery)
     }
 
     /// <summary>Names the configured peers that may run a node and have not answered; null if there are none.</summary>
-    /// <param name="isDoubtful">Whether the catalog entry of a peer does not count as its answer.</param>
+    /// <param name="isDoubtful">Returns true for peers whose catalog entry must not count as a response.</param>
     public string? FindUnanswered(Func<PeerId, bool> isDoubtful)
     {
         List<PeerEntry> heard = [.. discovery.State.Signed.Values.Select(static peer => peer.Entry).Where(entry => !isDoubtful(entry.Id))];
@@ -103,12 +102,12 @@ internal sealed class SeedSurvey(DiscoveryDriver discovery)
         }
     }
 
-    /// <summary>Why none of the node's sockets can send to an address, and the fix, as a clause; null if one can.</summary>
+    /// <summary>Returns a clause that explains an IP version mismatch and its fix, or null if a local socket can send to the address.</summary>
     public string? FindFamilyProblem(IPEndPoint at) => CanSendTo(at) ? null
         : $"{at} is an {(at.AddressFamily == AddressFamily.InterNetworkV6 ? "IPv6" : "IPv4")} address, but this node listens only on "
             + $"{ListOf([.. discovery.Node.Endpoint.LocalEndPoints])}; set Mosaik:Listen to [::]:{discovery.Node.Endpoint.LocalEndPoints[0].Port}";
 
-    /// <summary>What is known now. Starts to probe the addresses that are not accounted for.</summary>
+    /// <summary>Returns the current state, and starts probing the addresses that are not accounted for.</summary>
     public Surroundings Look()
     {
         var (catalog, faults, since) = (discovery.Catalog, discovery.Node.Faults.Current, discovery.Contacts.SinceFirstContact);
@@ -155,7 +154,7 @@ internal sealed class SeedSurvey(DiscoveryDriver discovery)
     private bool CanSendTo(IPEndPoint at) => discovery.Node.Endpoint.LocalEndPoints is var sockets && (sockets.Count == 0
         || at.Address.IsIPv4MappedToIPv6 || sockets.Any(own => own.AddressFamily == at.AddressFamily || own.Address.Equals(IPAddress.IPv6Any)));
 
-    /// <summary>Under the lock: probes and returns the addresses that belong neither to this node nor to one of the peers.</summary>
+    /// <summary>Probes and returns the addresses that belong to neither this node nor a known peer. The caller must hold the lock.</summary>
     private List<Seed> ProbeAbsent(IEnumerable<Seed> seeds, List<PeerEntry> peers)
     {
         var known = peers.SelectMany(static peer => peer.Address.EndPoints).Concat(discovery.Node.Endpoint.LocalAddresses).ToHashSet();
@@ -164,7 +163,7 @@ internal sealed class SeedSurvey(DiscoveryDriver discovery)
         return absent;
     }
 
-    /// <summary>Under the lock.</summary>
+    /// <summary>The caller must hold the lock.</summary>
     private void Probe(Seed seed)
     {
         if (IsPortClosed is not { } isClosed || seed.NextProbeAt > Now || _probes == MaxProbes || discovery.Node.Termination.IsCancellationRequested)

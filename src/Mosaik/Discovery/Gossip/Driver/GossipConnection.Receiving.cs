@@ -8,13 +8,13 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Gossip.Driver;
 
-// The streams of the peer: one task each, so that none holds up another.
+// Reads the peer's streams, with one task per stream so that none blocks another.
 internal sealed partial class GossipConnection
 {
-    /// <summary>Streams whose header is awaited at once; further ones are not accepted meanwhile.</summary>
+    /// <summary>No further streams are accepted while this many are still waiting for their header.</summary>
     internal const int MaxWithoutHeader = 16;
 
-    /// <summary>How long a stream may be without header.</summary>
+    /// <summary>How long a new stream has to deliver its header.</summary>
     internal static readonly TimeSpan HeaderDeadline = TimeSpan.FromSeconds(5);
 
     // Most messages are short, and a node has many of these streams.
@@ -42,7 +42,7 @@ internal sealed partial class GossipConnection
         }
         catch (TransportException)
         {
-            // The connection has ended, which RunAsync tells.
+            // The connection has closed. RunAsync reports that.
         }
     }
 
@@ -77,7 +77,7 @@ internal sealed partial class GossipConnection
         }
     }
 
-    /// <summary>The topic of a stream; null if it ends, takes too long, or breaks the protocol.</summary>
+    /// <summary>Reads a stream's topic. Returns null on end of stream, timeout or protocol violation.</summary>
     private async ValueTask<TopicId?> ReceiveHeaderAsync(ITransportStream stream, FrameBuffer buffer)
     {
         using var deadline = new Deadline(_context.TimeProvider, HeaderDeadline, "The header of a gossip stream", Peer);
@@ -107,7 +107,7 @@ internal sealed partial class GossipConnection
     /// <summary>
     /// The next payload, valid until the next call; null at the end of the stream or after a violation.
     /// </summary>
-    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))] // awaited once, at every message
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))] // pooled: called per message and awaited once
     private async ValueTask<ReadOnlyMemory<byte>?> ReadFrameAsync(
         ITransportStream stream, FrameBuffer buffer, CancellationToken cancellationToken)
     {

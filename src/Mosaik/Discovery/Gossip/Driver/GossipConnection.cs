@@ -8,11 +8,11 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Gossip.Driver;
 
-/// <summary>One gossip connection: sends on streams of its own, one per topic, and reads those of the peer.</summary>
-/// <remarks>Its fields below the line belong to the driver's loop; the tasks here touch none of them.</remarks>
+/// <summary>A gossip connection. It sends on one unidirectional stream per topic, and reads the peer's streams.</summary>
+/// <remarks>The settable properties belong to the driver's loop. The connection's tasks never access them.</remarks>
 internal sealed partial class GossipConnection
 {
-    /// <summary>Finished streams whose acknowledgement is still waited for at the end.</summary>
+    /// <summary>The maximum number of finished streams whose acknowledgment is awaited on shutdown.</summary>
     private const int MaxFinished = 8;
 
     private readonly GossipContext _context;
@@ -35,16 +35,16 @@ internal sealed partial class GossipConnection
             context.Options.SendQueueCapacity, context.Options.SendInterval, context.Scheduler, context.TimeProvider);
     }
 
-    /// <summary>What a connection is used for.</summary>
+    /// <summary>The role of a connection among the connections to its peer.</summary>
     public enum Use
     {
         /// <summary>Messages are sent over it.</summary>
         Sending,
 
-        /// <summary>A newer one took its place; it is still read.</summary>
+        /// <summary>A newer connection has replaced it for sending. It is still read.</summary>
         Superseded,
 
-        /// <summary>Nobody needs it any more, for the time being.</summary>
+        /// <summary>No topic needs it. It is closed unless it is reused soon.</summary>
         Lingering,
     }
 
@@ -54,24 +54,24 @@ internal sealed partial class GossipConnection
 
     public PeerId Peer => Transport.RemoteId;
 
-    /// <summary>Streams of the peer that have not ended.</summary>
+    /// <summary>The number of open inbound streams.</summary>
     public int OpenInbound => Volatile.Read(ref _openInbound);
 
     public Use CurrentUse { get; set; }
 
-    /// <summary>When something happened last: a frame, a message sent, or a change of use.</summary>
+    /// <summary>The time of the last received message, sent message or role change.</summary>
     public TimeSpan LastActivity { get; set; }
 
-    /// <summary>When the driver looks at it next; earlier plans are void.</summary>
+    /// <summary>The time of the next idle check. Timers set for other times are ignored.</summary>
     public TimeSpan? WatchAt { get; set; }
 
-    /// <summary>Whether the driver waits for its queue to move.</summary>
+    /// <summary>Whether a timer is running to detect a stalled send queue.</summary>
     public bool IsQueueWatched { get; set; }
 
-    /// <summary>Payloads with a wrong id so far.</summary>
+    /// <summary>The number of received payloads that did not match their message id.</summary>
     public int BadIds { get; set; }
 
-    /// <summary>Sends and receives until the connection ends; then says so behind its last message.</summary>
+    /// <summary>Sends and receives until the connection closes, then posts a close notification after the last message.</summary>
     public async Task RunAsync()
     {
         _tasks.Start(SendAsync);
@@ -84,11 +84,11 @@ internal sealed partial class GossipConnection
         }
         finally
         {
-            await _inbox.PostAsync(new Inbound(this, default, null)).ConfigureAwait(false); // else the peer stays a neighbor
+            await _inbox.PostAsync(new Inbound(this, default, null)).ConfigureAwait(false); // otherwise the peer would stay a neighbor
         }
     }
 
-    /// <summary>The peer breaks the protocol: the connection ends, with one line in the log.</summary>
+    /// <summary>Logs a protocol violation and closes the connection.</summary>
     public void Violate(string problem)
     {
         if (Transport.CloseInfo is not null)
@@ -119,16 +119,16 @@ internal sealed partial class GossipConnection
         }
         catch (TransportException e)
         {
-            GossipLog.StreamEnded(_context.Logger, Peer, e.Message); // the connection has ended, which RunAsync tells
+            GossipLog.StreamEnded(_context.Logger, Peer, e.Message); // the connection has closed; RunAsync reports that
         }
         finally
         {
             foreach (var item in items)
-                item.Acknowledged?.TrySetResult(); // behind what could not be sent: who leaves waits for it
+                item.Acknowledged?.TrySetResult(); // release a shutdown that waits for the unsent items
         }
     }
 
-    /// <summary>How many messages from there on belong in one write: those of one topic, up to its goodbye.</summary>
+    /// <summary>Counts the consecutive messages that can share a write: those of one topic, up to and including a Disconnect.</summary>
     private static int CountTogether(List<GossipSendQueue.Item> items, int at)
     {
         var end = at;
@@ -143,12 +143,10 @@ internal sealed partial class GossipConnection
         return end - at;
     }
 
-    /// <summary>
-    /// Sends messages in one write. A stream that the peer has stopped is given up: the next message opens another one.
-    /// </summary>
+    /// <summary>Sends messages in one write. If the peer has stopped the stream, the next message opens a new stream.</summary>
     private async ValueTask SendAsync(List<GossipSendQueue.Item> items, int at, int count)
     {
-        var last = items[at + count - 1].Message!; // they were counted as messages
+        var last = items[at + count - 1].Message!; // not null: a batch contains only messages
         var isLast = last.Kind == GossipMessageKind.Disconnect;
         try
         {
@@ -159,7 +157,7 @@ internal sealed partial class GossipConnection
                 _streams.Add(last.Topic, stream);
             }
 
-            // In the same write: a peer may wait for the header before it looks at its other streams.
+            // Send the header in the same write, because a peer may wait for it before it reads other streams.
             if (!isOpen)
                 _batch.Add(GossipCodec.EncodeHeader(last.Topic));
             for (var i = at; i < at + count; i++)

@@ -8,27 +8,24 @@ using Mosaik.Quic;
 
 namespace Mosaik.Discovery.Gossip.Driver;
 
-/// <summary>What gossip needs of its node: who it is, clock, scheduler, and the way to others.</summary>
+/// <summary>The node services that gossip depends on: identity, clock, scheduler and outbound connections.</summary>
 internal sealed class GossipContext
 {
-    /// <summary>This node.</summary>
     public required PeerId LocalId { get; init; }
 
-    /// <summary>
-    /// Where this node is, for the first messages; later <see cref="IGossip.OnAddressChanged"/> tells.
-    /// </summary>
+    /// <summary>The node's initial address. <see cref="IGossip.OnAddressChanged"/> reports later changes.</summary>
     public required EndpointAddress Address { get; init; }
 
-    /// <summary>Settings, validated.</summary>
+    /// <summary>The validated options.</summary>
     public required GossipOptions Options { get; init; }
 
     /// <summary>Connects to a peer by its id alone, within 10 s.</summary>
     public required Func<PeerId, CancellationToken, ValueTask<ITransportConnection>> ConnectAsync { get; init; }
 
-    /// <summary>Takes what was told of a peer's addresses. Quick, must not throw.</summary>
+    /// <summary>Receives peer addresses learned through gossip. Must not block or throw.</summary>
     public required Action<PeerId, IReadOnlyList<TransportAddress>> AddressesSeen { get; init; }
 
-    /// <summary>Told when the loop cannot go on.</summary>
+    /// <summary>Called when the gossip loop fails.</summary>
     public required Action<string, Exception> Failed { get; init; }
 
     public required TimeProvider TimeProvider { get; init; }
@@ -41,7 +38,6 @@ internal sealed class GossipContext
 
     public required GossipMetrics Metrics { get; init; }
 
-    /// <summary>The context of a node.</summary>
     public static GossipContext Of(LocalNode node, GossipOptions options, RandomSource random, Meter meter, ILogger logger) => new()
     {
         LocalId = node.Id,

@@ -2,7 +2,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Driver;
 
-/// <summary>A dial: waiting for its turn, under way, or cancelled.</summary>
+/// <summary>An outbound connection attempt, which is queued, running or canceled.</summary>
 internal sealed class GossipDial(PeerId peer) : IDisposable
 {
     private readonly CancellationTokenSource _cancellation = new();

@@ -5,7 +5,7 @@ using Lane = Mosaik.Discovery.Gossip.Driver.GossipInbox.Lane;
 
 namespace Mosaik.Discovery.Gossip.Driver;
 
-// Dialling: by id alone, some at once, the others in line.
+// Dials peers by id. Attempts beyond the concurrency limit are queued.
 internal sealed partial class GossipDriver
 {
     internal const int MaxDials = 16;
@@ -14,7 +14,7 @@ internal sealed partial class GossipDriver
     private readonly Queue<GossipDial> _dialsWaiting = new();
     private int _dialsRunning;
 
-    /// <summary>Dials under way and in line; exact between turns of the loop.</summary>
+    /// <summary>The number of running and queued dials. Accurate only between loop iterations.</summary>
     internal int Dials => _dialsRunning + _dialsWaiting.Count;
 
     private bool TryDial(GossipPeer peer)
@@ -82,7 +82,7 @@ internal sealed partial class GossipDriver
         _context.Metrics.OnDial(connection is not null ? "success" : dial.IsCancelled ? "cancelled" : "failure");
         if (!_peers.TryGetValue(dial.Peer, out var peer) || peer.Dial != dial)
         {
-            connection?.Abort(CloseCode.None, ""); // nobody waits for it any more
+            connection?.Abort(CloseCode.None, ""); // the dial is no longer needed
             return;
         }
 
@@ -93,11 +93,11 @@ internal sealed partial class GossipDriver
             return;
         }
 
-        GossipLog.DialFailed(_context.Logger, dial.Peer, problem!); // there is one, because there is no connection
+        GossipLog.DialFailed(_context.Logger, dial.Peer, problem!); // not null when the dial failed
         peer.IsGivenUp = false;
         if (peer.Sending is not null)
             return;
-        Forget(peer); // with its queue, so that the next message dials anew
+        Forget(peer); // also drops its queue; the next message dials again
         Run((core, _) => core.OnPeerDisconnected(dial.Peer));
     }
 

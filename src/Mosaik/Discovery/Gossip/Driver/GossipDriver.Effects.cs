@@ -3,10 +3,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Driver;
 
-// From the core to the world.
+// Applies the core's effects.
 internal sealed partial class GossipDriver
 {
-    /// <summary>Payloads with a wrong id that one connection may send.</summary>
+    /// <summary>A connection is closed after this many payloads that do not match their message id.</summary>
     private const int MaxBadIds = 16;
 
     private readonly Queue<PeerId> _disconnected = new();
@@ -14,16 +14,14 @@ internal sealed partial class GossipDriver
     private GossipMessage? _lastEncoded;
     private byte[] _lastFrame = [];
 
-    /// <summary>
-    /// Lets the core do something and carries out what it asks for; what was lost on the way is told to it afterwards.
-    /// </summary>
+    /// <summary>Runs one step of the core and applies its effects.</summary>
     private void Run(Action<GossipCore, TimeSpan> step)
     {
         step(_core, Now);
         Settle();
     }
 
-    /// <summary>Carries out what the core asks for, and tells it what was lost on the way.</summary>
+    /// <summary>Applies the core's effects, then reports to it the peers that became disconnected in the process.</summary>
     private void Settle()
     {
         CarryOut();
@@ -38,8 +36,7 @@ internal sealed partial class GossipDriver
 
     private void OnReceived(GossipConnection connection, TopicId topic, GossipMessage message)
     {
-        // Payloads do not hold a connection that lingers: their sender may take us for a neighbor, and the end tells
-        // it.
+        // Broadcasts do not keep a lingering connection open. The sender may wrongly consider us a neighbor, and the close corrects that.
         var now = Now;
         if (!message.IsBroadcastLayer || connection.CurrentUse != GossipConnection.Use.Lingering)
             connection.LastActivity = now;
@@ -100,7 +97,7 @@ internal sealed partial class GossipDriver
             connection.Violate("the peer sent payloads that do not match their message ids");
     }
 
-    /// <summary>The frame of a message; one that goes to several peers in a row is encoded once.</summary>
+    /// <summary>Encodes a message, reusing the frame if the same message goes to several peers in a row.</summary>
     private byte[] Encode(GossipMessage message)
     {
         if (!ReferenceEquals(message, _lastEncoded))

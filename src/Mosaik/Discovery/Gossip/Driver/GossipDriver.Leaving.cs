@@ -5,17 +5,14 @@ using Lane = Mosaik.Discovery.Gossip.Driver.GossipInbox.Lane;
 
 namespace Mosaik.Discovery.Gossip.Driver;
 
-// Saying goodbye.
+// Graceful shutdown.
 internal sealed partial class GossipDriver
 {
     private const int RoundTripsOfSilence = 8;
 
-    /// <summary>How long leaving may take.</summary>
     private static readonly TimeSpan LeaveLimit = TimeSpan.FromSeconds(5);
 
-    /// <summary>
-    /// Peers that acknowledge nothing for so long, and several round trips, are taken for dead by who leaves.
-    /// </summary>
+    /// <summary>Shutdown stops waiting for peers that make no progress for this long and for several round trips.</summary>
     private static readonly TimeSpan SilenceLimit = TimeSpan.FromMilliseconds(500);
 
     private bool _leaving;
@@ -34,13 +31,13 @@ internal sealed partial class GossipDriver
         }
         catch (OperationCanceledException)
         {
-            // Out of time: what has not arrived by now is lost with the connections.
+            // Timed out. Undelivered messages are lost when the connections close.
         }
 
         await _inbox.PostAsync(Lane.Accepted, CloseAll, CancellationToken.None).ConfigureAwait(false);
     }
 
-    /// <summary>Says goodbye in all topics, and waits beside the loop until everybody has heard it.</summary>
+    /// <summary>Leaves all topics, and waits in the background until the peers have acknowledged the final messages.</summary>
     private void BeginLeaving(Completion acknowledged)
     {
         _leaving = true;
@@ -65,8 +62,8 @@ internal sealed partial class GossipDriver
     }
 
     /// <summary>
-    /// Waits until every connection has acknowledged all, or those that have not stand still: the transport takes up to
-    /// 30 s to notice that a peer has died, and leaving does not wait for that.
+    /// Waits until every connection has acknowledged its data, or the remaining ones stall. The transport needs up to 30 s to detect a dead
+    /// peer, which is too long for shutdown.
     /// </summary>
     private async Task WaitForAcknowledgementsAsync(
         List<(GossipConnection Connection, Completion Mark)> waiting, Completion acknowledged)

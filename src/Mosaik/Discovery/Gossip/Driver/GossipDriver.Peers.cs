@@ -6,10 +6,9 @@ using Use = Mosaik.Discovery.Gossip.Driver.GossipConnection.Use;
 
 namespace Mosaik.Discovery.Gossip.Driver;
 
-// The table of peers.
+// Manages each peer's connections and pending messages.
 internal sealed partial class GossipDriver
 {
-    /// <summary>Connections with one peer.</summary>
     internal const int MaxConnectionsPerPeer = 4;
 
     private const string Unneeded = "close from disconnect";
@@ -49,7 +48,7 @@ internal sealed partial class GossipDriver
             WaitForConnection(peer, outgoing);
     }
 
-    /// <summary>Without a connection to send over, the newest other one becomes it.</summary>
+    /// <summary>If the peer has no sending connection, promotes its newest open connection.</summary>
     private void Revive(GossipPeer peer)
     {
         if (peer.Sending is not null || peer.Others.FindLast(static c => c.Transport.CloseInfo is null) is not { } newest)
@@ -61,7 +60,7 @@ internal sealed partial class GossipDriver
     private void WaitForConnection(GossipPeer peer, Outgoing message)
     {
         if (_leaving)
-            return; // goodbyes go to those who are connected
+            return; // no new connections during shutdown
         if (peer.Dial is null && !TryDial(peer))
         {
             RemoveIfEmpty(peer);
@@ -77,7 +76,7 @@ internal sealed partial class GossipDriver
         _disconnected.Enqueue(peer.Id);
     }
 
-    /// <summary>A join that waits for a connection is dropped, and the dial with it if nothing else waits.</summary>
+    /// <summary>Drops a Join that is waiting for a connection, and cancels the dial if no other message needs it.</summary>
     private void WithdrawJoin(TopicId topic, PeerId id)
     {
         if (!_peers.TryGetValue(id, out var peer) || peer.Waiting.Count == 0)
@@ -108,7 +107,7 @@ internal sealed partial class GossipDriver
         }
     }
 
-    /// <summary>A queue that stays full for 5 s ends its connection.</summary>
+    /// <summary>Closes the connection if its queue stays full without progress for 5 s.</summary>
     private void WatchQueue(GossipConnection connection)
     {
         var taken = connection.Queue.Taken;
@@ -131,7 +130,7 @@ internal sealed partial class GossipDriver
         });
     }
 
-    /// <summary>A connection exists, whoever has dialled: messages go over the newest one.</summary>
+    /// <summary>Registers an inbound or outbound connection. The newest connection is used for sending.</summary>
     private void OnEstablished(ITransportConnection transport, bool isDialled)
     {
         if (_leaving)
@@ -178,7 +177,7 @@ internal sealed partial class GossipDriver
         }
     }
 
-    /// <summary>No topic needs the peer any longer: once everything is sent, its connections linger.</summary>
+    /// <summary>Releases a peer that no topic needs. Its connections flush their queues and then linger.</summary>
     private void GiveUp(PeerId id)
     {
         if (!_peers.TryGetValue(id, out var peer))
@@ -198,7 +197,7 @@ internal sealed partial class GossipDriver
             SetUse(other, Use.Lingering);
     }
 
-    /// <summary>Makes a connection the one that messages take; the former one is read on.</summary>
+    /// <summary>Makes a connection the sending one. The previous one is still read.</summary>
     private void SendOver(GossipPeer peer, GossipConnection connection)
     {
         if (peer.Sending is { } former)
@@ -227,7 +226,7 @@ internal sealed partial class GossipDriver
 
     private static TimeSpan LimitOf(Use use) => use == Use.Lingering ? LingeringLimit : UnusedLimit;
 
-    /// <summary>Looks at a connection at a time, unless it is looked at sooner.</summary>
+    /// <summary>Schedules an idle check, unless an earlier check is pending.</summary>
     private void Watch(GossipConnection connection, TimeSpan at)
     {
         if (connection.WatchAt <= at || connection.Transport.CloseInfo is not null)
@@ -242,7 +241,7 @@ internal sealed partial class GossipDriver
         });
     }
 
-    /// <summary>Timers know a connection by its number: they are never taken back, and must not keep one in memory that has ended.</summary>
+    /// <summary>Timers are never canceled, so they hold the connection's id rather than keep a closed connection in memory.</summary>
     private void SetTimer(long id, TimeSpan at, Action<GossipConnection> action) => _timers.Set(at, () =>
     {
         if (_connections.TryGetValue(id, out var connection))
@@ -271,7 +270,7 @@ internal sealed partial class GossipDriver
         }
         else
         {
-            // Somebody who connected and did not want anything, or never answered.
+            // The peer is idle and never became a neighbor.
             LetLinger(peer);
             Run((core, _) => core.OnPeerDisconnected(connection.Peer));
         }
@@ -279,7 +278,7 @@ internal sealed partial class GossipDriver
 
     private bool RemoveIfEmpty(GossipPeer peer) => peer.IsEmpty && _peers.Remove(peer.Id);
 
-    /// <summary>Drops a peer that has nothing but messages that wait.</summary>
+    /// <summary>Drops a peer's pending messages, and removes the peer if it has no connection or dial.</summary>
     private void Forget(GossipPeer peer)
     {
         peer.Waiting.Clear();

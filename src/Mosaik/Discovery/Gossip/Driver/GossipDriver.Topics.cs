@@ -11,7 +11,7 @@ internal sealed partial class GossipDriver
 {
     private readonly Dictionary<TopicId, TopicState> _topics = [];
 
-    /// <summary>The state of a topic, to be looked at between turns of the loop; null if there is none.</summary>
+    /// <summary>Returns a topic's state, or null. Read it only between loop iterations.</summary>
     internal TopicCore? Find(TopicId topic) => _core.Find(topic);
 
     /// <inheritdoc/>
@@ -43,7 +43,7 @@ internal sealed partial class GossipDriver
     public ValueTask BroadcastAsync(TopicId topic, byte[] content, GossipScope scope, CancellationToken cancellationToken) =>
         CommandAsync(() => Run((core, now) => core.Broadcast(topic, content, scope, now)), cancellationToken);
 
-    /// <summary>Queues a request to join, which does not bring a topic back that was left.</summary>
+    /// <summary>Queues a join request, which is ignored if the topic has been left.</summary>
     public ValueTask JoinAsync(TopicId topic, PeerId[] peers, CancellationToken cancellationToken) => CommandAsync(
         () =>
         {
@@ -52,7 +52,7 @@ internal sealed partial class GossipDriver
         },
         cancellationToken);
 
-    /// <summary>Queues that peers which are still being dialled need not be joined.</summary>
+    /// <summary>Queues the cancellation of joins whose peers are still being dialed.</summary>
     public ValueTask WithdrawJoinsAsync(TopicId topic, PeerId[] peers, CancellationToken cancellationToken) => CommandAsync(
         () =>
         {
@@ -89,7 +89,7 @@ internal sealed partial class GossipDriver
         }
         finally
         {
-            subscribed.TrySetResult(); // a failure ends the loop, and with it the events of the handle
+            subscribed.TrySetResult(); // on failure, the loop exits and completes the handle's events
         }
     }
 
@@ -121,7 +121,7 @@ internal sealed partial class GossipDriver
             case GossipEvent.NeighborUp { Peer: var peer }:
                 GossipLog.NeighborUp(_context.Logger, peer, id);
                 if (_peers.TryGetValue(peer, out var entry))
-                    Revive(entry); // the connection of a neighbor does not linger
+                    Revive(entry); // a neighbor's connection must not linger
                 break;
             case GossipEvent.NeighborDown { Peer: var peer }:
                 GossipLog.NeighborDown(_context.Logger, peer, id);
@@ -130,7 +130,7 @@ internal sealed partial class GossipDriver
 
         if (item is GossipEvent.NeighborUp or GossipEvent.NeighborDown)
         {
-            topic.Publish(_core.NeighborsOf(id)); // before anybody can read the event
+            topic.Publish(_core.NeighborsOf(id)); // before a subscriber can read the event
             CountNeighbors();
         }
 

@@ -8,18 +8,15 @@ using Lane = Mosaik.Discovery.Gossip.Driver.GossipInbox.Lane;
 namespace Mosaik.Discovery.Gossip.Driver;
 
 /// <summary>
-/// Owns the <see cref="GossipCore"/>: one loop that takes what waits, keeps the timers, and carries out the effects
-/// over connections with peers.
+/// Runs the <see cref="GossipCore"/> on a single loop that handles inputs and timers, and applies the core's effects to peer connections.
 /// </summary>
 /// <remarks>
-/// <para>The loop never waits for a peer: messages go into bounded queues, dialling and all streams have tasks of their
-/// own, which the driver owns and whose results come back through the <see cref="GossipInbox"/>. It looks at accepted
-/// connections, calls, dials, received messages, timers, in this order, some of each per turn, so that none starves the
-/// others.</para>
-/// <para>Per peer at most four connections, per connection 64 messages; 16 dials at once and 256 in line. A connection
-/// without use is closed: after 10 s when the peer was given up, after 120 s when a newer one took its place or when
-/// the peer never became a neighbor.</para>
-/// <para>It serves inbound connections as the handler of the announcement protocol.</para>
+/// <para>The loop never waits for a peer. Messages go into bounded queues, and dials and streams run in background tasks that report
+/// through the <see cref="GossipInbox"/>. Each iteration handles a bounded number of accepted connections, commands, dial results, received
+/// messages and timers, in that order, so that none starves the others.</para> <para>Limits: four connections per peer, 64 queued messages
+/// per connection, 16 running and 256 queued dials. An idle connection is closed after 10 s if no topic needs the peer, or after 120 s if
+/// it was superseded or the peer never became a neighbor.</para> <para>The driver is also the handler for inbound connections of the
+/// announcement protocol.</para>
 /// </remarks>
 internal sealed partial class GossipDriver : IGossip, IProtocolHandler
 {
@@ -75,7 +72,7 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
         _inbox.Wake();
     }
 
-    /// <summary>A handle or an event stream was disposed: the loop looks for topics that nobody needs.</summary>
+    /// <summary>Makes the loop check for unused topics after a handle or event stream was disposed.</summary>
     public void OnHandleDisposed()
     {
         Volatile.Write(ref _handleDisposed, 1);
@@ -107,7 +104,7 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
         }
         catch (Exception e)
         {
-            // Whatever it is, the state can no longer be trusted: the whole node stops.
+            // After any exception the state may be inconsistent, so the whole node stops.
             _context.Failed("gossip", e);
         }
         finally
@@ -118,7 +115,7 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
         }
     }
 
-    /// <summary>Does some of everything that waits; false if nothing did.</summary>
+    /// <summary>Handles a bounded batch from each input source. Returns false if there was no work.</summary>
     private bool TakeTurn()
     {
         var any = Take(Lane.Accepted) | Take(Lane.Commands);
@@ -136,7 +133,7 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
             if (due.Timer is { } timer)
                 OnTimer(timer);
             else
-                due.Action!(); // it is one of the two
+                due.Action!(); // not null when Timer is null
         }
 
         if (Interlocked.Exchange(ref _handleDisposed, 0) != 0)
@@ -174,7 +171,7 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
     private PeerData EncodeAddress(EndpointAddress address) =>
         PeerDataCodec.Encode(address, PeerData.LimitFor(_context.Options.MaxMessageSize));
 
-    /// <summary>The loop has ended: nothing of what it owned goes on.</summary>
+    /// <summary>Closes all topics, dials and connections after the loop has exited.</summary>
     private void EndEverything()
     {
         _leaving = true;
@@ -187,7 +184,7 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
         _dialsWaiting.Clear();
         foreach (var lane in (Lane[])[Lane.Accepted, Lane.Commands, Lane.Dials])
         {
-            // Connections and calls among what is left must be refused, not forgotten.
+            // Run the remaining items, so that their connections and calls are rejected rather than left hanging.
             while (_inbox.TryTake(lane, out var action))
                 action();
         }

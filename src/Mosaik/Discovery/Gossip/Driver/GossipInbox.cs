@@ -3,7 +3,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Gossip.Driver;
 
-/// <summary>What waits for the loop: four bounded queues of different urgency, and one signal for all.</summary>
+/// <summary>The gossip loop's input: four bounded queues of different priority that share one wake-up signal.</summary>
 internal sealed class GossipInbox
 {
     private const int AcceptedCapacity = 256;
@@ -25,20 +25,20 @@ internal sealed class GossipInbox
         _inbound = new Mailbox<Inbound>(options.InboundQueueCapacity, scheduler);
     }
 
-    /// <summary>In the order in which they are looked at, before what connections have received.</summary>
+    /// <summary>The action queues, in processing order. Received messages are processed after them.</summary>
     public enum Lane
     {
         /// <summary>Accepted connections, shutdown.</summary>
         Accepted,
 
-        /// <summary>Calls of handles.</summary>
+        /// <summary>Calls made through topic handles.</summary>
         Commands,
 
         /// <summary>Results of dials.</summary>
         Dials,
     }
 
-    /// <summary>Posts, waiting in line while the queue is full; false when the loop has ended.</summary>
+    /// <summary>Posts an item, waiting while the queue is full. Returns false if the loop has exited.</summary>
     public ValueTask<bool> PostAsync(Lane lane, Action action, CancellationToken cancellationToken = default) =>
         PostAsync(_lanes[(int)lane], action, cancellationToken);
 
@@ -49,13 +49,12 @@ internal sealed class GossipInbox
 
     public bool TryTake(out Inbound inbound) => _inbound.TryRead(out inbound);
 
-    /// <summary>Makes the loop look around.</summary>
     public void Wake() => _signal.Set();
 
     /// <summary>Waits until something was posted or <see cref="Wake"/> called.</summary>
     public ValueTask<bool> WaitAsync() => _signal.WaitAsync();
 
-    /// <summary>Takes nothing any more.</summary>
+    /// <summary>Rejects all further posts.</summary>
     public void Complete()
     {
         foreach (var lane in _lanes)

@@ -3,8 +3,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Gossip.Driver;
 
 /// <summary>
-/// What the driver has of one peer: dialling when there is no connection but a dial, active when there is one to send
-/// over, lingering when there are only others.
+/// The driver's state for one peer. The peer is dialing if it has only a dial, active if it has a sending connection, and lingering if it
+/// has only other connections.
 /// </summary>
 internal sealed class GossipPeer(PeerId id)
 {
@@ -13,21 +13,20 @@ internal sealed class GossipPeer(PeerId id)
     /// <summary>Messages that wait for a connection.</summary>
     public Queue<Outgoing> Waiting { get; } = new();
 
-    /// <summary>The dial that is under way or waits for its turn.</summary>
+    /// <summary>The running or queued dial, if any.</summary>
     public GossipDial? Dial { get; set; }
 
-    /// <summary>Where messages go.</summary>
+    /// <summary>The connection used for sending, if any.</summary>
     public GossipConnection? Sending { get; set; }
 
-    /// <summary>Superseded or lingering ones, the oldest first.</summary>
+    /// <summary>The superseded and lingering connections, oldest first.</summary>
     public List<GossipConnection> Others { get; } = [];
 
-    /// <summary>The peer was given up while a dial was under way: the connection will not be kept.</summary>
+    /// <summary>Whether the peer was released during a dial, in which case the new connection will not be kept.</summary>
     public bool IsGivenUp { get; set; }
 
-    /// <summary>Whether nothing is left of it.</summary>
     public bool IsEmpty => Dial is null && Sending is null && Others.Count == 0;
 
-    /// <summary>All its connections, the one to send over last.</summary>
+    /// <summary>All connections, with the sending connection last.</summary>
     public IEnumerable<GossipConnection> Connections => Sending is null ? Others : Others.Append(Sending);
 }

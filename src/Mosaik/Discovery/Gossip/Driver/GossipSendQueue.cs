@@ -4,11 +4,11 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Gossip.Driver;
 
-/// <summary>What waits to be sent on one connection. The loop puts in and never waits, one sender takes out.</summary>
+/// <summary>The outgoing messages of one connection. The loop enqueues without blocking, and a single sender task dequeues.</summary>
 /// <remarks>
-/// The sender takes all that waits at once, so that it shares a write and packets. What comes after a pause leaves at
-/// once; broadcasts that follow each other closer than the interval are gathered until it is over or half of the room is
-/// taken. Membership is never held back, nor is what was put in before it.
+/// The sender dequeues all messages together, so that they share a write and packets. The first message after an idle period is sent
+/// immediately. Further broadcasts are batched until the interval elapses or the queue is half full. A membership message flushes the queue
+/// immediately.
 /// </remarks>
 internal sealed class GossipSendQueue
 {
@@ -26,10 +26,10 @@ internal sealed class GossipSendQueue
     private long _taken;
     private bool _completed;
 
-    /// <summary>Makes an empty queue.</summary>
-    /// <param name="capacity">Messages that find room.</param>
-    /// <param name="interval">How long broadcasts are gathered.</param>
-    /// <param name="scheduler">Where the sender continues.</param>
+    /// <summary>Creates an empty queue.</summary>
+    /// <param name="capacity">The maximum number of messages.</param>
+    /// <param name="interval">How long broadcasts are batched.</param>
+    /// <param name="scheduler">Runs the sender's continuations.</param>
     /// <param name="timeProvider">The clock of the interval.</param>
     public GossipSendQueue(int capacity, TimeSpan interval, TaskScheduler scheduler, TimeProvider timeProvider)
     {
@@ -41,17 +41,16 @@ internal sealed class GossipSendQueue
 
     private enum Sender
     {
-        /// <summary>It sends, and looks here before it waits.</summary>
+        /// <summary>The sender is writing, and will check the queue before it waits.</summary>
         Busy,
 
-        /// <summary>It waits for anything.</summary>
+        /// <summary>The sender is waiting for any item.</summary>
         Idle,
 
-        /// <summary>It waits for the end of the interval, or for something urgent.</summary>
+        /// <summary>The sender is waiting for the end of the interval or for an urgent item.</summary>
         Gathering,
     }
 
-    /// <summary>Whether no further message has room.</summary>
     public bool IsFull
     {
         get
@@ -61,7 +60,7 @@ internal sealed class GossipSendQueue
         }
     }
 
-    /// <summary>How many messages were taken out so far: if the number stands still, the peer takes nothing.</summary>
+    /// <summary>The total number of dequeued messages. It stops growing if the peer stalls.</summary>
     public long Taken
     {
         get
@@ -71,15 +70,15 @@ internal sealed class GossipSendQueue
         }
     }
 
-    /// <summary>Puts a message in; where there is no room, membership takes the place of the oldest broadcast message.</summary>
-    /// <returns>False if a message was lost, this one or another one.</returns>
+    /// <summary>Enqueues a message. In a full queue, a membership message evicts the oldest broadcast message.</summary>
+    /// <returns>False if this or another message was dropped.</returns>
     public bool Enqueue(Outgoing message)
     {
         bool isComplete = true, wakes;
         lock (_lock)
         {
             if (_completed)
-                return true; // the connection has ended, which is reported by itself
+                return true; // the closed connection is reported separately
             if (_frames >= _capacity)
             {
                 isComplete = false;
@@ -99,8 +98,8 @@ internal sealed class GossipSendQueue
         return isComplete;
     }
 
-    /// <summary>After what is queued all streams are finished; a later message opens new ones.</summary>
-    /// <param name="acknowledged">Completed when the peer has everything, or the connection has ended.</param>
+    /// <summary>Queues a marker that finishes all streams. Later messages open new streams.</summary>
+    /// <param name="acknowledged">Completed when the peer has acknowledged all data or the connection has closed.</param>
     public void Finish(Completion? acknowledged = null)
     {
         lock (_lock)
@@ -112,7 +111,7 @@ internal sealed class GossipSendQueue
             }
 
             if (acknowledged is null && _endsWithMark && _items.Count > 0)
-                return; // said already
+                return; // a marker is already queued
             _items.Enqueue(new Item(null, acknowledged));
             _endsWithMark = true;
             _isUrgent = true;
@@ -123,9 +122,9 @@ internal sealed class GossipSendQueue
         _signal.Set();
     }
 
-    /// <summary>Takes all that waits, waiting for the first of it; false when the connection has ended.</summary>
-    /// <param name="taken">Where to; empty.</param>
-    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))] // awaited once, at every write
+    /// <summary>Waits for the next batch and dequeues it. Returns false when the connection has closed.</summary>
+    /// <param name="taken">An empty list that receives the items.</param>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))] // pooled: called per write and awaited once
     public async ValueTask<bool> TakeAsync(List<Item> taken)
     {
         while (true)
@@ -155,7 +154,7 @@ internal sealed class GossipSendQueue
         }
     }
 
-    /// <summary>The connection has ended.</summary>
+    /// <summary>Discards all items and releases their waiters, after the connection has closed.</summary>
     public void Complete()
     {
         lock (_lock)
@@ -180,7 +179,7 @@ internal sealed class GossipSendQueue
         _takenAt = _timeProvider.GetTimestamp();
     }
 
-    /// <summary>Whether the sender must hear of what was put in. Each wait of it is ended once.</summary>
+    /// <summary>Returns whether the caller must signal the sender. Marks the sender as busy, so that each wait is signaled only once.</summary>
     private bool Wakes()
     {
         if (_sender == Sender.Busy || (_sender == Sender.Gathering && !_isUrgent))
@@ -206,7 +205,7 @@ internal sealed class GossipSendQueue
         return removed;
     }
 
-    /// <summary>A message, or without one the mark to finish the streams.</summary>
+    /// <summary>A message or, if the message is null, a marker that finishes the streams.</summary>
     [StructLayout(LayoutKind.Auto)]
     internal readonly record struct Item(Outgoing? Message, Completion? Acknowledged);
 }

@@ -20,7 +20,7 @@ internal sealed class GossipTopic(GossipDriver driver, TopicId id, GossipEvents 
     /// <inheritdoc/>
     public IGossipEvents Events => events;
 
-    /// <summary>For the loop: the reading half.</summary>
+    /// <summary>The event queue, as the concrete type that the loop writes to.</summary>
     public GossipEvents Reader => events;
 
     /// <summary>Set by the loop before the handle is given out.</summary>

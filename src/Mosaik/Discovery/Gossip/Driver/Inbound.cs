@@ -3,9 +3,9 @@ using Mosaik.Discovery.Gossip.Protocol;
 
 namespace Mosaik.Discovery.Gossip.Driver;
 
-/// <summary>What a connection has for the loop: a received message, or behind the last of them its end.</summary>
-/// <param name="Connection">Where it comes from.</param>
+/// <summary>A received message, or the close notification that follows a connection's last message.</summary>
+/// <param name="Connection">The source connection.</param>
 /// <param name="Topic">The topic of the message.</param>
-/// <param name="Message">The message; null for the end.</param>
+/// <param name="Message">The message, or null if the connection has closed.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct Inbound(GossipConnection Connection, TopicId Topic, GossipMessage? Message);

@@ -2,12 +2,12 @@ using Mosaik.Discovery.Gossip.Protocol;
 
 namespace Mosaik.Discovery.Gossip.Driver;
 
-/// <summary>An encoded message on its way to a peer.</summary>
-/// <param name="Topic">Which stream it takes.</param>
-/// <param name="Kind">Which message it is.</param>
-/// <param name="Frame">Length and payload; shared by all peers it goes to, never changed.</param>
+/// <summary>An encoded message queued for a peer.</summary>
+/// <param name="Topic">The topic, which selects the stream.</param>
+/// <param name="Kind">The message type.</param>
+/// <param name="Frame">The length prefix and payload. All recipients share the array, so it must not be modified.</param>
 internal sealed record Outgoing(TopicId Topic, GossipMessageKind Kind, byte[] Frame)
 {
-    /// <summary>Whether the broadcast can do without it: it repairs itself, the membership does not.</summary>
+    /// <summary>True for broadcast messages. The broadcast layer recovers from loss, but the membership layer does not.</summary>
     public bool IsDispensable => (int)Kind >= (int)GossipMessageKind.Gossip;
 }

@@ -2,7 +2,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Driver;
 
-/// <summary>A topic as the driver has it: who sends, who reads, and the published neighbors.</summary>
+/// <summary>The driver's state for one topic: its handles, event queues and published neighbors.</summary>
 internal sealed class TopicState(TopicId id)
 {
     private PeerId[] _neighbors = [];
@@ -15,7 +15,7 @@ internal sealed class TopicState(TopicId id)
     /// <summary>Owned by the loop.</summary>
     public List<GossipEvents> Readers { get; } = [];
 
-    /// <summary>Written by the loop, read by anybody.</summary>
+    /// <summary>Written by the loop and readable from any thread.</summary>
     public IReadOnlyCollection<PeerId> Neighbors => Volatile.Read(ref _neighbors);
 
     public void Publish(PeerId[] neighbors) => Volatile.Write(ref _neighbors, neighbors);
@@ -26,7 +26,7 @@ internal sealed class TopicState(TopicId id)
             reader.Post(item);
     }
 
-    /// <summary>The node has left the topic.</summary>
+    /// <summary>Clears the neighbors and completes the event queues when the node leaves the topic.</summary>
     public void End()
     {
         Publish([]);

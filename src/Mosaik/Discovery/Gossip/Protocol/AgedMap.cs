@@ -3,13 +3,10 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>
-/// A map that knows the order in which its entries were put in, for entries that all live equally long.
-/// </summary>
+/// <summary>A dictionary that tracks insertion order, for entries that all have the same time to live.</summary>
 /// <remarks>
-/// A hash table and a queue of keys, without an object per entry, for there may be tens of thousands. What was removed
-/// or put in again leaves its place in the queue behind, which is passed over when it comes to the front, or swept when
-/// such places outnumber the entries.
+/// It uses a hash table and a key queue with no allocation per entry, because there may be tens of thousands. Removing or replacing an
+/// entry leaves a stale slot in the queue. Stale slots are skipped at the front, and compacted when they outnumber the entries.
 /// </remarks>
 internal sealed class AgedMap<TKey, TValue>
     where TKey : notnull
@@ -22,7 +19,7 @@ internal sealed class AgedMap<TKey, TValue>
 
     public int Count => _entries.Count;
 
-    /// <summary>Places in the queue, those left behind included.</summary>
+    /// <summary>The queue length, including stale slots.</summary>
     internal int Places => _byAge.Count;
 
     public bool Contains(TKey key) => _entries.ContainsKey(key);
@@ -34,7 +31,7 @@ internal sealed class AgedMap<TKey, TValue>
         return found;
     }
 
-    /// <summary>Puts an entry in as the youngest, instead of an older one.</summary>
+    /// <summary>Adds or replaces an entry, making it the newest.</summary>
     public void Put(TKey key, TValue value, TimeSpan now)
     {
         _entries[key] = new Entry(value, now, ++_last);
@@ -50,7 +47,6 @@ internal sealed class AgedMap<TKey, TValue>
         return found;
     }
 
-    /// <summary>The oldest entry.</summary>
     public bool TryPeekOldest([MaybeNullWhen(false)] out TKey key, out TimeSpan since)
     {
         while (_byAge.TryPeek(out var place))
@@ -77,7 +73,7 @@ internal sealed class AgedMap<TKey, TValue>
             Remove(key, out _);
     }
 
-    /// <summary>The entries, the oldest first. They must not be changed meanwhile.</summary>
+    /// <summary>The entries, oldest first. Do not modify the map during enumeration.</summary>
     public IEnumerable<KeyValuePair<TKey, TValue>> Entries =>
         _byAge.Where(IsInPlace).Select(place => KeyValuePair.Create(place.Key, _entries[place.Key].Value));
 

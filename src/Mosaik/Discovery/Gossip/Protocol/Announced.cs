@@ -2,8 +2,8 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>A payload that somebody can be asked for.</summary>
-/// <param name="Id">Which one.</param>
-/// <param name="Round">Its hops so far, the one to us included.</param>
+/// <summary>An item of an IHave message: a payload that can be requested from the sender.</summary>
+/// <param name="Id">The payload's message id.</param>
+/// <param name="Round">The payload's hop count, including the hop to this node.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct Announced(MessageId Id, ushort Round);

@@ -3,10 +3,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>A payload on its way; <c>Gossip</c> on the wire.</summary>
-/// <param name="Id">BLAKE3 of the content; a received one is not checked by decoding.</param>
+/// <summary>A message that carries a broadcast payload. The wire protocol calls it <c>Gossip</c>.</summary>
+/// <param name="Id">The BLAKE3 hash of the content. Decoding does not verify it.</param>
 /// <param name="Content">The bytes.</param>
-/// <param name="Scope">How far it goes, with the hops behind it.</param>
+/// <param name="Scope">The delivery scope and hop count.</param>
 internal sealed record BroadcastMessage(MessageId Id, ReadOnlyMemory<byte> Content, GossipScope Scope) : GossipMessage
 {
     private const uint Swarm = 0, Neighbors = 1, Scopes = 2;
@@ -14,10 +14,10 @@ internal sealed record BroadcastMessage(MessageId Id, ReadOnlyMemory<byte> Conte
     /// <inheritdoc/>
     public override GossipMessageKind Kind => GossipMessageKind.Gossip;
 
-    /// <summary>Whether the id is known to be that of the content.</summary>
+    /// <summary>Whether the id is already known to match the content.</summary>
     private bool IsGenuine { get; init; }
 
-    /// <summary>The message of a payload of our own.</summary>
+    /// <summary>Creates the message for a payload that this node originates.</summary>
     public static BroadcastMessage Of(ReadOnlyMemory<byte> content, GossipScope scope)
     {
         var id = MessageId.Of(content.Span);
@@ -25,7 +25,7 @@ internal sealed record BroadcastMessage(MessageId Id, ReadOnlyMemory<byte> Conte
         return new BroadcastMessage(id, content, scope) { IsGenuine = true };
     }
 
-    /// <summary>Whether the id is that of the content; hashes it unless the payload is known.</summary>
+    /// <summary>Checks that the id matches the content. Cached payloads are not hashed again.</summary>
     public bool HasTrueId()
     {
         if (IsGenuine)

@@ -3,8 +3,8 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>The end of a neighborhood.</summary>
-/// <param name="IsAlive">The sender stays in the topic and may be kept in reserve.</param>
+/// <summary>Notifies a peer that it is no longer the sender's neighbor.</summary>
+/// <param name="IsAlive">Whether the sender stays in the topic and may be kept in the passive view.</param>
 internal sealed record DisconnectMessage(bool IsAlive) : GossipMessage
 {
     /// <inheritdoc/>

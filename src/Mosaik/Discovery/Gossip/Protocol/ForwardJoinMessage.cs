@@ -2,8 +2,8 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>The news of a newcomer on its random walk.</summary>
-/// <param name="Peer">The newcomer.</param>
+/// <summary>Propagates a join request along a random walk.</summary>
+/// <param name="Peer">The joining node.</param>
 /// <param name="Ttl">Hops left.</param>
 internal sealed record ForwardJoinMessage(GossipPeerInfo Peer, ushort Ttl) : GossipMessage
 {

@@ -8,15 +8,15 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 /// <summary>Frames on a gossip stream: 4 bytes of big-endian length, then postcard.</summary>
 internal static class GossipCodec
 {
-    /// <summary>Length of the length.</summary>
+    /// <summary>The size of the length prefix.</summary>
     public const int PrefixLength = 4;
 
     private const uint Layers = 2, MembershipMessages = 6, BroadcastMessages = 4;
 
-    /// <summary>Tags, id and scope of a broadcast at round 0, without the length of the content.</summary>
+    /// <summary>The size of a broadcast's tags, id and scope at round 0, excluding the content's length prefix.</summary>
     private const int BroadcastOverhead = 1 + 1 + UniqueId.Length + 1 + 1;
 
-    /// <summary>The first frame of every stream.</summary>
+    /// <summary>Encodes the first frame of a stream, which names its topic.</summary>
     public static byte[] EncodeHeader(TopicId topic)
     {
         var frame = new byte[PrefixLength + UniqueId.Length];
@@ -25,7 +25,7 @@ internal static class GossipCodec
         return frame;
     }
 
-    /// <summary>Decodes the payload of a first frame; what follows the topic is ignored.</summary>
+    /// <summary>Decodes the payload of a stream's first frame. Bytes after the topic are ignored.</summary>
     public static bool TryDecodeHeader(ReadOnlySpan<byte> payload, out TopicId topic)
     {
         topic = default;
@@ -35,7 +35,7 @@ internal static class GossipCodec
         return true;
     }
 
-    /// <summary>The frame of a message.</summary>
+    /// <summary>Encodes a message with its length prefix.</summary>
     public static byte[] Encode(GossipMessage message)
     {
         var writer = new PostcardWriter(stackalloc byte[512]);
@@ -53,13 +53,13 @@ internal static class GossipCodec
         }
     }
 
-    /// <summary>Whether a payload of this length may be sent; what may be received is one byte longer.</summary>
+    /// <summary>Whether a payload of this length may be sent. The receive limit is one byte higher.</summary>
     public static bool MaySend(int payloadLength, int maxMessageSize) => payloadLength < maxMessageSize;
 
     /// <summary>The largest content of a broadcast at round 0.</summary>
     public static int MaxContent(GossipScope scope, int maxMessageSize)
     {
-        var room = maxMessageSize - 1 - BroadcastOverhead + (scope.IsSwarm ? 0 : 1); // no round for neighbors
+        var room = maxMessageSize - 1 - BroadcastOverhead + (scope.IsSwarm ? 0 : 1); // the neighbor scope has no round
         var length = room - 1;
         while (length + VarintLength(length) > room)
             length--;
@@ -67,8 +67,8 @@ internal static class GossipCodec
     }
 
     /// <summary>Decodes the payload of a frame; bytes after the message are ignored.</summary>
-    /// <param name="payload">Bytes of a stranger, not longer than the frame limit.</param>
-    /// <param name="message">Holds copies.</param>
+    /// <param name="payload">Untrusted bytes, no longer than the frame limit.</param>
+    /// <param name="message">The message, which holds no reference to <paramref name="payload"/>.</param>
     public static bool TryDecode(ReadOnlySpan<byte> payload, [NotNullWhen(true)] out GossipMessage? message)
     {
         var reader = new PostcardReader(payload);

@@ -7,11 +7,10 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 /// The gossip of one node as a pure state machine: inputs and time go in, <see cref="Effects"/> come out.
 /// </summary>
 /// <remarks>
-/// <para>Topics share the connections of the node. A connection is given up when the last topic that has heard of the
-/// peer gives it up. Only <see cref="Join"/> makes a topic; whatever else concerns an unknown one is dropped, so a node
-/// outside a topic does not answer in it.</para>
-/// <para>Use: after each call the owner carries out the effects in their order and clears them, before the next call.
-/// Every effect Schedule comes back through <see cref="OnTimer"/>, late rather than early.</para>
+/// <para>All topics share the node's connections. A peer is disconnected when the last topic that uses it releases it. Only
+/// <see cref="Join"/> creates a topic. Inputs for unknown topics are dropped, so a node never responds in a topic that it has not
+/// joined.</para> <para>After each call, the driver must apply the effects in order and clear them. It must pass every scheduled timer to
+/// <see cref="OnTimer"/>, and never early.</para>
 /// </remarks>
 internal sealed class GossipCore
 {
@@ -26,11 +25,10 @@ internal sealed class GossipCore
     private PeerData? _myData;
 
     /// <param name="me">This node.</param>
-    /// <param name="myData">What it tells of itself; null = nothing.</param>
+    /// <param name="myData">The peer data that this node advertises, or null for none.</param>
     /// <param name="options">Settings.</param>
-    /// <param name="random">The sequence of the instance; each topic derives its own.</param>
-    /// <param name="upstreamExact">Behave exactly like iroh-gossip, for the simulator
-    /// alone.</param>
+    /// <param name="random">The random source from which each topic forks its own.</param>
+    /// <param name="upstreamExact">Whether to behave exactly like iroh-gossip. Only the simulator sets this.</param>
     public GossipCore(PeerId me, PeerData? myData, GossipOptions options, RandomSource random, bool upstreamExact = false)
     {
         _me = me;
@@ -40,16 +38,16 @@ internal sealed class GossipCore
         _upstreamExact = upstreamExact;
     }
 
-    /// <summary>What the owner measures; timers follow it.</summary>
+    /// <summary>The measured round-trip times, which extend the timeouts.</summary>
     public RoundTrips RoundTrips { get; init; } = RoundTrips.None;
 
-    /// <summary>What the owner has to do, in order.</summary>
+    /// <summary>The actions that the driver must perform, in order.</summary>
     public List<GossipEffect> Effects => _effects;
 
-    /// <summary>Peers of which some topic has heard since their connections were made.</summary>
+    /// <summary>The number of peers from which a topic has received a message since they connected.</summary>
     public int PeersHeard => _topicsOf.Count;
 
-    /// <summary>A topic, to be looked at; null if there is none.</summary>
+    /// <summary>Returns a topic for inspection, or null if it has not been joined.</summary>
     public TopicCore? Find(TopicId topic) => _topics.GetValueOrDefault(topic);
 
     /// <summary>The neighbors in a topic, ascending.</summary>
@@ -58,7 +56,7 @@ internal sealed class GossipCore
     /// <summary>Whether some topic needs connections with the peer.</summary>
     public bool IsNeighbor(PeerId peer) => _topics.Values.Any(t => t.Membership.IsActive(peer));
 
-    /// <summary>Creates the topic if need be, and asks peers to let this node in.</summary>
+    /// <summary>Creates the topic if needed, and sends Join to the peers.</summary>
     public void Join(TopicId topic, IEnumerable<PeerId> peers)
     {
         if (!_topics.TryGetValue(topic, out var core))
@@ -73,11 +71,10 @@ internal sealed class GossipCore
         Settle(topic, start);
     }
 
-    /// <summary>Broadcasts in a topic.</summary>
     public void Broadcast(TopicId topic, ReadOnlyMemory<byte> content, GossipScope scope, TimeSpan now) =>
         Find(topic)?.Broadcast(content, scope, now);
 
-    /// <summary>Leaves a topic and forgets it.</summary>
+    /// <summary>Leaves a topic and discards its state.</summary>
     public void Quit(TopicId topic)
     {
         if (!_topics.TryGetValue(topic, out var core))
@@ -95,7 +92,6 @@ internal sealed class GossipCore
         }
     }
 
-    /// <summary>A message has come.</summary>
     public void Receive(PeerId from, TopicId topic, GossipMessage message, TimeSpan now)
     {
         if (!_topics.TryGetValue(topic, out var core))
@@ -108,7 +104,6 @@ internal sealed class GossipCore
         Settle(topic, start);
     }
 
-    /// <summary>A timer is due.</summary>
     public void OnTimer(TopicId topic, GossipTimer timer, TimeSpan now)
     {
         if (!_topics.TryGetValue(topic, out var core))
@@ -118,7 +113,7 @@ internal sealed class GossipCore
         Settle(topic, start);
     }
 
-    /// <summary>The connection with the peer has ended, or it could not be reached.</summary>
+    /// <summary>Handles a lost connection or a failed dial.</summary>
     public void OnPeerDisconnected(PeerId peer)
     {
         foreach (var topic in _order)
@@ -131,7 +126,7 @@ internal sealed class GossipCore
         _topicsOf.Remove(peer);
     }
 
-    /// <summary>The last connection with a peer that was given up before has ended.</summary>
+    /// <summary>Handles the close of the last connection to a peer that was already released.</summary>
     public void OnConnectionsEnded(PeerId peer)
     {
         foreach (var topic in _order)
@@ -144,7 +139,7 @@ internal sealed class GossipCore
         _topicsOf.Remove(peer);
     }
 
-    /// <summary>What this node tells of itself from now on.</summary>
+    /// <summary>Sets the peer data that this node advertises.</summary>
     public void UpdatePeerData(PeerData data)
     {
         _myData = data;
@@ -152,7 +147,7 @@ internal sealed class GossipCore
             _topics[topic].UpdateMyData(data);
     }
 
-    /// <summary>Passes on only the last one of the topics' wishes to give up a peer.</summary>
+    /// <summary>Removes a topic's new DisconnectPeer effects, except where it was the last topic to use the peer.</summary>
     private void Settle(TopicId topic, int start)
     {
         for (var i = start; i < _effects.Count; i++)

@@ -1,11 +1,11 @@
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>Why something received was refused although it could be decoded.</summary>
+/// <summary>The reason why a well-formed input was rejected.</summary>
 internal enum GossipFault
 {
     /// <summary>The id of a payload is not the hash of its content.</summary>
     BadId,
 
-    /// <summary>Data of a peer are larger than anybody needs.</summary>
+    /// <summary>The peer data exceeds the size limit.</summary>
     BadPeerData,
 }

@@ -1,6 +1,6 @@
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>The messages of both layers; the value is layer tag and message tag.</summary>
+/// <summary>The message types. The high byte is the layer tag (0 = membership, 1 = broadcast), and the low byte is the message tag.</summary>
 internal enum GossipMessageKind
 {
     Join = 0x0000,

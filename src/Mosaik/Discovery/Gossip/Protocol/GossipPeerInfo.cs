@@ -3,13 +3,13 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>A peer as one peer tells another of it: id and, if known, its data.</summary>
+/// <summary>A reference to a peer in a membership message: its id and, if known, its peer data.</summary>
 internal readonly record struct GossipPeerInfo(PeerId Id, PeerData? Data)
 {
-    /// <summary>The fewest bytes it takes.</summary>
+    /// <summary>The minimum encoded size in bytes.</summary>
     public const int MinimumSize = PeerId.Length + 1;
 
-    /// <summary>Peers taken from one message; the others are not even looked at.</summary>
+    /// <summary>The maximum number of peers accepted from one message. The rest are skipped.</summary>
     public const int MaxPerMessage = 32;
 
     public void Write(ref PostcardWriter writer)
@@ -27,7 +27,7 @@ internal readonly record struct GossipPeerInfo(PeerId Id, PeerData? Data)
             peer.Write(ref writer);
     }
 
-    /// <summary>Reads a list; of peers beyond the limit only the form is checked, because a key costs time.</summary>
+    /// <summary>Reads a list. Peers beyond the limit get only a structural check, because validating a public key is expensive.</summary>
     public static GossipPeerInfo[] ReadList(ref PostcardReader reader)
     {
         var count = reader.ReadCount(int.MaxValue, MinimumSize);

@@ -7,19 +7,19 @@ internal readonly record struct GossipScope
 
     private GossipScope(bool isNeighbors, ushort round) => (_isNeighbors, Round) = (isNeighbors, round);
 
-    /// <summary>To everybody, at round 0: what the originator asks for.</summary>
+    /// <summary>Delivery to all nodes, at round 0. The originator uses this value.</summary>
     public static GossipScope Swarm => default;
 
-    /// <summary>To those neighbors alone that get payloads at once; nobody passes it on.</summary>
+    /// <summary>Delivery to the eager neighbors only, without forwarding.</summary>
     public static GossipScope Neighbors => new(true, 0);
 
-    /// <summary>Whether it is passed on.</summary>
+    /// <summary>Whether receivers forward the broadcast.</summary>
     public bool IsSwarm => !_isNeighbors;
 
-    /// <summary>The number of hops before the one it came over; 0 for neighbors.</summary>
+    /// <summary>The number of hops before the current one; 0 for the neighbor scope.</summary>
     public ushort Round { get; }
 
-    /// <summary>Swarm scope after some hops.</summary>
+    /// <summary>Returns the swarm scope with the given hop count.</summary>
     public static GossipScope SwarmAt(ushort round) => new(false, round);
 
     /// <inheritdoc/>

@@ -2,25 +2,25 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>A timer of one topic. The owner hands it back when it is due; none is ever cancelled.</summary>
+/// <summary>A topic's timer. The driver passes it back to the core when it is due. Timers are never canceled.</summary>
 internal abstract record GossipTimer
 {
     private GossipTimer()
     {
     }
 
-    /// <summary>The next shuffle.</summary>
+    /// <summary>Starts the next shuffle.</summary>
     public sealed record DoShuffle : GossipTimer;
 
-    /// <summary>A peer of the reserve should have become a neighbor by now.</summary>
+    /// <summary>A neighbor request to a peer from the passive view times out.</summary>
     public sealed record PendingNeighbor(PeerId Peer) : GossipTimer;
 
-    /// <summary>A payload that was announced should have come by now.</summary>
+    /// <summary>Requests an advertised payload if it has not arrived.</summary>
     public sealed record SendGraft(MessageId Id) : GossipTimer;
 
-    /// <summary>Send the announcements that were gathered.</summary>
+    /// <summary>Sends the batched IHave messages.</summary>
     public sealed record Dispatch : GossipTimer;
 
-    /// <summary>Forget what has expired.</summary>
+    /// <summary>Removes expired payloads and message ids.</summary>
     public sealed record Sweep : GossipTimer;
 }

@@ -2,9 +2,9 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>"Push payloads to me again": the link joins the tree, and perhaps one payload is asked for.</summary>
-/// <param name="Id">The payload that is missing; null to change the tree alone.</param>
-/// <param name="Round">The round it was announced with.</param>
+/// <summary>Asks a neighbor to resume eager push, which adds the link to the broadcast tree. It can also request one payload.</summary>
+/// <param name="Id">The missing payload, or null to change only the tree.</param>
+/// <param name="Round">The hop count with which the payload was advertised.</param>
 internal sealed record GraftMessage(MessageId? Id, ushort Round) : GossipMessage
 {
     /// <inheritdoc/>

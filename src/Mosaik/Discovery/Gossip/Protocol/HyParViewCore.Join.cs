@@ -2,14 +2,14 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-// A newcomer: Join, and the news of it.
+// Handles Join and ForwardJoin.
 internal sealed partial class HyParViewCore
 {
     private void OnJoin(PeerId newcomer, JoinMessage message)
     {
         if (newcomer == _me && !_upstreamExact)
             return;
-        // A neighbor that joins has started anew and waits for an answer, even if it owes us one from its former life.
+        // A neighbor that joins again has restarted and expects a reply, even if a request to its previous run is still pending.
         if (_active.Contains(newcomer) && !_upstreamExact)
         {
             _pending.Remove(newcomer);
@@ -35,7 +35,7 @@ internal sealed partial class HyParViewCore
         var ttl = Math.Min(message.Ttl, _options.ActiveRandomWalkLength);
         if (_active.Contains(newcomer) || ttl == 0 || _active.Count <= 1)
         {
-            // Not a neighbor yet: it becomes one when it answers, so that only peers that can be reached do.
+            // The peer becomes a neighbor only when it replies, which proves that it is reachable.
             StoreData(newcomer, data);
             SendNeighbor(newcomer, NeighborPriority.High);
             return;

@@ -2,7 +2,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-// Becoming neighbors, and no longer being neighbors.
+// Handles Neighbor and Disconnect.
 internal sealed partial class HyParViewCore
 {
     private void OnNeighbor(PeerId from, NeighborMessage message)
@@ -10,8 +10,7 @@ internal sealed partial class HyParViewCore
         Touch(from);
         var isReply = _pending.Remove(from) && !AsksAgain(from);
         _answered.Remove(from);
-        // It has answered before it heard that it was dropped again, and hears that next: it will not take us for a
-        // neighbor.
+        // A late reply crossed our Disconnect. The peer will process that next and drop us, so it must not become a neighbor.
         var isLate = _late.Remove(from) && !isReply && !_active.Contains(from);
         var data = Accept(from, message.Data);
         if (isLate || !AddActive(from, data, message.Priority, isReply ? Reply.None : Reply.ToRequest))
@@ -37,8 +36,8 @@ internal sealed partial class HyParViewCore
     }
 
     /// <summary>
-    /// Somebody who is no neighbor sends what only neighbors get: it has not heard that it was dropped, or took a
-    /// late answer for consent. It is told once until the next shuffle.
+    /// Sends Disconnect, once per shuffle interval, to a peer that wrongly treats us as a neighbor. It has either missed our Disconnect or
+    /// mistaken a late reply for acceptance.
     /// </summary>
     private void SetRight(PeerId peer)
     {
@@ -50,9 +49,9 @@ internal sealed partial class HyParViewCore
     }
 
     /// <summary>
-    /// Whether a Neighbor from somebody whose last one was answered is another request. It may have dropped us unheard, and
-    /// takes nobody in that is silent. Only one is answered until the next shuffle: if the peer took our answer for a
-    /// request, two that always answer would never end.
+    /// Decides whether a second Neighbor from a peer that we have answered is a new request. The peer may have dropped us unnoticed, and
+    /// then needs a reply. Only one repeat per shuffle interval is answered, because two nodes that mistake replies for requests would
+    /// loop.
     /// </summary>
     private bool AsksAgain(PeerId peer) =>
         !_upstreamExact && _answered.Contains(peer) && _askedAgain.Count < MaxRemembered && _askedAgain.Add(peer);

@@ -2,12 +2,12 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-// Mixing the reserves.
+// Shuffles, which refresh the passive views.
 internal sealed partial class HyParViewCore
 {
     private void DoShuffle()
     {
-        _refused.Clear(); // by now there may be room
+        _refused.Clear(); // those peers may have a free slot by now
         _askedAgain.Clear();
         _late.Clear();
         _parted.Clear();
@@ -28,7 +28,7 @@ internal sealed partial class HyParViewCore
     private void OnShuffle(PeerId from, ShuffleMessage message)
     {
         if (message.Origin == _me && !_upstreamExact)
-            return; // ours never comes back on an honest walk
+            return; // correct peers never forward a shuffle to its origin
         var nodes = Accept(from, message.Nodes);
         var ttl = Math.Min(message.Ttl, _options.ShuffleRandomWalkLength);
         if (ttl == 0 || _active.Count <= 1)
@@ -62,8 +62,8 @@ internal sealed partial class HyParViewCore
     }
 
     /// <summary>
-    /// As much of a list as fits one frame: all ids before any data, and data from the end, where a shuffle has the
-    /// sender itself.
+    /// Trims a list to fit one frame. Ids have priority over peer data, and later items over earlier ones, because a shuffle lists its
+    /// sender last.
     /// </summary>
     private List<GossipPeerInfo> Fit(List<GossipPeerInfo> nodes, int fixedSize)
     {
@@ -76,7 +76,7 @@ internal sealed partial class HyParViewCore
         {
             if (nodes[i].Data is not { } data)
                 continue;
-            room -= data.Length + 2; // stored data are at most 1024 bytes, so the length takes two
+            room -= data.Length + 2; // stored data has at most 1024 bytes, so its length prefix has at most two
             if (room < 0)
             {
                 room += data.Length + 2;
@@ -90,7 +90,7 @@ internal sealed partial class HyParViewCore
     private List<GossipPeerInfo> Accept(PeerId from, IReadOnlyList<GossipPeerInfo> nodes) =>
         [.. nodes.Take(GossipPeerInfo.MaxPerMessage).Select(n => n with { Data = Accept(from, n.Data) })];
 
-    /// <summary>Data as they are taken from a peer: nothing, if they are too large.</summary>
+    /// <summary>Returns the peer data, or null if it exceeds the size limit.</summary>
     private PeerData? Accept(PeerId from, PeerData? data)
     {
         if (data is null || data.Length <= _maxPeerData)

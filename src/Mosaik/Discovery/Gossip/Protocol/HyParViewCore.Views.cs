@@ -2,22 +2,22 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-// Changes of the two views.
+// Updates the active and passive views.
 internal sealed partial class HyParViewCore
 {
-    /// <summary>Peers told to somebody who is sent away, so that it does not starve.</summary>
+    /// <summary>The number of peers sent to a dropped neighbor, so that it can find a replacement.</summary>
     private const int NodesInParting = 7;
 
-    /// <summary>What a new neighbor gets to hear.</summary>
+    /// <summary>The reply to send to a new neighbor.</summary>
     private enum Reply
     {
-        /// <summary>Nothing, for it has answered us.</summary>
+        /// <summary>No reply, because the peer's message was itself a reply.</summary>
         None,
 
-        /// <summary>An answer that is answered in turn.</summary>
+        /// <summary>A reply to a Join, which the peer confirms in turn.</summary>
         ToJoin,
 
-        /// <summary>An answer that ends the exchange, unless the peer has forgotten that it asked.</summary>
+        /// <summary>A reply to a neighbor request. It completes the exchange, unless the peer no longer has the request pending.</summary>
         ToRequest,
     }
 
@@ -80,7 +80,7 @@ internal sealed partial class HyParViewCore
     private void StoreData(PeerId peer, PeerData? data)
     {
         if (peer == _me)
-            return; // nothing that others say about this node is of use to it
+            return; // ignore data about this node
         Touch(peer);
         if (data is null)
             return;
@@ -113,12 +113,12 @@ internal sealed partial class HyParViewCore
             return;
         AddPassive(peer, _peerData.GetValueOrDefault(peer));
         if (reason != Leaving.ConnectionClosed)
-            _aliveMarks.Add(peer); // the connection is about to end, and that says nothing about the peer
+            _aliveMarks.Add(peer); // the upcoming close does not mean that the peer failed
     }
 
     /// <summary>
-    /// What was open with a neighbor ends with it: its next message is a request, and not the answer to one of ours.
-    /// Only an answer that must be on its way is still taken for what it is.
+    /// Clears the pending exchange with a removed neighbor, so that its next Neighbor counts as a request. The exception is a reply that
+    /// must already be in flight, which is recorded as late.
     /// </summary>
     private void CloseExchange(PeerId peer, Leaving reason)
     {
@@ -136,7 +136,7 @@ internal sealed partial class HyParViewCore
         _effects.DisconnectPeer(peer);
     }
 
-    /// <summary>Asks one peer of the reserve if there is room for a neighbor.</summary>
+    /// <summary>Sends a neighbor request to one passive peer if the active view has a free slot.</summary>
     private void Refill(PeerId? skip)
     {
         var load = _active.Count + (_upstreamExact ? _pending.Count : _pending.Count(p => !_active.Contains(p)));
@@ -146,14 +146,14 @@ internal sealed partial class HyParViewCore
             return;
         SendNeighbor(candidate, _active.Count == 0 ? NeighborPriority.High : NeighborPriority.Low);
 
-        // A handshake, the answer, and one to spare; the candidate is about as far away as the others.
+        // Allow three round trips: handshake, reply and margin. The candidate's RTT is assumed to be similar to the neighbors'.
         _effects.Schedule(_options.NeighborRequestTimeout + (3 * RoundTrips.Largest(_active.Items)), new GossipTimer.PendingNeighbor(candidate));
     }
 
     /// <summary>
-    /// A refusal holds until the next shuffle, for every one brings a shuffle reply that has us ask again: among a few
-    /// peers that are all full that would go on as fast as the links carry it. Who has no neighbor is refused by
-    /// nobody.
+    /// A refusal is remembered until the next shuffle. Each refusal includes a ShuffleReply that triggers another request, so a few peers
+    /// with full views would otherwise cause a message loop. An isolated node is exempt, because its high-priority requests are never
+    /// refused.
     /// </summary>
     private bool HasRefused(PeerId peer) => !_upstreamExact && _active.Count > 0 && _refused.Contains(peer);
 }

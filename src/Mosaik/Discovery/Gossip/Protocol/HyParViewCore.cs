@@ -5,29 +5,23 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>Membership of one topic: HyParView (Leitão, Pereira, Rodrigues 2007) as iroh-gossip has it.</summary>
+/// <summary>The membership layer of one topic: HyParView (Leitão, Pereira, Rodrigues 2007), as implemented by iroh-gossip.</summary>
 /// <remarks>
-/// <para>Every node has a small <em>active view</em> of neighbors, with whom it is connected and whose relation is
-/// symmetric, and a larger <em>passive view</em> of peers in reserve. A newcomer asks one node (Join), which takes it
-/// in and sends the news on random walks (ForwardJoin); where a walk ends, that node offers itself (Neighbor). Who
-/// loses a neighbor asks one of the reserve. A shuffle every minute mixes the reserves.</para>
-/// <para>Unlike in the paper the end of a walk takes the newcomer in only after it has answered, so a neighbor is
-/// always somebody who could be reached. A Neighbor that comes while our own is unanswered is the answer to it,
-/// unless ours was an answer itself.</para>
-/// <para>Use: any method, then carry out the effects in order. Timers come back through <see cref="OnTimer"/>. Some
-/// rules beyond iroh-gossip can be switched off for comparison: our own id never enters a view, and peers that are both
-/// active and asked count once. Nor does iroh-gossip answer a neighbor that joins anew before the first exchange with
-/// it is complete, and it asks a peer that has refused again at once, where here the next shuffle has to come
-/// first.</para>
-/// <para>A neighbor that is dropped while its answer to our Neighbor is on its way has forgotten us when the answer
-/// arrives: iroh-gossip takes it for a new neighbor, one-sidedly and for good. Here such an answer is refused, what
-/// was open with a neighbor ends with it, and who is no neighbor and sends what only neighbors get is told so, once
-/// per shuffle.</para>
-/// <para>It knows no connection: what fails to connect comes back as <see cref="OnPeerDisconnected"/>.</para>
+/// <para>Every node has a small, symmetric <em>active view</em> of connected neighbors and a larger <em>passive view</em> of standby peers.
+/// A joining node sends Join to one node, which accepts it and starts random walks (ForwardJoin). The node at the end of each walk sends it
+/// Neighbor. A lost neighbor is replaced from the passive view, which a shuffle refreshes every minute.</para> <para>Unlike in the paper,
+/// the end of a walk adds the joining node only after it replies, so every neighbor was reachable. A Neighbor that arrives while ours is
+/// pending counts as the reply, unless ours was itself a reply.</para> <para>These additions to iroh-gossip can be disabled for comparison.
+/// The local id never enters a view. A peer that is both active and pending counts once. A neighbor that rejoins during its first exchange
+/// gets a reply. A peer that has refused is not asked again before the next shuffle.</para> <para>If a neighbor is dropped while its reply
+/// is in flight, iroh-gossip accepts the reply and creates a permanent one-sided link. This class rejects the late reply, clears pending
+/// exchanges on removal, and sends Disconnect (once per shuffle) to peers that wrongly treat it as a neighbor.</para> <para>The class does
+/// no I/O. Apply the effects in order after each call. Pass timers to <see cref="OnTimer"/>, and failed connections to
+/// <see cref="OnPeerDisconnected"/>.</para>
 /// </remarks>
 internal sealed partial class HyParViewCore
 {
-    /// <summary>Peers remembered for what happened with them since the last shuffle.</summary>
+    /// <summary>The size limit of the peer sets that are cleared at each shuffle.</summary>
     private const int MaxRemembered = 4096;
 
     private readonly PeerId _me;
@@ -41,7 +35,7 @@ internal sealed partial class HyParViewCore
     private readonly HashSet<PeerId> _pending = [];
     private readonly HashSet<PeerId> _aliveMarks = [];
     private readonly HashSet<PeerId> _refused = [];
-    private readonly HashSet<PeerId> _answered = []; // of those pending: they need not answer
+    private readonly HashSet<PeerId> _answered = []; // pending peers to which our Neighbor was a reply; they need not respond
     private readonly HashSet<PeerId> _askedAgain = [];
     private readonly HashSet<PeerId> _late = [];
     private readonly HashSet<PeerId> _parted = [];
@@ -62,28 +56,28 @@ internal sealed partial class HyParViewCore
         _maxPeerData = PeerData.LimitFor(options.MaxMessageSize);
     }
 
-    /// <summary>What timers add to their configured times.</summary>
+    /// <summary>The measured round-trip times, which extend the timeouts.</summary>
     public RoundTrips RoundTrips { get; init; } = RoundTrips.None;
 
-    /// <summary>The neighbors, the longest-standing first.</summary>
+    /// <summary>The active view (the neighbors), oldest first.</summary>
     public IReadOnlyList<PeerId> Active => _active.Items;
 
-    /// <summary>The reserve.</summary>
+    /// <summary>The passive view.</summary>
     public IReadOnlyList<PeerId> Passive => _passive.Items;
 
     /// <summary>Peers that were asked to be neighbors and have not answered.</summary>
     public IReadOnlyCollection<PeerId> Pending => _pending;
 
-    /// <summary>Peers known to live on although the connection with them is about to end.</summary>
+    /// <summary>Passive peers known to be alive, which stay in the view when their connection closes.</summary>
     public IReadOnlyCollection<PeerId> AliveMarks => _aliveMarks;
 
-    /// <summary>Peers whose data are kept.</summary>
+    /// <summary>The peers whose peer data is stored.</summary>
     public IReadOnlyCollection<PeerId> Known => _peerData.Keys;
 
     /// <summary>Whether a peer is a neighbor.</summary>
     public bool IsActive(PeerId peer) => _active.Contains(peer);
 
-    /// <summary>Asks peers to let this node in.</summary>
+    /// <summary>Sends Join to the peers.</summary>
     public void Join(IEnumerable<PeerId> peers)
     {
         foreach (var peer in peers)
@@ -95,7 +89,7 @@ internal sealed partial class HyParViewCore
         Finish();
     }
 
-    /// <summary>A membership message has come.</summary>
+    /// <summary>Handles a membership message.</summary>
     public void Receive(PeerId from, GossipMessage message)
     {
         switch (message)
@@ -130,10 +124,9 @@ internal sealed partial class HyParViewCore
         Finish();
     }
 
-    /// <summary>A broadcast message has come. Only neighbors get these.</summary>
+    /// <summary>Checks the sender of a broadcast message, which must be a neighbor.</summary>
     public void OnBroadcastFrom(PeerId from) => SetRight(from);
 
-    /// <summary>A timer is due.</summary>
     public void OnTimer(GossipTimer timer)
     {
         switch (timer)
@@ -156,7 +149,7 @@ internal sealed partial class HyParViewCore
         Finish();
     }
 
-    /// <summary>Connections with the peer have ended, or it could not be reached.</summary>
+    /// <summary>Handles a lost connection or a failed dial.</summary>
     public void OnPeerDisconnected(PeerId peer)
     {
         Touch(peer);
@@ -169,8 +162,8 @@ internal sealed partial class HyParViewCore
     }
 
     /// <summary>
-    /// The last connection with a peer that was given up before has ended, as was to be expected: it stays in reserve,
-    /// but what was open between the two is void.
+    /// Handles the expected close of a released peer's last connection. The peer stays in the passive view, but pending exchanges are
+    /// cleared.
     /// </summary>
     public void OnConnectionsEnded(PeerId peer)
     {
@@ -182,12 +175,10 @@ internal sealed partial class HyParViewCore
         Finish();
     }
 
-    /// <summary>What this node tells of itself from now on.</summary>
+    /// <summary>Sets the peer data that this node advertises.</summary>
     public void UpdateMyData(PeerData data) => _myData = data;
 
-    /// <summary>
-    /// Leaves: the last call. Neighbors get peers to replace us; nobody here is told that they went.
-    /// </summary>
+    /// <summary>Leaves the topic and sends the neighbors replacement peers, without raising NeighborDown. This must be the last call.</summary>
     public void Quit()
     {
         foreach (var peer in _active.Items.ToArray())
@@ -199,20 +190,18 @@ internal sealed partial class HyParViewCore
 
     private enum Leaving
     {
-        /// <summary>To make room.</summary>
+        /// <summary>Chosen at random to free a slot.</summary>
         Random,
 
-        /// <summary>It said so, and lives on.</summary>
+        /// <summary>The peer sent Disconnect and stays in the topic.</summary>
         SaidAlive,
 
-        /// <summary>It said so, for good.</summary>
+        /// <summary>The peer sent Disconnect and has left the topic.</summary>
         SaidGone,
 
-        /// <summary>The connection ended.</summary>
         ConnectionClosed,
     }
 
-    /// <summary>Nothing is open any more with a peer whose connections have ended.</summary>
     private void Forget(PeerId peer)
     {
         _pending.Remove(peer);
@@ -230,7 +219,7 @@ internal sealed partial class HyParViewCore
             _effects.Schedule(_options.ShuffleInterval, new GossipTimer.DoShuffle());
         }
 
-        // What is known of a peer goes with its last role.
+        // Discard the state of peers that are no longer active, passive or pending.
         foreach (var peer in _touched)
         {
             if (!_passive.Contains(peer))
@@ -252,7 +241,7 @@ internal sealed partial class HyParViewCore
     {
         Invariant.Holds(_active.Count <= _options.ActiveViewCapacity && _passive.Count <= _options.PassiveViewCapacity);
         Invariant.Holds(!_active.Contains(_me) && !_passive.Contains(_me));
-        Invariant.Holds(_peerData.Count <= _active.Count + _passive.Count + _pending.Count, "what is known of a peer goes with its last role");
+        Invariant.Holds(_peerData.Count <= _active.Count + _passive.Count + _pending.Count, "peer data is kept only for active, passive and pending peers");
         Invariant.Holds(_late.Count <= MaxRemembered && _parted.Count <= MaxRemembered);
         for (var i = 0; i < _active.Count; i++)
             Invariant.Holds(!_passive.Contains(_active.Items[i]));

@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>Payloads that the sender has and does not push to us.</summary>
+/// <summary>Advertises payloads to a lazy neighbor, which can request them with Graft.</summary>
 /// <param name="Items">The payloads.</param>
 internal sealed record IHaveMessage(IReadOnlyList<Announced> Items) : GossipMessage
 {
@@ -12,9 +12,7 @@ internal sealed record IHaveMessage(IReadOnlyList<Announced> Items) : GossipMess
     /// <inheritdoc/>
     public override GossipMessageKind Kind => GossipMessageKind.IHave;
 
-    /// <summary>
-    /// Items sent in one frame: as Rust counts, with topic id, layer tag and head of the message apart.
-    /// </summary>
+    /// <summary>The maximum number of items per frame. As in Rust, space is reserved for the topic id, layer tag and message header.</summary>
     public static int MaxItems(int maxMessageSize) => (maxMessageSize - 33 - 3) / LargestItemSize;
 
     public static IHaveMessage Read(ref PostcardReader reader) =>

@@ -2,8 +2,8 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>"Let me in": the first message of a newcomer.</summary>
-/// <param name="Data">The sender's own.</param>
+/// <summary>The first message of a node that wants to join a topic.</summary>
+/// <param name="Data">The sender's peer data.</param>
 internal sealed record JoinMessage(PeerData? Data) : GossipMessage
 {
     /// <inheritdoc/>

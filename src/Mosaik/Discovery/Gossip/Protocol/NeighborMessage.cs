@@ -2,9 +2,9 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>"Be my neighbor", and the answer to it.</summary>
-/// <param name="Priority">Whether it may be refused.</param>
-/// <param name="Data">The sender's own.</param>
+/// <summary>A request to become neighbors, or the reply that accepts it.</summary>
+/// <param name="Priority">Determines whether the request may be refused.</param>
+/// <param name="Data">The sender's peer data.</param>
 internal sealed record NeighborMessage(NeighborPriority Priority, PeerData? Data) : GossipMessage
 {
     /// <inheritdoc/>

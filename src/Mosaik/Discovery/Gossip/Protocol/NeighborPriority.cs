@@ -1,11 +1,11 @@
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>How urgent a request for neighborhood is.</summary>
+/// <summary>The priority of a neighbor request.</summary>
 internal enum NeighborPriority
 {
-    /// <summary>Never refused: somebody else has to go if there is no room.</summary>
+    /// <summary>Always accepted. If the active view is full, another neighbor is evicted.</summary>
     High = 0,
 
-    /// <summary>Refused when there is no room.</summary>
+    /// <summary>Refused if the active view is full.</summary>
     Low = 1,
 }

@@ -1,23 +1,21 @@
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>What a peer tells about itself: bytes that the protocol carries and does not look into.</summary>
+/// <summary>The data that a peer advertises about itself. It is opaque to the gossip protocol.</summary>
 internal sealed class PeerData : IEquatable<PeerData>
 {
-    /// <summary>Bytes kept of one peer, at most; a frame limit below the default leaves less.</summary>
+    /// <summary>The maximum number of bytes stored per peer. A small frame limit lowers it.</summary>
     public const int MaxStored = 1024;
 
     private readonly byte[] _bytes;
 
-    /// <summary>Takes the array over.</summary>
+    /// <summary>Takes ownership of the array.</summary>
     public PeerData(byte[] bytes) => _bytes = bytes;
 
-    /// <summary>The bytes.</summary>
     public ReadOnlySpan<byte> Span => _bytes;
 
-    /// <summary>Their number.</summary>
     public int Length => _bytes.Length;
 
-    /// <summary>How much is taken from a peer so that every message which carries one of them fits a frame.</summary>
+    /// <summary>Returns the size limit with which every message that carries one peer's data fits in a frame.</summary>
     public static int LimitFor(int maxMessageSize) => Math.Min(MaxStored, maxMessageSize - 64);
 
     /// <inheritdoc/>

@@ -6,20 +6,19 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>The content of <see cref="PeerData"/>: one relay and UDP addresses.</summary>
+/// <summary>Encodes and decodes the content of <see cref="PeerData"/>: an optional relay URL and UDP addresses.</summary>
 internal static class PeerDataCodec
 {
     private const int MinimumAddressSize = 1 + 4 + 1;
 
     /// <summary>
-    /// What a node tells of its own published address, which holds 16 UDP addresses at most; the last ones, then the
-    /// relay, are left out if it would be too long.
+    /// Encodes the local address with up to 16 UDP addresses. If the result is too long, drops addresses from the end, and then the relay.
     /// </summary>
     public static PeerData Encode(EndpointAddress address, int maxLength = PeerData.MaxStored)
     {
         TransportAddress.Ip[] addresses =
         [
-            .. address.Addresses // in the order of the wire
+            .. address.Addresses // already in wire order
                 .OfType<TransportAddress.Ip>()
                 .Take(EndpointAddress.MaxPublishedEndPoints),
         ];
@@ -47,7 +46,7 @@ internal static class PeerDataCodec
         return new PeerData(writer.Finish());
     }
 
-    /// <summary>Decodes what a peer told, or was told, of somebody. Empty data mean that nothing is known.</summary>
+    /// <summary>Decodes a peer's addresses. Empty data yields an empty list.</summary>
     public static bool TryDecode(PeerData data, [NotNullWhen(true)] out IReadOnlyList<TransportAddress>? addresses)
     {
         addresses = null;

@@ -3,7 +3,9 @@ using Mosaik.Quic;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>A small set of peers in the order of insertion, so that a seed replays, with random choice.</summary>
+/// <summary>
+/// A small set of peers that supports random selection. It keeps insertion order, so that seeded simulations are reproducible.
+/// </summary>
 internal sealed class PeerSet
 {
     private readonly List<PeerId> _items = [];
@@ -24,7 +26,7 @@ internal sealed class PeerSet
 
     public bool Remove(PeerId peer) => _items.Remove(peer);
 
-    /// <summary>One of those that are allowed, each equally likely; null if there is none.</summary>
+    /// <summary>Picks an allowed peer uniformly at random, or returns null if there is none.</summary>
     public PeerId? Pick(RandomSource random, Func<PeerId, bool>? isAllowed = null)
     {
         if (isAllowed is null)
@@ -33,7 +35,7 @@ internal sealed class PeerSet
         return allowed.Count == 0 ? null : allowed[random.NextBelow(allowed.Count)];
     }
 
-    /// <summary>Up to so many, in random order, without one peer.</summary>
+    /// <summary>Returns up to <paramref name="count"/> peers in random order, excluding <paramref name="except"/>.</summary>
     public IEnumerable<PeerId> Sample(RandomSource random, int count, PeerId? except = null)
     {
         var candidates = _items.FindAll(p => p != except);

@@ -2,7 +2,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-// Payloads: receiving, keeping, asking for them.
+// Receives, caches and requests payloads.
 internal sealed partial class PlumTreeCore
 {
     private void OnBroadcast(PeerId from, BroadcastMessage message, TimeSpan now)
@@ -25,7 +25,7 @@ internal sealed partial class PlumTreeCore
         _effects.Emit(new GossipEvent.Received(message.Content, message.Scope, from));
     }
 
-    /// <summary>A payload of the swarm that was not seen yet: passes it on.</summary>
+    /// <summary>Caches and forwards a swarm payload that has not been seen before.</summary>
     private void OnNew(PeerId from, BroadcastMessage message, TimeSpan now)
     {
         Consider(message.Id, now);
@@ -35,7 +35,7 @@ internal sealed partial class PlumTreeCore
         {
             _recent.Put(message.Id, now);
             MakeRoom();
-            return; // one hop more cannot be written
+            return; // the hop count would overflow
         }
 
         var round = (ushort)(message.Scope.Round + 1);
@@ -44,10 +44,10 @@ internal sealed partial class PlumTreeCore
         EagerPush(next, except: from);
         LazyPush(next.Id, round, except: from, now);
         if (wasAnnounced)
-            Optimize(from, round, sources!); // there, because it was removed
+            Optimize(from, round, sources!); // not null: Remove returned true
     }
 
-    /// <summary>Replaces the path of a payload if somebody had announced it over a much shorter one.</summary>
+    /// <summary>Switches the eager link to a neighbor that advertised the payload with a much lower hop count.</summary>
     private void Optimize(PeerId from, ushort round, List<Source> sources)
     {
         Source? best = null;
@@ -68,7 +68,7 @@ internal sealed partial class PlumTreeCore
         Prune(from);
     }
 
-    /// <summary>Chooses the payload that decides about the tree: the one with the smallest id of a while.</summary>
+    /// <summary>Selects the payload whose duplicates may prune links: the one with the smallest id in the current window.</summary>
     private void Consider(MessageId id, TimeSpan now)
     {
         if (_deciding is { } other && now - _decidingSince < DecisionTime && other.Value < id.Value)
@@ -102,7 +102,10 @@ internal sealed partial class PlumTreeCore
         }
     }
 
-    /// <summary>The way through the tree may be eight hops longer than that of the announcement, before it is worth replacing.</summary>
+    /// <summary>
+    /// Allows eight hops (four round trips), because a tree path may be that much longer than the IHave's path before it is worth
+    /// replacing.
+    /// </summary>
     private TimeSpan FirstPatience() => _options.GraftTimeout1 + (4 * RoundTrips.Largest(_eager.Concat(_lazy)));
 
     private void AddSource(Announced item, PeerId from, TimeSpan now)

@@ -5,38 +5,32 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>Broadcast in one topic: PlumTree (Leitão, Pereira, Rodrigues 2007) as iroh-gossip has it.</summary>
+/// <summary>The broadcast layer of one topic: PlumTree (Leitão, Pereira, Rodrigues 2007), as implemented by iroh-gossip.</summary>
 /// <remarks>
-/// <para>Every neighbor is <em>eager</em> or <em>lazy</em>. Payloads are pushed to eager ones and announced to lazy
-/// ones (IHave). A payload that comes twice makes its second sender lazy on both sides (Prune), so that the eager links
-/// become a tree. A payload that was announced and does not come is asked for (Graft), which makes that link eager
-/// again: the tree repairs itself. An announcement that was much shorter than the path of the payload replaces that
-/// path.</para>
-/// <para>Each payload closes every ring of eager links at another place, the one farthest from its sender. If those
-/// that are under way together all cut a link there, the tree falls to pieces, and grafts make new rings. So only one
-/// payload at a time decides about links: the one with the smallest id of the last second, about which all nodes agree
-/// without a word. Repetitions of others are dropped.</para>
-/// <para>Use: <see cref="OnNeighborUp"/> and <see cref="OnNeighborDown"/> follow the membership; then any other method;
-/// carry out the effects in order; timers come back through <see cref="OnTimer"/>. Who is not a neighbor can deliver a
-/// payload, but is never moved, asked or answered, unless the rules of iroh-gossip are wanted exactly.</para>
-/// <para>Bounds: 65,536 ids of the last 90 s, 16 MiB of payloads of the last 30 s, 4096 announced payloads with 8
-/// sources each; the oldest go first.</para>
+/// <para>Payloads are pushed to <em>eager</em> neighbors and only advertised (IHave) to <em>lazy</em> ones. A duplicate payload makes its
+/// link lazy on both sides (Prune), so the eager links converge to a tree. An advertised payload that does not arrive is requested (Graft),
+/// which makes that link eager and repairs the tree. A much shorter advertised path replaces the payload's path.</para> <para>Each payload
+/// detects a cycle of eager links at a different link, the one farthest from its sender. If concurrent payloads all pruned there, the tree
+/// would split and grafts would create new cycles. Therefore only the payload with the smallest id of the last second may prune, a choice
+/// that needs no coordination. Other duplicates are just dropped.</para> <para>Report membership changes with <see cref="OnNeighborUp"/>
+/// and <see cref="OnNeighborDown"/>, apply the effects in order after each call, and pass timers to <see cref="OnTimer"/>. A non-neighbor
+/// can deliver a payload but is otherwise ignored, except when iroh-gossip is emulated exactly.</para> <para>Limits: 65,536 ids for 90 s,
+/// 16 MiB of payloads for 30 s, and 4096 missing payloads with 8 sources each. The oldest are evicted first.</para>
 /// </remarks>
 internal sealed partial class PlumTreeCore
 {
-    /// <summary>Ids remembered for deduplication.</summary>
+    /// <summary>The maximum number of ids kept for deduplication.</summary>
     internal const int MaxReceived = 65_536;
 
-    /// <summary>Payloads that were announced and have not come.</summary>
+    /// <summary>The maximum number of payloads tracked as advertised but not received.</summary>
     internal const int MaxMissing = 4096;
 
-    /// <summary>Peers remembered for each of them.</summary>
+    /// <summary>The maximum number of sources per missing payload.</summary>
     internal const int MaxSources = 8;
 
-    /// <summary>Bytes of payloads kept.</summary>
     internal const long MaxCachedBytes = 16 * 1024 * 1024;
 
-    /// <summary>How long a payload decides; longer than it takes to everybody.</summary>
+    /// <summary>How long a payload stays selected for pruning. This exceeds the time that it needs to reach all nodes.</summary>
     private static readonly TimeSpan DecisionTime = TimeSpan.FromSeconds(1);
 
     private readonly GossipOptions _options;
@@ -63,25 +57,24 @@ internal sealed partial class PlumTreeCore
         _effects = effects;
     }
 
-    /// <summary>What timers add to their configured times.</summary>
+    /// <summary>The measured round-trip times, which extend the timeouts.</summary>
     public RoundTrips RoundTrips { get; init; } = RoundTrips.None;
 
-    /// <summary>Neighbors that get payloads at once.</summary>
+    /// <summary>The neighbors that receive full payloads.</summary>
     public IReadOnlyCollection<PeerId> Eager => _eager;
 
-    /// <summary>Neighbors that get announcements.</summary>
+    /// <summary>The neighbors that receive only IHave messages.</summary>
     public IReadOnlyCollection<PeerId> Lazy => _lazy;
 
-    /// <summary>Payloads that can be asked for.</summary>
+    /// <summary>The number of cached payloads.</summary>
     public int Cached => _recent.Kept;
 
-    /// <summary>Ids that are remembered.</summary>
+    /// <summary>The number of ids kept for deduplication.</summary>
     public int Remembered => _recent.Count;
 
-    /// <summary>Payloads that were announced and have not come.</summary>
+    /// <summary>The number of payloads advertised but not received.</summary>
     public int Missing => _missing.Count;
 
-    /// <summary>A neighbor more.</summary>
     public void OnNeighborUp(PeerId peer)
     {
         Begin();
@@ -89,7 +82,6 @@ internal sealed partial class PlumTreeCore
         Check();
     }
 
-    /// <summary>A neighbor fewer.</summary>
     public void OnNeighborDown(PeerId peer)
     {
         Begin();
@@ -109,7 +101,7 @@ internal sealed partial class PlumTreeCore
         Check();
     }
 
-    /// <summary>Originates a broadcast. Its size was checked before.</summary>
+    /// <summary>Originates a broadcast. The caller has checked its size.</summary>
     public void Broadcast(ReadOnlyMemory<byte> content, GossipScope scope, TimeSpan now)
     {
         Begin();
@@ -125,7 +117,7 @@ internal sealed partial class PlumTreeCore
         Check();
     }
 
-    /// <summary>A broadcast message has come.</summary>
+    /// <summary>Handles a message of the broadcast layer.</summary>
     public void Receive(PeerId from, GossipMessage message, TimeSpan now)
     {
         Begin();
@@ -151,7 +143,6 @@ internal sealed partial class PlumTreeCore
         Check();
     }
 
-    /// <summary>A timer is due.</summary>
     public void OnTimer(GossipTimer timer, TimeSpan now)
     {
         Begin();
@@ -216,8 +207,7 @@ internal sealed partial class PlumTreeCore
         if (_dispatchScheduled)
             return;
         _dispatchScheduled = true;
-        // A lone announcement leaves soon. Many payloads share their announcements, which would else be most of all
-        // messages.
+        // A single IHave is sent promptly. Under load they are batched, because they would otherwise dominate the message count.
         var wait = _upstreamExact || now + _options.DispatchTimeout >= _nextDispatch
             ? _options.DispatchTimeout
             : _nextDispatch - now;
@@ -250,7 +240,7 @@ internal sealed partial class PlumTreeCore
     {
         Invariant.Holds(_recent.Count <= MaxReceived && _recent.KeptBytes <= MaxCachedBytes);
         Invariant.Holds(_missing.Count <= MaxMissing && _graftTimers.Count <= MaxMissing);
-        Invariant.Holds(_lazyQueue.Count == 0 || _dispatchScheduled, "announcements that wait will leave");
+        Invariant.Holds(_lazyQueue.Count == 0 || _dispatchScheduled, "queued IHave items have a dispatch timer");
         foreach (var peer in _eager)
             Invariant.Holds(!_lazy.Contains(peer));
     }

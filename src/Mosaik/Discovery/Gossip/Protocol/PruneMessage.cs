@@ -2,10 +2,9 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>"Announce payloads to me, do not push them": the link leaves the tree.</summary>
+/// <summary>Asks a neighbor to send IHave instead of payloads, which removes the link from the broadcast tree.</summary>
 internal sealed record PruneMessage : GossipMessage
 {
-    /// <summary>The only one.</summary>
     public static PruneMessage Instance { get; } = new();
 
     /// <inheritdoc/>

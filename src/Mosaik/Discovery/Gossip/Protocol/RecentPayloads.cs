@@ -2,14 +2,11 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>
-/// The broadcasts of the last time: their ids, by which duplicates are told, and for a shorter time what they say, for
-/// those who ask for it.
-/// </summary>
+/// <summary>Stores the ids of recent broadcasts for deduplication and, for a shorter time, their payloads for Graft requests.</summary>
 /// <remarks>
-/// A ring in order of age, with the buckets of a hash table over it: there may be tens of thousands, and many nodes in
-/// one process, so each takes a place and no object of its own. What is put in again leaves a void place behind, which
-/// goes when it is the oldest or when the ring is full.
+/// This is a ring buffer in age order, indexed by a chained hash table. It allocates nothing per entry, because each of many nodes in a
+/// process may hold tens of thousands. Reinserting an id leaves a vacant slot, which is reclaimed when it becomes the oldest or the ring is
+/// full.
 /// </remarks>
 internal sealed class RecentPayloads
 {
@@ -18,26 +15,24 @@ internal sealed class RecentPayloads
     private const int Void = -2;
 
     private Entry[] _ring = [];
-    private int[] _buckets = []; // the first place of a chain, plus one
+    private int[] _buckets = []; // the first slot of each chain, plus one
     private long _oldest;
     private long _oldestKept;
     private long _next;
 
-    /// <summary>Ids that are remembered.</summary>
+    /// <summary>The number of ids.</summary>
     public int Count { get; private set; }
 
-    /// <summary>Payloads that are kept.</summary>
+    /// <summary>The number of cached payloads.</summary>
     public int Kept { get; private set; }
 
-    /// <summary>Bytes of these.</summary>
     public long KeptBytes { get; private set; }
 
-    /// <summary>Places of the ring.</summary>
     internal int Capacity => _ring.Length;
 
     public bool Contains(MessageId id) => Find(id) >= 0;
 
-    /// <summary>The payload with the round at which it is passed on, if it is kept.</summary>
+    /// <summary>Returns a cached payload and the hop count to forward it with.</summary>
     public bool TryGet(MessageId id, out ReadOnlyMemory<byte> content, out ushort round)
     {
         var place = Find(id);
@@ -46,7 +41,7 @@ internal sealed class RecentPayloads
         return isKept;
     }
 
-    /// <summary>Remembers an id as the youngest, and keeps its payload.</summary>
+    /// <summary>Adds an id as the newest entry and caches its payload.</summary>
     public void Put(MessageId id, ReadOnlyMemory<byte> content, ushort round, TimeSpan now)
     {
         var place = Append(id, now);
@@ -56,10 +51,9 @@ internal sealed class RecentPayloads
         KeptBytes += content.Length;
     }
 
-    /// <summary>Remembers an id as the youngest, without its payload.</summary>
+    /// <summary>Adds an id as the newest entry, without a payload.</summary>
     public void Put(MessageId id, TimeSpan now) => Append(id, now);
 
-    /// <summary>Forgets the oldest id.</summary>
     public void RemoveOldest()
     {
         SkipVoid();
@@ -68,7 +62,7 @@ internal sealed class RecentPayloads
         Remove(PlaceOf(_oldest++));
     }
 
-    /// <summary>Gives up the payload that has been kept the longest.</summary>
+    /// <summary>Evicts the oldest cached payload but keeps its id.</summary>
     public void DropOldestPayload()
     {
         _oldestKept = Math.Max(_oldestKept, _oldest);
@@ -78,7 +72,7 @@ internal sealed class RecentPayloads
             Drop(ref _ring[PlaceOf(_oldestKept)]);
     }
 
-    /// <summary>Gives up payloads and forgets ids that are at least as old as these ages.</summary>
+    /// <summary>Evicts the payloads and ids that have reached the given ages.</summary>
     public void RemoveOlderThan(TimeSpan payloadAge, TimeSpan idAge, TimeSpan now)
     {
         _oldestKept = Math.Max(_oldestKept, _oldest);
@@ -98,7 +92,7 @@ internal sealed class RecentPayloads
 
     private int PlaceOf(long number) => (int)(number % _ring.Length);
 
-    /// <summary>The beginning of the chain that an id belongs to.</summary>
+    /// <summary>Returns the head of the id's hash chain.</summary>
     private ref int BucketOf(MessageId id) => ref _buckets[(uint)id.GetHashCode() % (uint)_buckets.Length];
 
     private int Find(MessageId id)
@@ -126,7 +120,7 @@ internal sealed class RecentPayloads
         return place;
     }
 
-    /// <summary>Takes an entry out of its chain; its place is void.</summary>
+    /// <summary>Unlinks an entry from its chain and marks its slot as vacant.</summary>
     private void Remove(int place)
     {
         ref var entry = ref _ring[place];
@@ -164,7 +158,7 @@ internal sealed class RecentPayloads
             _oldest++;
     }
 
-    /// <summary>Leaves the void places out; larger by half unless that has made room for a quarter.</summary>
+    /// <summary>Compacts the ring, and grows it by half unless compaction frees a quarter of it.</summary>
     private void Rebuild()
     {
         var former = _ring;

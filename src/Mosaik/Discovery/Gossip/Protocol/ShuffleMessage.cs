@@ -3,9 +3,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>Peers that a node tells of on a random walk; where it ends, as many are told back.</summary>
-/// <param name="Origin">Who began.</param>
-/// <param name="Nodes">At most 32 after decoding.</param>
+/// <summary>Carries a sample of peers along a random walk. The last node replies with a sample of the same size.</summary>
+/// <param name="Origin">The node that started the shuffle.</param>
+/// <param name="Nodes">The sample. Decoding keeps at most 32 peers.</param>
 /// <param name="Ttl">Hops left.</param>
 internal sealed record ShuffleMessage(PeerId Origin, IReadOnlyList<GossipPeerInfo> Nodes, ushort Ttl) : GossipMessage
 {

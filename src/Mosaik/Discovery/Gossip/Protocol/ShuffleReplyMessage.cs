@@ -2,8 +2,8 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>Peers for the reserve of somebody who shuffled, or who loses a neighbor.</summary>
-/// <param name="Nodes">At most 32 after decoding.</param>
+/// <summary>Carries peers for the receiver's passive view. It is sent in reply to a shuffle, or to a neighbor that is being dropped.</summary>
+/// <param name="Nodes">The peers. Decoding keeps at most 32.</param>
 internal sealed record ShuffleReplyMessage(IReadOnlyList<GossipPeerInfo> Nodes) : GossipMessage
 {
     /// <inheritdoc/>

@@ -4,11 +4,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>One topic: membership and broadcast together.</summary>
+/// <summary>Combines the membership and broadcast layers of one topic.</summary>
 /// <remarks>
-/// The membership runs first; the neighbors it has gained and lost are told to the broadcast in order. A peer whose
-/// connections have ended is told to the broadcast in any case. Otherwise the two do not know each other, but that the
-/// broadcast asks who is a neighbor.
+/// After each membership step, its neighbor changes are passed to the broadcast layer in order. A disconnected peer is always reported to
+/// the broadcast layer. The only other coupling is that the broadcast layer checks whether a peer is a neighbor.
 /// </remarks>
 internal sealed class TopicCore
 {
@@ -74,7 +73,7 @@ internal sealed class TopicCore
 
     public void Quit() => Membership.Quit();
 
-    // Apart from Receive: there, its closure would be made for every payload as well.
+    // A separate method, so that Receive does not allocate the closure for every payload.
     private void ReceiveMembership(PeerId from, GossipMessage message) => Run(m => m.Receive(from, message));
 
     private void Run(Action<HyParViewCore> step)

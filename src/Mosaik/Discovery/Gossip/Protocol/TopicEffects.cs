@@ -2,7 +2,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>Where the cores of one topic put their effects.</summary>
+/// <summary>Appends the effects of one topic's layers to the shared effect list.</summary>
 internal sealed class TopicEffects(TopicId topic, List<GossipEffect> effects)
 {
     public void Send(PeerId peer, GossipMessage message) => effects.Add(new GossipEffect.Send(peer, topic, message));

@@ -2,16 +2,16 @@ using Mosaik.Quic;
 
 namespace Mosaik.Discovery.Protocol.Announcing;
 
-/// <summary>When the own entry is refreshed: at once, then after intervals drawn anew each time.</summary>
+/// <summary>Schedules the keep-alives of the local entry: one immediately, and then at jittered intervals.</summary>
 internal sealed class AnnounceClock(DiscoveryOptions options, RandomSource random)
 {
-    /// <summary>The next tick.</summary>
+    /// <summary>The time of the next tick.</summary>
     public TimeSpan Next { get; private set; }
 
     /// <summary>Starts with a tick now.</summary>
     public void Start(TimeSpan now) => Next = now;
 
-    /// <summary>Whether a tick is due; if so the next one is drawn.</summary>
+    /// <summary>Returns whether a tick is due and, if so, schedules the next one.</summary>
     public bool TryTick(TimeSpan now)
     {
         if (now < Next)

@@ -4,54 +4,45 @@ using static Mosaik.Primitives.TimeMath;
 
 namespace Mosaik.Discovery.Protocol.Announcing;
 
-/// <summary>
-/// When the own entry is broadcast, and how the node gets and keeps neighbors to broadcast to, as a pure state
-/// machine.
-/// </summary>
+/// <summary>A pure state machine that decides when to broadcast the local entry, and which peers to join to get gossip neighbors.</summary>
 /// <remarks>
-/// <para>Announcing: a published version that is newer than the last announced one is broadcast at once. A new
-/// neighbor is sent the entry as it is, the same bytes, unless it is older than 5 s or half the tolerated drift: then it is
-/// refreshed first, so that no receiver takes it for a stale one. Neighbors that appear within 100 ms of an
-/// announcement share one more at the end of that window. Without neighbors nothing waits but the fact that there is
-/// something to say, and the first neighbor hears it: every new neighbor does. Where parts of the network that have
-/// not heard each other meet, those in the smaller ones announce themselves anew (<see cref="OnDiscovered"/>).</para>
-/// <para>Membership: while there is no neighbor, all bootstrap peers and up to 16 random known ones are joined, at
-/// once and then with a backoff of 2 s … 60 s, which starts over when something has changed. Peers observed meanwhile
-/// are joined at once, unless another attempt is less than 500 ms old: then they are the next ones. Who loses its last
-/// neighbor gives gossip as long to find another one by itself.</para>
-/// <para>Once there are neighbors and the attempt is over, who could not be reached is no longer waited for. A way in
-/// that comes last would be joined by all others at once, and each of them would cost somebody a neighbor. The first
-/// syncs that reach it join it (<see cref="OnReached"/>), and the others hear of it.</para>
-/// <para>An entry too large for gossip is not announced (<see cref="IsOversized"/>); neighbors are synced with
-/// instead, and the sync table refreshes everybody else.</para>
-/// <para>The set of neighbors is that of gossip, told by ups and downs and, after a lag, as a whole. The keep-alive
-/// itself is <see cref="AnnounceClock"/>: its refresh is a publication like any other.</para>
+/// <para>Announcing: each new version is broadcast immediately. A new neighbor triggers a rebroadcast of the same bytes. An entry older
+/// than 5 s (or half the tolerated clock skew) is refreshed first, so that receivers do not reject it as stale. Neighbors that appear
+/// within 100 ms of an announcement share one more at the end of that window. Nothing is queued while there are no neighbors, because the
+/// first one triggers an announcement. When partitions merge, the nodes of the smaller ones announce again
+/// (<see cref="OnDiscovered"/>).</para> <para>Joining: an isolated node joins all bootstrap peers and up to 16 random known peers,
+/// immediately and then with a backoff of 2 s to 60 s that resets when conditions change. Newly observed peers are joined as soon as the
+/// previous attempt is 500 ms old. After losing its last neighbor, a node also gives gossip 500 ms to find a replacement.</para> <para>Once
+/// the node has neighbors and the attempt is over, unanswered joins are withdrawn. Otherwise all nodes would join a late bootstrap peer
+/// simultaneously, and each join would evict a neighbor. The first nodes that sync with that peer join it (<see cref="OnReached"/>), and
+/// the others learn of it by gossip.</para> <para>An entry too large for gossip (<see cref="IsOversized"/>) is sent to neighbors through
+/// syncs, and the sync table refreshes all other peers.</para> <para>The neighbor set mirrors gossip's events, and is replaced after a lag.
+/// <see cref="AnnounceClock"/> schedules keep-alives, which arrive here as ordinary new versions.</para>
 /// </remarks>
 internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random)
 {
-    /// <summary>Most catalog peers of one round of joining.</summary>
+    /// <summary>The maximum number of catalog peers joined per round.</summary>
     public const int MaxJoins = 16;
 
     /// <summary>
-    /// Most joins between two rounds. A first sync observes everybody at once, and each join costs the network a walk
-    /// of news and a neighbor that has to make room.
+    /// The maximum number of joins between two rounds. A first sync reveals all peers together, and each join causes random walks and may
+    /// evict a neighbor.
     /// </summary>
     public const int MaxJoinsAtOnce = 3;
 
-    /// <summary>Neighbors that appear so soon after an announcement share the next one.</summary>
+    /// <summary>Neighbors that appear within this time after an announcement share the next one.</summary>
     public static readonly TimeSpan Window = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// How long an attempt to get a neighbor has before others are joined: those asked to take the node in may answer,
-    /// and after the loss of the last neighbor gossip asks peers it has in reserve. A join makes others lose a
-    /// neighbor, who look for new ones in turn.
+    /// How long to wait for a join, or for gossip to replace the last neighbor from its passive view, before joining more peers. Needless
+    /// joins cause churn, because they evict other nodes' neighbors.
     /// </summary>
     public static readonly TimeSpan AttemptTime = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>How long an announcement may take to everybody who is connected.</summary>
+    /// <summary>The time that an announcement may need to reach all connected nodes.</summary>
     public static readonly TimeSpan SpreadTime = TimeSpan.FromSeconds(2);
 
-    /// <summary>One peer in so many that has not heard an announcement is reason for another one.</summary>
+    /// <summary>The entry is announced again if more than one in this many peers missed it.</summary>
     private const int ShareOfStrangers = 4;
 
     private const double FirstBackoffSeconds = 2;
@@ -60,12 +51,12 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     private readonly SortedSet<PeerId> _neighbors = [];
     private readonly HashSet<PeerId> _joined = [];
     private readonly List<PeerId> _next = []; // observed during an attempt
-    private readonly HashSet<PeerId> _awaited = []; // joined while alone, and not seen yet
+    private readonly HashSet<PeerId> _awaited = []; // joined while isolated, with no response yet
     private readonly HashSet<PeerId> _missed = [];
     private PeerVersion _published;
     private PeerVersion? _announced;
     private TimeSpan? _announcedAt;
-    private int _strangers; // peers that were there when the own entry was announced last, and have not heard it
+    private int _strangers; // peers that were running at the last announcement but did not receive it
     private TimeSpan? _shareAt;
     private TimeSpan _rejoinAt;
     private TimeSpan _attemptEnds;
@@ -75,19 +66,17 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     private bool _restamping;
     private bool _left;
 
-    /// <summary>What the owner has to do now.</summary>
+    /// <summary>The actions that the caller must perform.</summary>
     public AnnounceEffects Effects { get; } = new();
 
-    /// <summary>How many neighbors there are.</summary>
     public int NeighborCount => _neighbors.Count;
 
-    /// <summary>Whether nobody would hear a broadcast.</summary>
     public bool IsAlone => _neighbors.Count == 0;
 
     /// <summary>Whether the entry published last is too large for gossip.</summary>
     public bool IsOversized { get; private set; }
 
-    /// <summary>When <see cref="HandleTimeout"/> has something to do next; null for never by itself.</summary>
+    /// <summary>The time at which <see cref="HandleTimeout"/> must be called next, or null if no timer is pending.</summary>
     public TimeSpan? NextDue => _left ? null
         : IsAlone ? (_started ? NextJoin : null)
         : _awaited.Count > 0 && !(_shareAt < _attemptEnds) ? _attemptEnds
@@ -95,10 +84,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
 
     private TimeSpan NextJoin => _next.Count > 0 ? Min(_rejoinAt, _attemptEnds) : _rejoinAt;
 
-    /// <summary>
-    /// The node is online and the topic subscribed, for the first time or anew after it had ended: joining begins, and
-    /// the neighbors there are follow.
-    /// </summary>
+    /// <summary>Starts joining after the topic was subscribed or resubscribed. Existing neighbors are reported afterward.</summary>
     public void OnSubscribed(DiscoveryTime now)
     {
         _started = true;
@@ -107,10 +93,10 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
         RestartBackoff(now.Monotonic);
     }
 
-    /// <summary>The own entry was published.</summary>
+    /// <summary>Handles a new version of the local entry.</summary>
     /// <param name="version">Its version.</param>
     /// <param name="isOversized">Whether it is too large for gossip.</param>
-    /// <param name="now">Both clocks.</param>
+    /// <param name="now">The current time.</param>
     public void OnPublished(PeerVersion version, bool isOversized, DiscoveryTime now)
     {
         _published = version;
@@ -120,13 +106,13 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
             Announce(now);
     }
 
-    /// <summary>Gossip has a new direct neighbor.</summary>
+    /// <summary>Handles a new gossip neighbor.</summary>
     /// <param name="id">The neighbor.</param>
-    /// <param name="isKnown">Whether the catalog holds a fresh signed entry of it.</param>
-    /// <param name="now">Both clocks.</param>
+    /// <param name="isKnown">Whether the catalog has an unexpired signed entry for it.</param>
+    /// <param name="now">The current time.</param>
     public void OnNeighborUp(PeerId id, bool isKnown, DiscoveryTime now)
     {
-        // Gossip does not replay the announcements that a node misses between two neighbors.
+        // Gossip does not replay the announcements that a node missed while it had no neighbors.
         var wasIsolated = IsAlone && _hasHadNeighbor;
         if (!_neighbors.Add(id))
             return;
@@ -141,14 +127,13 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
         ShareIfDue(now);
     }
 
-    /// <summary>Gossip has lost a neighbor.</summary>
     public void OnNeighborDown(PeerId id, DiscoveryTime now)
     {
         if (_neighbors.Remove(id) && IsAlone)
             RestartBackoff(now.Monotonic + AttemptTime);
     }
 
-    /// <summary>Messages and ups and downs were missed: this is the exact set of neighbors.</summary>
+    /// <summary>Replaces the neighbor set after gossip events were dropped.</summary>
     public void OnLagged(IReadOnlyCollection<PeerId> neighbors, Predicate<PeerId> isKnown, DiscoveryTime now)
     {
         foreach (var gone in _neighbors.Except(neighbors).ToArray())
@@ -161,26 +146,21 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
             Effects.Refreshes.Add(AnyNeighbor());
     }
 
-    /// <summary>
-    /// A peer was newly observed, or proved to be there: it is joined if the node is alone, after the attempt that is
-    /// under way.
-    /// </summary>
+    /// <summary>If the node is isolated, joins a newly observed or reached peer after the current attempt.</summary>
     public void OnObserved(PeerId id, DiscoveryTime now)
     {
         if (!_started || _left || !IsAlone)
             return;
-        // What does not find room is among the candidates of the next round.
+        // Peers over the limit remain candidates for the next round.
         if (_joined.Count < MaxJoinsAtOnce && _joined.Add(id))
             _next.Add(id);
         JoinNext(now.Monotonic);
-        // This join takes the place of the round at once; the next one comes after the first interval.
+        // This join replaces the immediate round. The next round follows after the initial backoff.
         _rejoinAt = Min(_rejoinAt, now.Monotonic + Jittered(FirstBackoffSeconds));
         _backoffSeconds = 2 * FirstBackoffSeconds;
     }
 
-    /// <summary>
-    /// The peer could not be reached, or is gone from the catalog. Remembered of bootstrap peers only.
-    /// </summary>
+    /// <summary>Records that a peer is unreachable or has left the catalog. Only bootstrap peers are tracked.</summary>
     public void OnMissed(PeerId id)
     {
         if (options.BootstrapPeers.Any(p => p.Id == id))
@@ -188,13 +168,13 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     }
 
     /// <summary>
-    /// A sync with the peer, ours or its own, has succeeded. A bootstrap peer that was missed before is joined although
-    /// there are neighbors: the network may have been split, and it is the way to the other part.
+    /// Handles a successful sync in either direction. A previously unreachable bootstrap peer is joined even if the node has neighbors,
+    /// because it may be on the other side of a partition.
     /// </summary>
     public void OnReached(PeerId id, DiscoveryTime now)
     {
         var wasMissed = _missed.Remove(id);
-        _awaited.Remove(id); // gossip reaches it, too
+        _awaited.Remove(id); // gossip can reach it too, so keep the join
         if (IsAlone)
             OnObserved(id, now);
         else if (wasMissed && _started && !_left && !_neighbors.Contains(id))
@@ -202,8 +182,8 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     }
 
     /// <summary>
-    /// A plain peer has synced with us. Where no DNS answers it cannot join anybody by itself, so it is joined while there is room for a
-    /// neighbor; one peer per attempt.
+    /// Joins a Rust peer that has synced with us, if the active view has a free slot; one peer per attempt. Without working DNS, such a
+    /// peer cannot initiate joins.
     /// </summary>
     public void OnPlainPeerCame(PeerId id, DiscoveryTime now)
     {
@@ -217,17 +197,17 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     }
 
     /// <summary>
-    /// A peer is new in the catalog. If it was there already when the own entry was announced last, it has not heard
-    /// that. Where this holds for more than a quarter of all peers two parts of the network have met, and the own entry
-    /// is announced anew. In the larger part it does not: a sync tells the others of the few that have come.
+    /// Counts a newly discovered peer that was already running at the last announcement, and therefore missed it. If more than a quarter of
+    /// all peers did, two partitions have merged and the local entry is announced again. Nodes of a much larger partition stay below that
+    /// threshold and rely on syncs.
     /// </summary>
-    /// <param name="started">When its run began, in Unix milliseconds.</param>
+    /// <param name="started">The peer's start time, in Unix milliseconds.</param>
     /// <param name="peers">How many peers are known now.</param>
-    /// <param name="now">Both clocks.</param>
+    /// <param name="now">The current time.</param>
     public void OnDiscovered(long started, int peers, DiscoveryTime now)
     {
         if (_announcedAt is not { } at || now.Monotonic - at < SpreadTime)
-            return; // it may be about to hear it
+            return; // the announcement may still be in flight
         var sinceSpread = now.Monotonic - at - SpreadTime;
         if (started > Saturating.Subtract(now.WallMs, (long)sinceSpread.TotalMilliseconds))
             return;
@@ -236,7 +216,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
             Restamp();
     }
 
-    /// <summary>The peer was announced by gossip: it is in this part of the network, and need not be joined.</summary>
+    /// <summary>Records that a peer's announcement arrived, so the peer is in this partition and need not be joined.</summary>
     public void OnAnnounced(PeerId id)
     {
         _missed.Remove(id);
@@ -244,8 +224,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     }
 
     /// <summary>
-    /// A peer that was missed has answered: it is joined although there are neighbors, for it may be in another part
-    /// of a network that was split.
+    /// Joins a missing peer that has responded, even if the node has neighbors, because it may be on the other side of a partition.
     /// </summary>
     public void OnFound(PeerId id)
     {
@@ -253,28 +232,26 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
             Effects.Joins.Add(id);
     }
 
-    /// <summary>The user wants to know these peers: gossip joins them, whatever neighbors there are.</summary>
+    /// <summary>Joins peers that the application has specified, regardless of the current neighbors.</summary>
     public void OnDialled(IEnumerable<PeerId> peers)
     {
         if (!_started || _left)
             return;
         foreach (var id in peers)
         {
-            _awaited.Remove(id); // however long it takes
+            _awaited.Remove(id); // never withdraw an explicit join
             Effects.Joins.Add(id);
         }
     }
 
-    /// <summary>The own address has changed, or the clock was put right: what failed before may work now.</summary>
+    /// <summary>Resets the join backoff after an address change or clock jump, because failed joins may succeed now.</summary>
     public void OnCircumstancesChanged(DiscoveryTime now)
     {
         if (IsAlone)
             RestartBackoff(now.Monotonic);
     }
 
-    /// <summary>
-    /// The wall clock was set: what others have said may have been refused for its time, and is asked for.
-    /// </summary>
+    /// <summary>Syncs with a neighbor after a clock jump, to recover announcements that were rejected for their timestamps.</summary>
     public void OnClockSet(DiscoveryTime now)
     {
         OnCircumstancesChanged(now);
@@ -282,12 +259,12 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
             Effects.Refreshes.Add(AnyNeighbor());
     }
 
-    /// <summary>The node leaves: from now on nothing is announced, and nobody joined.</summary>
+    /// <summary>Stops all announcing and joining.</summary>
     public void Leave() => _left = true;
 
-    /// <summary>Time has passed.</summary>
-    /// <param name="now">Both clocks.</param>
-    /// <param name="freshPeers">The peers of the catalog, asked for when they are needed.</param>
+    /// <summary>Performs the announcements, joins and withdrawals that are due.</summary>
+    /// <param name="now">The current time.</param>
+    /// <param name="freshPeers">Returns the join candidates. Called only when they are needed.</param>
     public void HandleTimeout(DiscoveryTime now, Func<List<PeerId>> freshPeers)
     {
         if (!IsAlone)
@@ -305,14 +282,14 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
         }
     }
 
-    /// <summary>New neighbors are told, at once or at the end of the window.</summary>
+    /// <summary>Announces the entry for new neighbors once the coalescing window has ended.</summary>
     private void ShareIfDue(DiscoveryTime now)
     {
         if (_left || _shareAt is not { } at || now.Monotonic < at)
             return;
         if (IsOversized)
         {
-            _shareAt = null; // they are synced with
+            _shareAt = null; // the neighbors get the entry through syncs
         }
         else if (Saturating.Subtract(now.WallMs, _published.Update) <= options.MaxAnnouncedAgeMs)
         {
@@ -331,7 +308,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
         _restamping = true;
     }
 
-    /// <summary>Who was asked to take the node in, and could not be reached, is left to the syncs.</summary>
+    /// <summary>Withdraws unanswered joins. Sync retries will find those peers later.</summary>
     private void WithdrawIfDue(TimeSpan now)
     {
         if (_awaited.Count == 0 || now < _attemptEnds)
@@ -392,7 +369,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
             candidates[at] = candidates[^1];
             candidates.RemoveAt(candidates.Count - 1);
         }
-        Effects.Joins.AddRange(_joined.Order()); // no order of a hash table on the wire
+        Effects.Joins.AddRange(_joined.Order()); // sorted, so that the message order does not depend on hash order
         _awaited.UnionWith(_joined);
         if (_joined.Count > 0)
             _attemptEnds = now + AttemptTime;

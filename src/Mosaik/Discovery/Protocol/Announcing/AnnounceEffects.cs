@@ -2,27 +2,25 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol.Announcing;
 
-/// <summary>
-/// What the owner of an <see cref="AnnounceCore"/> has to do after an input. Taken and cleared by it.
-/// </summary>
+/// <summary>The actions that an <see cref="AnnounceCore"/> requests after an input. The caller performs and clears them.</summary>
 internal sealed class AnnounceEffects
 {
-    /// <summary>The own entry, as published last, is to be broadcast.</summary>
+    /// <summary>Whether to broadcast the last published local entry.</summary>
     public bool Announce { get; set; }
 
-    /// <summary>The own entry is to be refreshed; its publication is then announced.</summary>
+    /// <summary>Whether to sign a new version of the local entry, which is then announced.</summary>
     public bool Restamp { get; set; }
 
-    /// <summary>Peers that gossip is to join.</summary>
+    /// <summary>The peers to join through gossip.</summary>
     public List<PeerId> Joins { get; } = [];
 
-    /// <summary>Peers that gossip need not join any more, unless it has reached them.</summary>
+    /// <summary>The peers whose pending joins to cancel.</summary>
     public List<PeerId> Withdrawn { get; } = [];
 
-    /// <summary>Neighbors of which nothing is known: a sync with them is due unless there was one.</summary>
+    /// <summary>Neighbors without a catalog entry, which need a sync unless they already had one.</summary>
     public List<PeerId> Observed { get; } = [];
 
-    /// <summary>Peers to sync with although there was a sync with them.</summary>
+    /// <summary>The peers to sync with, even if they were synced before.</summary>
     public List<PeerId> Refreshes { get; } = [];
 
     public void Clear()

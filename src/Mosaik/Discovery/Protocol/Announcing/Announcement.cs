@@ -5,26 +5,25 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol.Announcing;
 
-/// <summary>What a gossip message of the network's topic says.</summary>
+/// <summary>Encodes, parses and prechecks the gossip messages of the network's topic.</summary>
 /// <remarks>
-/// <c>00</c> ‖ signed peer entry, or <c>01</c> ‖ departure; no length in front, bytes behind are ignored. Reading walks
-/// the structure only: nothing is verified.
+/// The format is <c>00</c> ‖ signed peer entry, or <c>01</c> ‖ departure, without a length prefix. Trailing bytes are ignored. Parsing does
+/// not verify signatures.
 /// </remarks>
 internal static class Announcement
 {
-    /// <summary>The longest content under the default limit of gossip frames.</summary>
+    /// <summary>The maximum announcement size with the default gossip frame limit.</summary>
     public const int DefaultMaxLength = 4057;
 
-    /// <summary>From so many bytes below the limit on, a person is warned.</summary>
+    /// <summary>A warning is logged when the announcement is within this many bytes of the limit.</summary>
     public const int WarnMargin = DefaultMaxLength - 4000;
 
     private const uint OwnEntryUpdate = 0;
     private const uint GracefulDeparture = 1;
 
-    /// <summary>How long the announcement of an entry is.</summary>
     public static int LengthOf(SignedPeerEntry entry) => 1 + entry.Bytes.Length;
 
-    /// <summary>The announcement of an entry: always the same bytes for the same entry.</summary>
+    /// <summary>Encodes an entry. The same entry always yields the same bytes.</summary>
     public static byte[] Encode(SignedPeerEntry entry)
     {
         var content = new byte[LengthOf(entry)];
@@ -33,7 +32,6 @@ internal static class Announcement
         return content;
     }
 
-    /// <summary>The announcement of a departure.</summary>
     public static byte[] Encode(Departure departure)
     {
         var writer = new PostcardWriter(stackalloc byte[256]);
@@ -42,7 +40,7 @@ internal static class Announcement
         return writer.Finish();
     }
 
-    /// <summary>Walks a content; false when it is neither of the two.</summary>
+    /// <summary>Parses an entry or a departure. Returns false if the content is malformed.</summary>
     public static bool TryRead(ReadOnlyMemory<byte> content, out ParsedPeerEntry? entry, out Departure? departure)
     {
         (entry, departure) = (null, null);
@@ -57,9 +55,7 @@ internal static class Announcement
         return true;
     }
 
-    /// <summary>
-    /// Whether the content is the stored entry of its peer byte by byte; looks no further than the peer id otherwise.
-    /// </summary>
+    /// <summary>Whether the content is byte-identical to the peer's stored entry. Parses only up to the peer id.</summary>
     public static bool IsStored(ReadOnlyMemory<byte> content, CatalogState state)
     {
         if (content.IsEmpty || content.Span[0] != OwnEntryUpdate)
@@ -72,9 +68,7 @@ internal static class Announcement
             && bytes.SequenceEqual(stored.Bytes.Span);
     }
 
-    /// <summary>
-    /// What can be said of an announced entry without its signature; null when it is worth a verification.
-    /// </summary>
+    /// <summary>Runs the checks that need no signature. Returns the reason for rejection, or null if the entry should be verified.</summary>
     public static UpsertResult? Precheck(in ParsedPeerEntry entry, CatalogState state, Predicate<PeerVersion> isOwn, long nowMs)
     {
         if (entry.NetworkId != state.Network)
@@ -85,7 +79,7 @@ internal static class Announcement
         return refused == UpsertResult.Self && !isOwn(entry.Version) ? null : refused;
     }
 
-    /// <summary>The same of a departure: whether its signature is worth a look.</summary>
+    /// <summary>Whether a departure would have an effect if its signature is valid.</summary>
     public static bool IsWorthVerifying(Departure departure, CatalogState state, long nowMs) =>
         departure.PeerId != state.Self
         && UpsertRules.Depart(

@@ -3,10 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol.Announcing;
 
-/// <summary>
-/// Announcements that arrived together and are worth a verification: of each peer only the newest, because only that
-/// one matters. Not thread-safe.
-/// </summary>
+/// <summary>A batch of announced entries that await verification. Only the newest entry per peer is kept. Not thread-safe.</summary>
 internal sealed class AnnouncementBatch
 {
     private readonly Dictionary<PeerId, int> _places = [];
@@ -18,7 +15,7 @@ internal sealed class AnnouncementBatch
 
     public int Count => _entries.Count;
 
-    /// <summary>From whom each entry came.</summary>
+    /// <summary>Returns the neighbor that delivered an entry.</summary>
     public PeerId HopOf(int index) => _hops[index];
 
     public void Add(in ParsedPeerEntry entry, PeerId hop)

@@ -7,21 +7,21 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol.Announcing;
 
-/// <summary>A node's signed word that it leaves.</summary>
+/// <summary>A node's signed leave notification.</summary>
 /// <remarks>
-/// peer id 32 ‖ last version ‖ timestamp as RFC 3339 string ‖ signature 64. The signature covers H(peer id ‖ start i64
-/// BE ‖ update i64 BE ‖ timestamp in whole milliseconds i64 BE), so that the text, which may be more precise, is kept
-/// as it came.
+/// The format is peer id (32 bytes) ‖ last version ‖ timestamp (RFC 3339 string) ‖ signature (64 bytes). The signature covers the hash of
+/// peer id ‖ start ‖ update ‖ timestamp in milliseconds, with big-endian 64-bit integers. The string may be more precise, so it is kept as
+/// received.
 /// </remarks>
-/// <param name="PeerId">Who leaves.</param>
+/// <param name="PeerId">The leaving node.</param>
 /// <param name="LastVersion">The last version of its entry.</param>
-/// <param name="Timestamp">When, as it stands on the wire.</param>
-/// <param name="TimestampMs">The same, floored to milliseconds since the Unix epoch.</param>
+/// <param name="Timestamp">The departure time as encoded on the wire.</param>
+/// <param name="TimestampMs">The departure time, rounded down to milliseconds since the Unix epoch.</param>
 /// <param name="Signature">The signature of the node.</param>
 internal sealed record Departure(
     PeerId PeerId, PeerVersion LastVersion, string Timestamp, long TimestampMs, Signature Signature)
 {
-    /// <summary>Signs a departure at a time, which is written with 3 digits of fraction or none.</summary>
+    /// <summary>Signs a departure. The timestamp is written with three fractional digits or none.</summary>
     public static Departure Sign(SecretKey secretKey, PeerVersion lastVersion, DateTimeOffset now)
     {
         var milliseconds = now.ToUnixTimeMilliseconds();
@@ -36,7 +36,7 @@ internal sealed record Departure(
         return new Departure(id, lastVersion, timestamp, timestampMs, secretKey.Sign(Hash(id, lastVersion, timestampMs).AsSpan()));
     }
 
-    /// <summary>What is signed.</summary>
+    /// <summary>Computes the digest that the signature covers.</summary>
     public static UniqueId Hash(PeerId peerId, PeerVersion lastVersion, long timestampMs)
     {
         Span<byte> message = stackalloc byte[PeerId.Length + (3 * sizeof(long))];
@@ -58,7 +58,7 @@ internal sealed record Departure(
         Signature.CopyTo(writer.Take(Signature.Length));
     }
 
-    /// <summary>Reads a departure whose signature has not been looked at.</summary>
+    /// <summary>Parses a departure without verifying its signature.</summary>
     public static bool TryRead(ref PostcardReader reader, out Departure? departure)
     {
         departure = null;
@@ -71,13 +71,13 @@ internal sealed record Departure(
         if (!reader.TryReadTimestamp(out var timestamp))
             return false;
         var text = new PostcardReader(reader.Slice(start, reader.Position));
-        text.TryReadBytes(out var written); // it has just been read
+        text.TryReadBytes(out var written); // cannot fail: parsed above
         if (written.Length > MaxTimestampLength)
             return reader.Fail(PostcardError.TooLarge, start);
         if (!reader.TryReadRaw(Signature.Length, out var signature))
             return false;
         departure = new Departure(
-            PeerId.FromRawUnchecked(id), // proven by the signature, which is checked before anything is done with it
+            PeerId.FromRawUnchecked(id), // validated by the signature check, which precedes any use
             version,
             Encoding.ASCII.GetString(written),
             FloorToMilliseconds(timestamp),
@@ -85,9 +85,7 @@ internal sealed record Departure(
         return true;
     }
 
-    /// <summary>
-    /// Longer than any RFC 3339 time with nanoseconds and an offset; bounds what a stranger makes us parse.
-    /// </summary>
+    /// <summary>Bounds untrusted input. It exceeds the length of any RFC 3339 time with nanoseconds and an offset.</summary>
     private const int MaxTimestampLength = 64;
 
     // Ticks count from the year 1, so that the division rounds down before the epoch as well.

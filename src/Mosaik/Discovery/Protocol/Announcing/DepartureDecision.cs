@@ -1,17 +1,17 @@
 namespace Mosaik.Discovery.Protocol.Announcing;
 
-/// <summary>What a valid departure leads to.</summary>
+/// <summary>The outcome of applying a correctly signed departure to the catalog.</summary>
 internal enum DepartureDecision
 {
-    /// <summary>Its time is too far from ours.</summary>
+    /// <summary>Its timestamp is outside the tolerated clock skew.</summary>
     Dropped,
 
-    /// <summary>It speaks of an older run, or is older than what is known.</summary>
+    /// <summary>It belongs to an earlier run of the peer, or is older than the stored entry.</summary>
     Ignored,
 
-    /// <summary>Nothing is stored of the peer; the departure is remembered.</summary>
+    /// <summary>The peer has no stored entry. A tombstone is recorded.</summary>
     TombstoneOnly,
 
-    /// <summary>The stored entry is removed and the departure remembered.</summary>
+    /// <summary>The stored entry is removed and a tombstone is recorded.</summary>
     Removed,
 }

@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol.Bootstrap;
 
-/// <summary>The addresses of a node as the shared record has them, and which of its own a node puts there.</summary>
+/// <summary>Selects the addresses that a node publishes in the shared DHT record, and converts them to and from strings.</summary>
 internal static class AddressText
 {
     private const int MaxOwn = 4;
@@ -14,8 +14,7 @@ internal static class AddressText
     private const int LoopbackRank = 5;
 
     /// <summary>
-    /// The addresses that are of most use to strangers, the best first: at most one of each kind. Loopback only if there is
-    /// nothing else.
+    /// Picks at most one address of each kind, the most widely reachable first. Loopback is used only if there is nothing else.
     /// </summary>
     public static ImmutableArray<TransportAddress> Choose(EndpointAddress own)
     {
@@ -26,7 +25,7 @@ internal static class AddressText
         return [.. chosen.Where(a => chosen.Length == 1 || Rank(a) != LoopbackRank).Take(MaxOwn)];
     }
 
-    /// <summary>All addresses that may be published, those for strangers first.</summary>
+    /// <summary>Returns all publishable addresses, the most widely reachable first.</summary>
     public static IEnumerable<TransportAddress> Sort(EndpointAddress own) =>
         own.Addresses.Where(static a => Rank(a) < int.MaxValue).OrderBy(Rank);
 
@@ -35,12 +34,12 @@ internal static class AddressText
     {
         if (address is TransportAddress.Relay relay)
             return $"r={relay.Url}";
-        var endPoint = ((TransportAddress.Ip)address).ToEndPoint(); // there is no third kind among those that are chosen
+        var endPoint = ((TransportAddress.Ip)address).ToEndPoint(); // only relay and IP addresses are published
         byte[] bytes = [.. endPoint.Address.GetAddressBytes(), (byte)(endPoint.Port >> 8), (byte)endPoint.Port];
         return $"{(bytes.Length == 6 ? 4 : 6)}={Base64Url.EncodeToString(bytes)}";
     }
 
-    /// <summary>The addresses among some texts; what is none is passed over.</summary>
+    /// <summary>Parses the addresses in a list of strings, skipping all other strings.</summary>
     public static IEnumerable<TransportAddress> Read(IEnumerable<string> texts) => texts.Select(Read).OfType<TransportAddress>().Take(MaxRead);
 
     private static TransportAddress? Read(string text)
@@ -56,7 +55,7 @@ internal static class AddressText
         return port == 0 ? null : new TransportAddress.Ip(new IPEndPoint(new IPAddress(bytes[..(length - 2)]), port));
     }
 
-    /// <summary>The place of its kind; the largest number for what is not published.</summary>
+    /// <summary>Returns the priority of an address (lower is better), or <see cref="int.MaxValue"/> if it must not be published.</summary>
     private static int Rank(TransportAddress address) => address switch
     {
         TransportAddress.Relay { Url: var url } => url.Length <= MaxRelayBytes ? 1 : int.MaxValue,

@@ -1,6 +1,8 @@
 namespace Mosaik.Discovery.Protocol.Bootstrap;
 
-/// <summary>How often a node looks for others in the DHT: often while it has no neighbor, less so the longer that is in vain.</summary>
+/// <summary>
+/// Computes the DHT polling interval. It is short while the node is isolated, and backs off after many polls that find no peer.
+/// </summary>
 internal sealed class PollPace(TimeSpan often, Func<double> random)
 {
     private const int PollsInVain = 24;
@@ -8,12 +10,12 @@ internal sealed class PollPace(TimeSpan often, Func<double> random)
     private readonly TimeSpan _rarely = often * 12;
     private int _inVain;
 
-    /// <summary>A time and up to a third of it, so that nodes that start together do not go on together.</summary>
+    /// <summary>Adds up to a third as jitter, so that nodes that start together do not stay synchronized.</summary>
     public static TimeSpan Jittered(TimeSpan time, Func<double> random) => time * (1 + (random() / 3));
 
     /// <summary>How long to wait after a poll.</summary>
     /// <param name="isAlone">Whether the node has no neighbor.</param>
-    /// <param name="hasFound">Whether the poll brought a node that was not known.</param>
+    /// <param name="hasFound">Whether the poll found a new node.</param>
     public TimeSpan Next(bool isAlone, bool hasFound)
     {
         _inVain = isAlone && !hasFound ? _inVain + 1 : 0;

@@ -6,10 +6,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol.Bootstrap;
 
-/// <summary>A node in the shared record of its network.</summary>
+/// <summary>One node's entry in the network's shared DHT record.</summary>
 /// <param name="Peer">The node.</param>
 /// <param name="TimeToLive">Seconds after which it is dropped.</param>
-/// <param name="Data">The strings as they are written. Those of others are kept byte for byte.</param>
+/// <param name="Data">The encoded TXT strings. Other nodes' data is preserved byte for byte.</param>
 internal sealed record RecordEntry(PeerId Peer, uint TimeToLive, ReadOnlyMemory<byte> Data)
 {
     private const string PeersKey = "peers";
@@ -18,13 +18,13 @@ internal sealed record RecordEntry(PeerId Peer, uint TimeToLive, ReadOnlyMemory<
     /// <summary>The strings; none if they are malformed.</summary>
     public ImmutableArray<string> Texts => DnsTexts.TryRead(Data.Span, out var texts) ? texts : [];
 
-    /// <summary>How many peers the node has said to know: who knows few is found by few, and can be spared.</summary>
+    /// <summary>The number of peers that the node reported. Poorly connected nodes are evicted from the record first.</summary>
     public int Peers => int.TryParse(Texts.ValueOf(PeersKey), NumberStyles.None, CultureInfo.InvariantCulture, out var peers) ? peers : 0;
 
-    /// <summary>Where it says it is, the best address first.</summary>
+    /// <summary>The node's advertised addresses, best first.</summary>
     public IEnumerable<TransportAddress> Addresses => AddressText.Read(Texts);
 
-    /// <summary>The entry of a node about itself.</summary>
+    /// <summary>Creates the local node's entry.</summary>
     public static RecordEntry Of(PeerId self, uint timeToLive, int peers, IEnumerable<TransportAddress> addresses)
     {
         string[] texts =

@@ -5,47 +5,45 @@ using Mosaik.Quic;
 namespace Mosaik.Discovery.Protocol.Bootstrap;
 
 /// <summary>
-/// The record in the Mainline DHT by which the nodes of a network find a first peer
-/// (docs/protocol/discovery.md#in-the-mainline-dht): up to 12 nodes and their addresses, as a DNS message.
+/// The Mainline DHT record in which the nodes of a network find bootstrap peers (docs/protocol/discovery.md#in-the-mainline-dht). It is a
+/// DNS message that lists up to 12 nodes and their addresses.
 /// </summary>
 /// <remarks>
-/// Everybody who knows the name of the network can sign it. A node replaces its own entry and copies the others, which age with
-/// every writing. Where there is no room, the one that knows the fewest peers gives way.
+/// Anyone who knows the network name can sign the record. A writer replaces its own entry and copies the others with a reduced TTL. If the
+/// record is full, the node with the fewest peers is evicted.
 /// </remarks>
 internal sealed class SharedRecord
 {
-    /// <summary>Nodes in a record.</summary>
     public const int MaxEntries = 12;
 
-    /// <summary>Bytes of a record: what every node of the DHT takes.</summary>
+    /// <summary>The maximum record size, in bytes, that every DHT node accepts.</summary>
     public const int MaxLength = 996;
 
     private const int MaxRead = 32;
     private const int MaxOwnData = 200;
     private const int MaxData = 255;
     private const uint LongestTimeToLive = 3600;
-    private const uint OldestWriting = 600; // seconds by which one writing ages the others at most: clocks differ
+    private const uint OldestWriting = 600; // the most that one write reduces a TTL, which bounds the effect of clock skew
     private const int AddressRecordLength = 16;
     private const int OneAddressLength = 77; // an entry with one IPv4 address
     private const ushort Response = 0x8000;
 
     private readonly string _zone;
 
-    /// <summary>The record of a network.</summary>
     public SharedRecord(NetworkId network)
     {
         Key = SecretKey.FromId(network.Derive("mosaik.dht.shared.v1"));
         _zone = ZBase32.Encode(Key.PeerId.AsSpan());
     }
 
-    /// <summary>The key that signs it.</summary>
+    /// <summary>The signing key, derived from the network id.</summary>
     public SecretKey Key { get; }
 
-    /// <summary>Whether one more node with one address finds no room.</summary>
+    /// <summary>Whether another entry with a single address would not fit.</summary>
     public bool IsFull(IReadOnlyList<RecordEntry> entries) =>
         entries.Count >= MaxEntries || Write(entries, 0).Length + OneAddressLength > MaxLength;
 
-    /// <summary>The nodes in a record; null if it is malformed.</summary>
+    /// <summary>Parses a record. Returns null if it is malformed.</summary>
     public IReadOnlyList<RecordEntry>? Read(ReadOnlySpan<byte> message)
     {
         var reader = new DnsReader(message);
@@ -65,23 +63,21 @@ internal sealed class SharedRecord
         return entries;
     }
 
-    /// <summary>
-    /// The record. Behind the entries stand the first IPv4 addresses once more, for other software, as far as there is room.
-    /// </summary>
+    /// <summary>Encodes a record. If space allows, each node's first IPv4 address is repeated as an A record for other software.</summary>
     public byte[] Write(IReadOnlyList<RecordEntry> entries)
     {
         var room = (MaxLength - Write(entries, 0).Length) / AddressRecordLength;
         return Write(entries, Math.Max(0, room));
     }
 
-    /// <summary>The entries of others after a time in which nobody has written; without those that have expired.</summary>
+    /// <summary>Returns the other nodes' unexpired entries, with their TTLs reduced by the time since the last write.</summary>
     /// <param name="entries">The entries.</param>
     /// <param name="self">This node, whose entry is left out.</param>
     /// <param name="now">The time in microseconds.</param>
-    /// <param name="written">When the record was written, by the clock of who wrote it.</param>
+    /// <param name="written">The time of the last write in microseconds, by the writer's clock.</param>
     public static List<RecordEntry> Age(IEnumerable<RecordEntry> entries, PeerId self, long now, long written)
     {
-        var seconds = (uint)Math.Clamp((now / 1e6) - (written / 1e6), 0, OldestWriting); // whatever stands there
+        var seconds = (uint)Math.Clamp((now / 1e6) - (written / 1e6), 0, OldestWriting); // the timestamp is untrusted
         return
         [
             .. from entry in entries
@@ -91,13 +87,13 @@ internal sealed class SharedRecord
         ];
     }
 
-    /// <summary>Puts the own entry beside those of others, with as many addresses as there is room for.</summary>
-    /// <param name="others">The entries of others; those that give way are taken out.</param>
-    /// <param name="make">Makes the own entry with so many addresses.</param>
-    /// <param name="addresses">How many there are; at least one.</param>
-    /// <param name="random">Decides among equals.</param>
-    /// <param name="evicted">Those that gave way.</param>
-    /// <returns>The entries in their order.</returns>
+    /// <summary>Adds the local entry with as many addresses as fit.</summary>
+    /// <param name="others">The other nodes' entries. Evicted entries are removed from this list.</param>
+    /// <param name="make">Creates the local entry with the given number of addresses.</param>
+    /// <param name="addresses">The number of local addresses; at least one.</param>
+    /// <param name="random">Breaks ties between eviction candidates.</param>
+    /// <param name="evicted">The evicted entries.</param>
+    /// <returns>All entries, sorted by peer id.</returns>
     public IReadOnlyList<RecordEntry> Add(
         List<RecordEntry> others, Func<int, RecordEntry> make, int addresses, RandomSource random, out List<RecordEntry> evicted)
     {

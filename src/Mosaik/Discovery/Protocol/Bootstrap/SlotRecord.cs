@@ -6,12 +6,12 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Protocol.Bootstrap;
 
 /// <summary>
-/// One of the 16 records in the Mainline DHT by which nodes of Rust <c>mosaik</c> find a first peer
-/// (docs/protocol/discovery.md#slots): one node and its addresses, as a DNS message.
+/// One of the 16 Mainline DHT records in which Rust <c>mosaik</c> nodes find bootstrap peers (docs/protocol/discovery.md#slots). It is a
+/// DNS message with one node and its addresses.
 /// </summary>
 internal sealed class SlotRecord
 {
-    /// <summary>Slots of a network.</summary>
+    /// <summary>The number of slots per network.</summary>
     public const int Count = 16;
 
     private const int MaxLength = 996;
@@ -28,10 +28,10 @@ internal sealed class SlotRecord
         _zone = ZBase32.Encode(Key.PeerId.AsSpan());
     }
 
-    /// <summary>The key that signs it.</summary>
+    /// <summary>The slot's signing key.</summary>
     public SecretKey Key { get; }
 
-    /// <summary>The slots of a network. The id of the network is the seed of the first key, the others follow from it.</summary>
+    /// <summary>Creates a network's slots. The network id seeds the first key, and each further seed is derived from the previous one.</summary>
     public static SlotRecord[] Of(NetworkId network)
     {
         var slots = new SlotRecord[Count];
@@ -41,7 +41,7 @@ internal sealed class SlotRecord
         return slots;
     }
 
-    /// <summary>What a slot would say of a node: as many of its addresses as there is room for, those for strangers first.</summary>
+    /// <summary>Encodes a node with as many addresses as fit, the most widely reachable first.</summary>
     public byte[] Write(EndpointAddress node)
     {
         var addresses = AddressText.Sort(node).Where(static a => !a.ToString().Contains('=', StringComparison.Ordinal)).Take(MaxAddresses).ToArray();
@@ -53,7 +53,7 @@ internal sealed class SlotRecord
         }
     }
 
-    /// <summary>The node in a slot; null if there is none, which is also so where nobody can read what is there.</summary>
+    /// <summary>Returns the node in a slot, or null if the slot is empty or malformed.</summary>
     public EndpointAddress? Read(ReadOnlySpan<byte> message)
     {
         var reader = new DnsReader(message);

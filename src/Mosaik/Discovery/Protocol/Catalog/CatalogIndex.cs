@@ -4,9 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol.Catalog;
 
-/// <summary>
-/// Which peers list an id in their entry. A keep-alive, which lists the same ids, costs one comparison of bytes.
-/// </summary>
+/// <summary>Maps stream or group ids to the peers that advertise them. A keep-alive costs only one byte comparison of the id lists.</summary>
 internal sealed class CatalogIndex<TKey>
     where TKey : IComparable<TKey>
 {
@@ -23,7 +21,7 @@ internal sealed class CatalogIndex<TKey>
         ReadOnlySpan<byte> before = IdsOf(old, field), after = IdsOf(entry, field);
         if (before.SequenceEqual(after))
             return;
-        // Both are ascending: walk them together, so that ids in both are not touched.
+        // Merge the two sorted lists, so that unchanged ids are not touched.
         while (!before.IsEmpty || !after.IsEmpty)
         {
             var order = before.IsEmpty ? 1 : after.IsEmpty ? -1

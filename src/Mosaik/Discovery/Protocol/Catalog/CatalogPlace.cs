@@ -4,45 +4,39 @@ using Mosaik.Waiting;
 namespace Mosaik.Discovery.Protocol.Catalog;
 
 /// <summary>
-/// All that the owner of the catalog has of one peer, in one object: there are as many as peers, in each of many nodes
-/// of a process.
+/// The catalog's mutable state for one peer. It is a single object to save memory, since every node in a process has one per peer.
 /// </summary>
 internal sealed class CatalogPlace(PeerId id) : IChained<CatalogPlace>
 {
     public PeerId Id { get; } = id;
 
-    /// <summary>Its signed entry; at most one of the two.</summary>
+    /// <summary>The signed entry. At most one of this and <see cref="Unsigned"/> is set.</summary>
     public SignedPeerEntry? Signed { get; set; }
 
-    /// <summary>Its unsigned entry.</summary>
     public UnsignedPeer? Unsigned { get; set; }
 
-    /// <summary>The entry, signed or not; null when there is none and the place is only still watched.</summary>
+    /// <summary>The signed or unsigned entry. Null if it was removed and only the expiry heap still references the slot.</summary>
     public PeerEntry? Entry => Signed?.Entry ?? Unsigned?.Entry;
 
-    /// <summary>When the entry was last received. Belongs to <see cref="ReceiptOrder"/>, as its neighbors there do.</summary>
+    /// <summary>When the entry was last received. <see cref="ReceiptOrder"/> maintains this value and the list links.</summary>
     public long ReceivedMs { get; set; }
 
-    /// <summary>
-    /// The shorter of the last two intervals between which the signed entry was refreshed; zero before there are two.
-    /// </summary>
+    /// <summary>The shorter of the signed entry's last two refresh intervals; zero until there have been two.</summary>
     public long PaceMs { get; private set; }
 
-    /// <summary>Whether the peer has been silent for too long since the entry was last received.</summary>
+    /// <summary>Whether the peer's next keep-alive is overdue.</summary>
     public bool IsOverdue { get; set; }
 
     public CatalogPlace? Previous { get; set; }
 
     public CatalogPlace? Next { get; set; }
 
-    /// <summary>
-    /// When it is looked at; <see cref="long.MaxValue"/> for never. Belongs to <see cref="ExpiryHeap"/>.
-    /// </summary>
+    /// <summary>The time of the next expiry check, or <see cref="long.MaxValue"/> for none. <see cref="ExpiryHeap"/> maintains it.</summary>
     public long WatchedMs { get; set; } = long.MaxValue;
 
     private long LastIntervalMs { get; set; }
 
-    /// <summary>The signed entry is refreshed; called before the time of receipt is.</summary>
+    /// <summary>Records a refresh of the signed entry. Call it before <see cref="ReceivedMs"/> is updated.</summary>
     public void NoteInterval(long nowMs)
     {
         var interval = nowMs - ReceivedMs;
@@ -50,7 +44,7 @@ internal sealed class CatalogPlace(PeerId id) : IChained<CatalogPlace>
         LastIntervalMs = interval;
     }
 
-    /// <summary>Places are told apart by their peer, and found by its id: no table holds the ids a second time.</summary>
+    /// <summary>Compares slots by peer id and supports lookup by id, so that the table need not store ids a second time.</summary>
     public sealed class ById : IEqualityComparer<CatalogPlace>, IAlternateEqualityComparer<PeerId, CatalogPlace>
     {
         public bool Equals(CatalogPlace? x, CatalogPlace? y) => x?.Id == y?.Id;

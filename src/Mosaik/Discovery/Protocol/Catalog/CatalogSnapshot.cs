@@ -7,8 +7,7 @@ using Mosaik.Quic;
 namespace Mosaik.Discovery.Protocol.Catalog;
 
 /// <summary>
-/// What one side of a catalog sync sends: varint count ‖ signed entries, ascending by peer id. Entries are written as
-/// the spans they are stored as.
+/// The message of a catalog sync: a varint count followed by signed entries sorted by peer id. Entries are written without re-encoding.
 /// </summary>
 internal sealed class CatalogSnapshot
 {
@@ -18,10 +17,10 @@ internal sealed class CatalogSnapshot
 
     public int Count => _entries.Count;
 
-    /// <summary>A snapshot of some entries, ascending by peer id.</summary>
+    /// <summary>Wraps entries that are already sorted by peer id.</summary>
     public static CatalogSnapshot Of(IReadOnlyList<SignedPeerEntry> ascending) => new(ascending);
 
-    /// <summary>All entries if they fit the frame limit, otherwise the own one and a random subset that fits.</summary>
+    /// <summary>Includes all entries if they fit the frame limit, otherwise the local entry and a random subset.</summary>
     public static CatalogSnapshot Fitting(
         IReadOnlyList<SignedPeerEntry> ascending, SignedPeerEntry own, long maxBytes, RandomSource random)
     {
@@ -58,9 +57,7 @@ internal sealed class CatalogSnapshot
             destination.Write(entry.Bytes.Span);
     }
 
-    /// <summary>
-    /// Writes snapshots directly behind the frame header. Reading is <see cref="SnapshotScan"/>, on the received bytes.
-    /// </summary>
+    /// <summary>Encodes a snapshot directly into the frame. <see cref="SnapshotScan"/> reads received snapshots in place.</summary>
     internal sealed class Codec : IFrameCodec<CatalogSnapshot>
     {
         public static Codec Instance { get; } = new();

@@ -5,12 +5,10 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Protocol.Catalog;
 
 /// <summary>
-/// Everything known about peers at one moment: immutable, published by the loop with one volatile write, read by
-/// anybody without a lock. The local entry is not in here; it has an owner of its own (<c>LocalEntry</c>).
+/// An immutable snapshot of all known peers. The loop publishes it with a volatile write, and any thread can read it without a lock. The
+/// local entry is stored separately, in <c>LocalEntry</c>.
 /// </summary>
-/// <remarks>
-/// A peer is in at most one of the two maps. An entry is fresh while now ≤ its expiry, and only fresh ones count.
-/// </remarks>
+/// <remarks>A peer has either a signed or an unsigned entry. An entry is fresh while now ≤ its expiry, and queries ignore all others.</remarks>
 internal sealed record CatalogState
 {
     public required NetworkId Network { get; init; }
@@ -31,33 +29,33 @@ internal sealed record CatalogState
     public ImmutableSortedDictionary<PeerId, RttEstimate> Rtts { get; init; } =
         ImmutableSortedDictionary<PeerId, RttEstimate>.Empty;
 
-    /// <summary>Peers by what they produce.</summary>
+    /// <summary>The producers of each stream.</summary>
     public ImmutableSortedDictionary<StreamId, ImmutableSortedSet<PeerId>> ByStream { get; init; } =
         ImmutableSortedDictionary<StreamId, ImmutableSortedSet<PeerId>>.Empty;
 
-    /// <summary>Peers by what they are members of.</summary>
+    /// <summary>The members of each group.</summary>
     public ImmutableSortedDictionary<GroupId, ImmutableSortedSet<PeerId>> ByGroup { get; init; } =
         ImmutableSortedDictionary<GroupId, ImmutableSortedSet<PeerId>>.Empty;
 
-    /// <summary>When those entries go stale that do not do so by their update alone; few or none.</summary>
+    /// <summary>The expiry times of the few entries that do not expire at their update time plus <c>PurgeAfter</c>.</summary>
     public ImmutableSortedDictionary<PeerId, long> Expiries { get; init; } = ImmutableSortedDictionary<PeerId, long>.Empty;
 
     /// <summary>How many known peers are above <see cref="DiscoveryOptions.MaxRtt"/>.</summary>
     public int HiddenCount { get; init; }
 
-    /// <summary>No entry expires before this; a lower bound.</summary>
+    /// <summary>A lower bound for the expiry times of all entries.</summary>
     public long EarliestExpiryMs { get; init; } = long.MaxValue;
 
     /// <param name="nowMs">The wall clock.</param>
-    /// <param name="isPlain">Whether it is about an entry of a plain peer, which may be older.</param>
+    /// <param name="isPlain">Whether the entry belongs to a Rust peer, whose entries may be older.</param>
     public CatalogTimes TimesAt(long nowMs, bool isPlain = false) =>
         new(nowMs, Lifetimes.MaxAgeMs(Options, isPlain), Options.MaxTimeDriftMs);
 
-    /// <summary>When an entry that is held goes stale.</summary>
+    /// <summary>Returns the expiry time of a stored entry.</summary>
     public long ExpiryOf(SignedPeerEntry entry) =>
         Expiries.TryGetValue(entry.Id, out var expiry) ? expiry : Saturating.Add(entry.Version.Update, Options.PurgeAfterMs);
 
-    /// <summary>Whether an entry came with an update that lay in the future, and so goes stale before its time.</summary>
+    /// <summary>Whether an entry was future-dated on receipt, and therefore expires earlier than its timestamp implies.</summary>
     public bool CameAhead(SignedPeerEntry entry) => ExpiryOf(entry) < Saturating.Add(entry.Version.Update, Options.PurgeAfterMs);
 
     public long ExpiryOf(UnsignedPeer peer) => Saturating.Add(peer.InsertedMs, Options.PurgeAfterMs);
@@ -80,9 +78,7 @@ internal sealed record CatalogState
     /// <summary>Whether the peer's round-trip time is unknown or within the limit.</summary>
     public bool PassesMaxRtt(PeerId id) => Options.MaxRtt is not { } max || RttOf(id) is not { } rtt || rtt <= max;
 
-    /// <summary>
-    /// The number of fresh peers that pass the limit; constant time unless something is about to be purged.
-    /// </summary>
+    /// <summary>Counts the fresh peers within the RTT limit. Takes constant time unless an entry may have expired.</summary>
     public int PeersCountAt(long nowMs)
     {
         if (nowMs <= EarliestExpiryMs)
@@ -91,7 +87,7 @@ internal sealed record CatalogState
             + Unsigned.Count(p => IsFresh(p.Value, nowMs) && PassesMaxRtt(p.Key));
     }
 
-    /// <summary>What the rules say of an offered entry without its signature.</summary>
+    /// <summary>Runs the upsert checks that need no signature. Returns the reason for rejection, or null.</summary>
     public UpsertResult? Precheck(in ParsedPeerEntry entry, long nowMs) =>
         Precheck(entry.Id, entry.NetworkId, entry.Version, entry.IsPlain, nowMs);
 
@@ -104,7 +100,7 @@ internal sealed record CatalogState
         TimesAt(nowMs, isPlain));
 }
 
-/// <summary>An entry nobody signed, put in by the local user.</summary>
+/// <summary>An unsigned entry that the local application inserted.</summary>
 /// <param name="Entry">The entry.</param>
-/// <param name="InsertedMs">When; it is fresh for as long as a signed one updated then.</param>
+/// <param name="InsertedMs">The insertion time, which acts as the update time for expiry.</param>
 internal sealed record UnsignedPeer(PeerEntry Entry, long InsertedMs);

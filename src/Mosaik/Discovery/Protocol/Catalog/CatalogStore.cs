@@ -7,27 +7,26 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Protocol.Catalog;
 
-/// <summary>The catalog as its owner works on it: upserts, unsigned entries, departures and purging.</summary>
+/// <summary>The mutable catalog of the discovery core. It handles upserts, unsigned entries, departures and expiry.</summary>
 /// <remarks>
-/// <para>Pure: time comes in with every call, nothing waits. Every operation appends to <see cref="Changes"/>;
-/// <see cref="Publish"/> turns the working maps into an immutable state in constant time.</para>
-/// <para>An entry that has expired but was not purged yet is purged before anything else is done with its peer, so that
-/// changes of one peer always alternate properly: added, updated …, removed.</para>
-/// <para>It does not verify: it is only given entries that cannot exist unverified.</para>
+/// <para>The class reads no clock and never blocks. Every operation appends to <see cref="Changes"/>, and <see cref="Publish"/> creates an
+/// immutable snapshot in constant time.</para> <para>An expired entry is purged before any other operation on its peer, so each peer's
+/// changes always follow the order added, updated, removed.</para> <para>Signatures are not checked here, because every signed entry
+/// instance has already been verified.</para>
 /// </remarks>
 internal sealed class CatalogStore
 {
-    /// <summary>Most signed, and most unsigned, entries.</summary>
+    /// <summary>The limit for signed entries, and separately for unsigned entries.</summary>
     public const int MaxEntries = 10_000;
 
-    /// <summary>An entry received within this time is not evicted in favour of a stranger.</summary>
+    /// <summary>An entry received within this time is never evicted for a new peer.</summary>
     private const long EvictionAgeMs = 60_000;
 
     private readonly DiscoveryOptions _options;
     private readonly Lifetimes _lifetimes;
     private readonly ImmutableSortedDictionary<PeerId, SignedPeerEntry>.Builder _signed;
     private readonly ImmutableSortedDictionary<PeerId, UnsignedPeer>.Builder _unsigned;
-    private readonly ImmutableSortedDictionary<PeerId, long>.Builder _oddExpiries; // of those in CatalogState.Expiries
+    private readonly ImmutableSortedDictionary<PeerId, long>.Builder _oddExpiries; // only entries with a nonstandard expiry
     private readonly Tombstones _tombstones = new();
     private readonly ImmutableSortedDictionary<PeerId, RttEstimate>.Builder _rtts;
     private readonly CatalogIndex<StreamId> _streams = new();
@@ -35,7 +34,7 @@ internal sealed class CatalogStore
     private readonly ExpiryHeap _expiries = new();
     private readonly ReceiptOrder _signedReceipts = new();
     private readonly ReceiptOrder _unsignedReceipts = new();
-    private readonly HashSet<CatalogPlace> _places = new(new CatalogPlace.ById()); // of all in the two maps, and of those still watched
+    private readonly HashSet<CatalogPlace> _places = new(new CatalogPlace.ById()); // also removed peers that are still in the expiry heap
     private readonly HashSet<CatalogPlace>.AlternateLookup<PeerId> _placeOf;
     private readonly HashSet<PeerId> _hidden = [];
     private readonly int _maxEntries;
@@ -57,10 +56,10 @@ internal sealed class CatalogStore
     /// <summary>The state published last.</summary>
     public CatalogState State { get; private set; }
 
-    /// <summary>What happened since the owner cleared it.</summary>
+    /// <summary>The changes since the caller last cleared this list.</summary>
     public List<PeerChange> Changes { get; } = [];
 
-    /// <summary>No entry expires before this; a lower bound, <see cref="long.MaxValue"/> for none.</summary>
+    /// <summary>A lower bound for all expiry times, or <see cref="long.MaxValue"/> if there are none.</summary>
     public long EarliestExpiryMs => _expiries.EarliestMs;
 
     /// <summary>Signed entries removed by departure, purge or eviction since the start.</summary>
@@ -74,7 +73,7 @@ internal sealed class CatalogStore
     /// <summary>The signed entry of a peer, fresh or not; null if there is none.</summary>
     public SignedPeerEntry? GetSigned(PeerId id) => Find(id)?.Signed;
 
-    /// <summary>The signed entries of peers that have been silent for too long; each is told once.</summary>
+    /// <summary>Returns the signed entries whose keep-alives have become overdue since the last call.</summary>
     public List<SignedPeerEntry> TakeOverdue(long nowMs)
     {
         var overdue = new List<SignedPeerEntry>();
@@ -83,7 +82,7 @@ internal sealed class CatalogStore
             if (place.IsOverdue || nowMs - place.ReceivedMs < _lifetimes.PatienceWith(place))
                 continue;
             place.IsOverdue = true;
-            overdue.Add(place.Signed!); // it is among the signed ones
+            overdue.Add(place.Signed!); // not null in this list
         }
         return overdue;
     }
@@ -127,12 +126,12 @@ internal sealed class CatalogStore
         }
         place ??= PlaceOf(id);
         _signed[id] = place.Signed = entry;
-        _tombstones.Remove(id); // of an older run, if there is one
+        _tombstones.Remove(id); // any tombstone belongs to an earlier run
         OnStored(place, _signedReceipts, nowMs);
         return UpsertResult.New;
     }
 
-    /// <summary>Puts in an unsigned entry; false when it is refused.</summary>
+    /// <summary>Inserts an unsigned entry. Returns false if it is rejected.</summary>
     public bool Insert(PeerEntry entry, long nowMs)
     {
         var id = entry.Id;
@@ -189,11 +188,11 @@ internal sealed class CatalogStore
         if (_rtts.Remove(id))
             UpdateHidden(id);
         if (known is not null)
-            Drop(place!); // its entry is known
+            Drop(place!); // not null: it has a signed entry
         return decision;
     }
 
-    /// <summary>Removes everything that is no longer fresh.</summary>
+    /// <summary>Removes expired entries and tombstones.</summary>
     public void Purge(long nowMs)
     {
         while (_expiries.TryTakeExpired(nowMs, out var place))
@@ -206,7 +205,7 @@ internal sealed class CatalogStore
         _dirty |= _tombstones.Purge(nowMs);
     }
 
-    /// <summary>The wall clock was set: what was measured by it moves along.</summary>
+    /// <summary>Shifts all locally recorded timestamps after a wall clock jump.</summary>
     public void OnClockSet(long byMs, long nowMs)
     {
         _tombstones.OnClockSet(byMs);
@@ -222,9 +221,7 @@ internal sealed class CatalogStore
         _dirty = true;
     }
 
-    /// <summary>
-    /// Takes in a round-trip time; strangers have none. True if the smoothed time is another one now.
-    /// </summary>
+    /// <summary>Records an RTT sample for a known peer. Returns true if the smoothed value changed.</summary>
     public bool SampleRtt(PeerId id, TimeSpan rtt)
     {
         if (rtt <= TimeSpan.Zero || !Contains(id))
@@ -259,7 +256,7 @@ internal sealed class CatalogStore
         return true;
     }
 
-    /// <summary>What holds once the changes of an input are published.</summary>
+    /// <summary>Checks the invariants that hold after an input's changes are published.</summary>
     [Conditional("CHECKED")]
     public void Check()
     {
@@ -271,11 +268,10 @@ internal sealed class CatalogStore
         Invariant.Holds(!Contains(State.Self));
     }
 
-    /// <summary>The place of a peer that has an entry.</summary>
+    /// <summary>Returns a peer's slot if it contains an entry.</summary>
     private CatalogPlace? Find(PeerId id) =>
         _placeOf.TryGetValue(id, out var place) && place.Entry is not null ? place : null;
 
-    /// <summary>The place of a peer that is about to have an entry.</summary>
     private CatalogPlace PlaceOf(PeerId id)
     {
         if (_placeOf.TryGetValue(id, out var place))
@@ -320,7 +316,7 @@ internal sealed class CatalogStore
     private void Drop(CatalogPlace place, bool isPurge = false)
     {
         var id = place.Id;
-        var entry = place.Entry!; // dropped once
+        var entry = place.Entry!; // not null: a slot is dropped only once
         if (_signed.Remove(id))
         {
             _signedReceipts.Remove(place);

@@ -3,14 +3,14 @@ using System.Diagnostics.CodeAnalysis;
 namespace Mosaik.Discovery.Protocol.Catalog;
 
 /// <summary>
-/// When entries expire, as a min-heap of lower bounds: refreshing an entry does not touch it, and a bound that turns
-/// out to be too early is simply put back. So a keep-alive costs nothing here.
+/// A min-heap of lower bounds for entry expiry times. Keep-alives do not update the heap. Instead, an entry that is still fresh at its
+/// bound is rescheduled.
 /// </summary>
 internal sealed class ExpiryHeap
 {
     private readonly PriorityQueue<CatalogPlace, long> _queue = new();
 
-    /// <summary>No watched entry expires before this; <see cref="long.MaxValue"/> for none.</summary>
+    /// <summary>The earliest bound, or <see cref="long.MaxValue"/> if the heap is empty.</summary>
     public long EarliestMs
     {
         get
@@ -19,13 +19,13 @@ internal sealed class ExpiryHeap
             {
                 if (place.WatchedMs == expiry)
                     return expiry;
-                _queue.Dequeue(); // replaced by an earlier bound and already taken
+                _queue.Dequeue(); // stale: an earlier bound replaced it
             }
             return long.MaxValue;
         }
     }
 
-    /// <summary>Makes sure that the peer is looked at when this expiry has passed.</summary>
+    /// <summary>Schedules an expiry check, unless an earlier check is pending.</summary>
     public void Watch(CatalogPlace place, long expiryMs)
     {
         if (place.WatchedMs <= expiryMs)
@@ -34,7 +34,7 @@ internal sealed class ExpiryHeap
         _queue.Enqueue(place, expiryMs);
     }
 
-    /// <summary>A peer whose bound has passed. It is no longer watched.</summary>
+    /// <summary>Removes and returns a slot whose bound has passed.</summary>
     public bool TryTakeExpired(long nowMs, [NotNullWhen(true)] out CatalogPlace? place)
     {
         place = null;

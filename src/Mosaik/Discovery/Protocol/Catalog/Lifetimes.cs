@@ -1,17 +1,16 @@
 namespace Mosaik.Discovery.Protocol.Catalog;
 
-/// <summary>How long entries count, and how long their peers may be silent: by what each peer does.</summary>
+/// <summary>Computes when a peer's entry expires and when its keep-alive is overdue.</summary>
 /// <remarks>
-/// <para>Nodes of this implementation say so in their entry, and are expected to refresh it as this node does. All
-/// others are plain: a Rust node does so every 22.5 s to 67.5 s. Whoever is seen to take longer, twice in a row, may be
-/// silent for three times the shorter of the two intervals, which is as much as jitter makes of it.</para>
-/// <para>An entry is fresh for <see cref="DiscoveryOptions.PurgeAfter"/> after its update, and that of a plain peer at
-/// least until its next one must have come. One whose update lies in the future counts from its receipt on: its peer
-/// has a wrong clock, and would be listed until that time has come, dead or alive.</para>
+/// <para>.NET peers are expected to refresh their entries at this node's announce interval, and Rust peers every 22.5 s to 67.5 s. If a
+/// peer takes longer twice in a row, its timeout becomes three times the shorter of those intervals, which covers the jitter range.</para>
+/// <para>An entry expires <see cref="DiscoveryOptions.PurgeAfter"/> after its update, but a Rust peer's entry lasts at least until its
+/// keep-alive is overdue. A future-dated entry expires relative to its receipt. Otherwise a dead peer with a fast clock would stay listed
+/// until that future time.</para>
 /// </remarks>
 internal sealed class Lifetimes(DiscoveryOptions options)
 {
-    /// <summary>The longest that a healthy plain peer is silent, and a tenth more.</summary>
+    /// <summary>The longest announce interval of a Rust peer, plus 10%.</summary>
     public const long PlainPatienceMs = 74_250;
 
     private const int LongestToShortest = 3;
@@ -20,14 +19,14 @@ internal sealed class Lifetimes(DiscoveryOptions options)
     private readonly long _patienceMs = (long)Math.Max(
         1.1 * LongestInterval(options), Math.Min(2 * LongestInterval(options), 0.75 * options.PurgeAfterMs));
 
-    /// <summary>Nobody is missed that was heard of within this time.</summary>
+    /// <summary>The lower bound of all keep-alive timeouts.</summary>
     public long ShortestPatienceMs => _patienceMs;
 
-    /// <summary>How old an entry may be that is offered.</summary>
+    /// <summary>Returns the maximum age at which a received entry is accepted.</summary>
     public static long MaxAgeMs(DiscoveryOptions options, bool isPlain) =>
         isPlain ? Math.Max(options.PurgeAfterMs, PlainPatienceMs) : options.PurgeAfterMs;
 
-    /// <summary>How long a peer with a signed entry may be silent until it is missed.</summary>
+    /// <summary>Returns how long a peer may go without a keep-alive before it is considered missing.</summary>
     public long PatienceWith(CatalogPlace place)
     {
         var isPlain = place.Signed is { Entry.IsPlain: true };
@@ -36,14 +35,14 @@ internal sealed class Lifetimes(DiscoveryOptions options)
         return place.PaceMs > longest ? Math.Max(patience, LongestToShortest * place.PaceMs) : patience;
     }
 
-    /// <summary>When the signed entry of a place goes stale.</summary>
+    /// <summary>Returns the expiry time of a slot's signed entry.</summary>
     public long ExpiryOf(CatalogPlace place, SignedPeerEntry entry)
     {
         var life = entry.Entry.IsPlain ? Math.Max(options.PurgeAfterMs, PatienceWith(place)) : options.PurgeAfterMs;
         return Saturating.Add(IsAhead(place, entry) ? place.ReceivedMs : entry.Version.Update, life);
     }
 
-    /// <summary>Whether an entry was updated, by its own account, after it was received.</summary>
+    /// <summary>Whether an entry's timestamp is later than its receipt by more than the tolerated clock skew.</summary>
     public bool IsAhead(CatalogPlace place, SignedPeerEntry entry) =>
         entry.Version.Update > Saturating.Add(place.ReceivedMs, options.MaxTimeDriftMs);
 

@@ -7,7 +7,7 @@ internal sealed class ReceiptOrder
 {
     private Chain<CatalogPlace> _places;
 
-    /// <summary>The peer's entry has been received. It is in no other order.</summary>
+    /// <summary>Records a receipt and moves the slot to the end. The slot must not be in another list.</summary>
     public void Touch(CatalogPlace place, long nowMs)
     {
         place.ReceivedMs = nowMs;
@@ -16,20 +16,19 @@ internal sealed class ReceiptOrder
         _places.Add(place);
     }
 
-    /// <summary>Takes a peer out, if it is in.</summary>
     public void Remove(CatalogPlace place)
     {
         if (_places.Contains(place))
             _places.Remove(place);
     }
 
-    /// <summary>The peers that were not received after a time, the longest ago first.</summary>
+    /// <summary>Returns the slots last received at or before <paramref name="untilMs"/>, oldest first.</summary>
     public IEnumerable<CatalogPlace> Until(long untilMs)
     {
         for (var place = _places.First; place is not null && place.ReceivedMs <= untilMs; place = place.Next)
             yield return place;
     }
 
-    /// <summary>The least recently received peer, or null if it was not received before a time.</summary>
+    /// <summary>Returns the least recently received slot if it was received before <paramref name="beforeMs"/>, otherwise null.</summary>
     public CatalogPlace? Oldest(long beforeMs) => _places.First?.ReceivedMs < beforeMs ? _places.First : null;
 }

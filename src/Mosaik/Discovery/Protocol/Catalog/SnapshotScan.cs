@@ -5,20 +5,17 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol.Catalog;
 
-/// <summary>
-/// A received catalog snapshot, sorted into entries that are worth a verification and entries that are not.
-/// </summary>
+/// <summary>Scans a received catalog snapshot for the entries that need signature verification.</summary>
 /// <remarks>
-/// An entry whose bytes equal the stored ones is passed over after its peer id: no parsing, no hashing, no
-/// verification. Every other one is walked, and judged by its plain fields against the catalog as it is now. Reads the
-/// frame in place; the candidates are valid as long as the frame is.
+/// An entry that is byte-identical to the stored one is skipped without parsing, hashing or verification. Other entries are parsed and
+/// prechecked against the current catalog. The candidates point into the frame, and are valid only as long as its buffer is.
 /// </remarks>
 internal sealed class SnapshotScan
 {
-    /// <summary>Most entries of one snapshot that are looked at.</summary>
+    /// <summary>Entries beyond this limit are ignored.</summary>
     public const int MaxEntries = 10_000;
 
-    /// <summary>Empty protocol and sets, one-byte varints, and a signature.</summary>
+    /// <summary>The size with an empty protocol string, empty sets, one-byte varints and a signature.</summary>
     private const int MinimumEntrySize = 1 + UniqueId.Length + 2 + PeerId.Length + 5 + Signature.Length;
 
     private readonly List<ParsedPeerEntry> _candidates = [];
@@ -29,19 +26,19 @@ internal sealed class SnapshotScan
     {
     }
 
-    /// <summary>Entries that would be stored if they verify, and those about ourselves that this process has not signed.</summary>
+    /// <summary>The entries that will be stored if they verify, plus entries with the local id that this process did not sign.</summary>
     public IReadOnlyList<ParsedPeerEntry> Candidates => _candidates;
 
-    /// <summary>What became of the others, except for those that are known byte by byte.</summary>
+    /// <summary>The entries that failed the precheck, with the reasons.</summary>
     public IReadOnlyList<(PeerId Id, UpsertResult Result)> Refused => _refused;
 
-    /// <summary>The ids of all entries, whatever became of them.</summary>
+    /// <summary>The ids of all scanned entries.</summary>
     public IReadOnlyList<PeerId> Listed => _listed;
 
     /// <summary>Whether the sender is an observer, whose entry has expired on purpose.</summary>
     public bool IsFromObserver => SenderVersion == PeerVersion.OfObserver;
 
-    /// <summary>How many entries are known byte by byte.</summary>
+    /// <summary>The number of entries that are byte-identical to the stored ones.</summary>
     public int Known { get; private set; }
 
     /// <summary>The network the sender says it belongs to; null when its own entry is not in its snapshot.</summary>
@@ -50,7 +47,7 @@ internal sealed class SnapshotScan
     /// <summary>The version of the sender's own entry; null when that is not in its snapshot.</summary>
     public PeerVersion? SenderVersion { get; private set; }
 
-    /// <summary>Walks a snapshot; false when the list cannot be walked.</summary>
+    /// <summary>Scans a snapshot. Returns false if it is malformed.</summary>
     public static bool TryScan(
         ReadOnlyMemory<byte> payload,
         CatalogState state,
@@ -103,7 +100,7 @@ internal sealed class SnapshotScan
             return false;
         var entry = new ParsedPeerEntry(payload[start..reader.Position], layout);
         if (id == sender && (SenderNetwork is null || entry.NetworkId != state.Network))
-            (SenderNetwork, SenderVersion) = (entry.NetworkId, entry.Version); // a foreign one weighs more than one of ours beside it
+            (SenderNetwork, SenderVersion) = (entry.NetworkId, entry.Version); // if the sender is listed twice, a foreign network wins
         var refused = entry.Bytes.Length > ParsedPeerEntry.MaxLength
             ? UpsertResult.Invalid
             : state.Precheck(entry, nowMs);

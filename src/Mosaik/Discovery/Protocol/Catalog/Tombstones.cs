@@ -3,10 +3,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol.Catalog;
 
-/// <summary>The runs that are gone, at most 10,000: the one that is forgotten first makes room.</summary>
+/// <summary>The tombstones of up to 10,000 peers. When the table is full, the tombstone that expires first is evicted.</summary>
 internal sealed class Tombstones
 {
-    /// <summary>Most that are remembered.</summary>
     public const int MaxCount = 10_000;
 
     private readonly ImmutableSortedDictionary<PeerId, Tombstone>.Builder _all =
@@ -16,11 +15,11 @@ internal sealed class Tombstones
 
     public ImmutableSortedDictionary<PeerId, Tombstone> ToImmutable() => _all.ToImmutable();
 
-    /// <summary>What is remembered of a peer; null if nothing is.</summary>
+    /// <summary>Returns a peer's unexpired tombstone, or null.</summary>
     public Tombstone? Find(PeerId id, long nowMs) =>
         _all.TryGetValue(id, out var tombstone) && tombstone.IsAlive(nowMs) ? tombstone : null;
 
-    /// <summary>Remembers a run, unless a later one is; false in that case.</summary>
+    /// <summary>Adds a tombstone. Returns false if the peer already has one for a later run.</summary>
     public bool Add(PeerId id, Tombstone tombstone, long nowMs)
     {
         if (Find(id, nowMs) is { } existing && existing.Last.Start > tombstone.Last.Start)
@@ -33,7 +32,7 @@ internal sealed class Tombstones
 
     public bool Remove(PeerId id) => _all.Remove(id);
 
-    /// <summary>Forgets those whose time is over; true if there were any.</summary>
+    /// <summary>Removes expired tombstones. Returns true if there were any.</summary>
     public bool Purge(long nowMs)
     {
         var any = false;
@@ -46,7 +45,7 @@ internal sealed class Tombstones
         return any;
     }
 
-    /// <summary>The wall clock was set: all are remembered for as long as before.</summary>
+    /// <summary>Shifts all expiry times after a wall clock jump.</summary>
     public void OnClockSet(long byMs)
     {
         foreach ((var id, var tombstone) in _all.ToImmutable())
@@ -61,7 +60,7 @@ internal sealed class Tombstones
 
     private void ForgetEarliest()
     {
-        // What was replaced or removed has left its place in the queue behind; it is skipped.
+        // Skip queue items whose tombstones were replaced or removed.
         while (_expiries.TryDequeue(out var id, out var expiry))
         {
             if (_all.TryGetValue(id, out var tombstone) && tombstone.ExpiryMs == expiry)

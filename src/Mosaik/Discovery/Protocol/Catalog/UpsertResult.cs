@@ -1,38 +1,38 @@
 namespace Mosaik.Discovery.Protocol.Catalog;
 
-/// <summary>What became of a signed entry that was offered to the catalog.</summary>
+/// <summary>The result of offering a signed entry to the catalog.</summary>
 internal enum UpsertResult
 {
-    /// <summary>It names another network.</summary>
+    /// <summary>The entry belongs to another network.</summary>
     DifferentNetwork,
 
-    /// <summary>It is about this node itself.</summary>
+    /// <summary>The entry has this node's id.</summary>
     Self,
 
-    /// <summary>Its version lies beyond the tolerated clock difference.</summary>
+    /// <summary>The timestamp is ahead by more than the tolerated clock skew.</summary>
     FromFuture,
 
-    /// <summary>It is older than the staleness horizon.</summary>
+    /// <summary>The entry is too old.</summary>
     Outdated,
 
-    /// <summary>That run of the peer has departed.</summary>
+    /// <summary>A tombstone covers the entry.</summary>
     Departed,
 
-    /// <summary>The stored one is as new or newer.</summary>
+    /// <summary>The stored entry has the same or a newer version.</summary>
     Rejected,
 
-    /// <summary>Its form or signature is wrong.</summary>
+    /// <summary>The encoding or signature is invalid.</summary>
     Invalid,
 
-    /// <summary>The catalog is full of peers that keep themselves fresh.</summary>
+    /// <summary>The catalog is full, and no entry is old enough to evict.</summary>
     Full,
 
-    /// <summary>Verifications are scarce, and this one was not worth waiting for.</summary>
+    /// <summary>The entry was dropped because the signature budget is exhausted.</summary>
     Throttled,
 
-    /// <summary>The peer was not known by a signed entry; it is now.</summary>
+    /// <summary>The entry was stored, and the peer had no signed entry before.</summary>
     New,
 
-    /// <summary>It replaced an older one.</summary>
+    /// <summary>The entry replaced an older version.</summary>
     Updated,
 }

@@ -2,13 +2,10 @@ using Mosaik.Discovery.Protocol.Announcing;
 
 namespace Mosaik.Discovery.Protocol.Catalog;
 
-/// <summary>The decisions about offered entries and departures as pure functions.</summary>
+/// <summary>The rules for accepting entries and departures, as pure functions.</summary>
 internal static class UpsertRules
 {
-    /// <summary>
-    /// Everything that can be said without the signature, in this order. Null when the entry would be stored if it
-    /// verifies.
-    /// </summary>
+    /// <summary>Runs the checks that need no signature. Returns the first reason for rejection, or null if the entry would be stored.</summary>
     public static UpsertResult? Precheck(
         bool sameNetwork, bool isSelf, PeerVersion offered, PeerVersion? known, Tombstone? tombstone, in CatalogTimes times)
     {
@@ -25,22 +22,22 @@ internal static class UpsertRules
         return null;
     }
 
-    /// <summary>Whether a time in a gossip message is close enough to ours.</summary>
+    /// <summary>Whether a timestamp is within the tolerated clock skew.</summary>
     public static bool IsWithinDrift(long timeMs, in CatalogTimes times) =>
         Saturating.IsWithin(timeMs, times.NowMs, times.MaxTimeDriftMs);
 
-    /// <summary>What becomes of a departure whose signature is valid and that is not our own.</summary>
+    /// <summary>Decides how to handle another node's correctly signed departure.</summary>
     public static DepartureDecision Depart(PeerVersion last, long timestampMs, PeerVersion? known, in CatalogTimes times)
     {
         if (!IsWithinDrift(timestampMs, times))
             return DepartureDecision.Dropped;
         if (known is not { } k)
             return DepartureDecision.TombstoneOnly;
-        // Of an earlier run, also if that had a clock that was ahead and seems to have started later.
+        // Ignore the departure of an earlier run, even if its clock was ahead and it appears to have started later.
         if (last.Start < k.Start || (last.Start > k.Start && timestampMs < k.Start))
             return DepartureDecision.Ignored;
-        // A version handed out in a ping answer may be above the announced one; a departure that is older than the
-        // entry by more than the clocks may differ is a replay from before a rejoin.
+        // The stored version may come from a ping response and be newer than the departure's. If the departure is older by more than the
+        // tolerated skew, it is a replay from before a rejoin.
         if (last.Start == k.Start && last.Update < k.Update
             && timestampMs < Saturating.Subtract(k.Update, times.MaxTimeDriftMs))
         {

@@ -4,10 +4,13 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol.Entries;
 
-/// <summary>Texts in an entry. Each is a ticket, which nodes of all versions keep and pass on (docs/protocol/discovery.md#descriptions).</summary>
+/// <summary>
+/// Named strings in a peer entry. Each is stored as a ticket, so nodes of all versions preserve and forward it
+/// (docs/protocol/discovery.md#descriptions).
+/// </summary>
 internal static class Descriptions
 {
-    /// <summary>Bytes of a text: an entry with a few of them can still be announced.</summary>
+    /// <summary>The size limit of one description, chosen so that an entry with several still fits in an announcement.</summary>
     public const int MaxBytes = 1024;
 
     private static readonly UniqueId Root = UniqueId.Hash("mosaik.net/description/1"u8);
@@ -29,7 +32,7 @@ internal static class Descriptions
             $"A description must be at most {MaxBytes} bytes, because every node stores it. Put larger data into a "
             + "collection.", nameof(text));
 
-    /// <summary>Null also for what no honest node writes.</summary>
+    /// <summary>Returns a description, or null if it is missing, too long or not valid UTF-8.</summary>
     public static string? Find(PeerEntry entry, string name) =>
         entry.TicketsOf(ClassOf(name)).FirstOrDefault() is { Data: { Length: <= MaxBytes } data } && Utf8.IsValid(data.Span)
             ? Strict.GetString(data.Span)

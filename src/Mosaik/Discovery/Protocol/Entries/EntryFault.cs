@@ -6,7 +6,7 @@ internal enum EntryFault
     /// <summary>Nothing is wrong.</summary>
     None,
 
-    /// <summary>The structure cannot be walked.</summary>
+    /// <summary>The bytes cannot be parsed.</summary>
     Malformed,
 
     /// <summary>
@@ -17,6 +17,6 @@ internal enum EntryFault
     /// <summary>The id or the signature is wrong.</summary>
     Signature,
 
-    /// <summary>The entry is larger than anybody may publish.</summary>
+    /// <summary>The entry exceeds the size limit.</summary>
     TooLarge,
 }

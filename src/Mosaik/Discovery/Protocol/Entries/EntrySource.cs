@@ -3,20 +3,20 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol.Entries;
 
-/// <summary>Where offered entries come from, as far as it makes a difference.</summary>
-/// <param name="Learns">Whether a peer that is new or updated is observed, which may start a sync with it.</param>
-/// <param name="SyncingPeer">The peer whose sync we are serving: there is no need to sync with it as well.</param>
-/// <param name="SyncId">Our own sync whose answer it is.</param>
+/// <summary>The origin of entries that are offered to the catalog.</summary>
+/// <param name="Learns">Whether a new or updated peer becomes a candidate for a sync.</param>
+/// <param name="SyncingPeer">The initiator of an inbound sync, which then needs no outbound sync.</param>
+/// <param name="SyncId">The id of the outbound sync that returned the entries.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct EntrySource(bool Learns, PeerId? SyncingPeer, long? SyncId)
 {
-    /// <summary>Whether they are what a peer knows, and not what was said to everybody.</summary>
+    /// <summary>Whether the entries come from a peer's catalog snapshot.</summary>
     public bool IsSync => SyncId is not null || SyncingPeer is not null;
 
-    /// <summary>The user, or another subsystem: starts no sync.</summary>
+    /// <summary>The application or another subsystem. These entries trigger no sync.</summary>
     public static EntrySource Feed => default;
 
-    /// <summary>The answer to our own sync.</summary>
+    /// <summary>The response to an outbound sync.</summary>
     public static EntrySource OwnSync(long syncId) => new(Learns: true, null, syncId);
 
     /// <summary>An announcement.</summary>

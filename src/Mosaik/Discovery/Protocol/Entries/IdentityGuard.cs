@@ -2,35 +2,34 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Discovery.Protocol.Entries;
 
-/// <summary>Another process that uses this node's identity, and has answered under it.</summary>
-/// <param name="Where">Where it is, for people.</param>
+/// <summary>Another process that has responded with this node's identity.</summary>
+/// <param name="Where">Its address, for display.</param>
 /// <param name="WasFirst">Whether it was started before this one.</param>
 internal sealed record Twin(string Where, bool WasFirst);
 
-/// <summary>What is to be done after a look for another process with our identity.</summary>
-/// <param name="Overtake">The own entry is to move past this version.</param>
-/// <param name="Report">A person is to be told of the other process.</param>
-/// <param name="IsOver">It was there, and is gone.</param>
+/// <summary>The actions to take after a probe for a duplicate.</summary>
+/// <param name="Overtake">The version that the local entry must supersede, if any.</param>
+/// <param name="Report">Whether to log the conflict.</param>
+/// <param name="IsOver">Whether a previously detected duplicate has disappeared.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct IdentityVerdict(PeerVersion? Overtake, bool Report, bool IsOver);
 
 /// <summary>
-/// Judges entries with our own id that this process has not signed: an earlier run has left them behind, or another
-/// process uses the same key.
+/// Handles entries with the local id that this process did not sign. They come either from an earlier run or from a duplicate, which is
+/// another process with the same key.
 /// </summary>
 /// <remarks>
-/// <para>Which of the two it is nobody can tell from the entry, so the owner looks where it points to. If nothing answers
-/// it was an earlier run. If that had a clock that was ahead, its entry counts as newer than ours, and ours moves past
-/// it: at most once per announce interval and three times, after which somebody must be there who cannot be reached.</para>
-/// <para>If somebody answers, both processes do the same: they tell a person once a minute, and look again every 5 s
-/// whether the other one is still there. The one that was started first keeps the place: its entry moves past the other's.</para>
+/// <para>To distinguish the two, the driver probes the entry's addresses. No response indicates an earlier run. If that run's clock was
+/// ahead, its version is newer and the local entry supersedes it. This happens at most once per announce interval and three times in total,
+/// after which an unreachable duplicate is assumed.</para> <para>If a duplicate responds, both processes log the conflict once a minute and
+/// probe again every 5 s. The process that started first keeps the identity, and supersedes the other's entry.</para>
 /// </remarks>
 internal sealed class IdentityGuard(DiscoveryOptions options)
 {
-    /// <summary>How often the entry moves past others without knowing of whom they are.</summary>
+    /// <summary>How many times the local entry may supersede a version of unknown origin.</summary>
     public const int MaxOvertakes = 3;
 
-    /// <summary>Least time between two looks.</summary>
+    /// <summary>The minimum time between probes.</summary>
     public static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(5);
 
     private static readonly TimeSpan ReportInterval = TimeSpan.FromMinutes(1);
@@ -46,11 +45,11 @@ internal sealed class IdentityGuard(DiscoveryOptions options)
     /// <summary>The other process; null if none is known.</summary>
     public Twin? Twin { get; private set; }
 
-    /// <summary>When the owner is to look again; null for never by itself.</summary>
+    /// <summary>The time of the next probe, or null if none is scheduled.</summary>
     public TimeSpan? NextLook => _isLooking || (Twin is null && !_isDue) ? null : _lookedAt + LookInterval;
 
-    /// <summary>An entry of ours was found that this process has not signed, or it is time to look again.</summary>
-    /// <returns>Whether the owner is to look now who has signed it, and to call <see cref="OnLooked"/>.</returns>
+    /// <summary>Called when an entry from another process is found or the next probe is due.</summary>
+    /// <returns>True if the driver must probe now and then call <see cref="OnLooked"/>.</returns>
     public bool TryBeginLook(PeerVersion? found, TimeSpan now)
     {
         if (found is { } version && version.IsNewerThan(_found))
@@ -61,8 +60,8 @@ internal sealed class IdentityGuard(DiscoveryOptions options)
         return true;
     }
 
-    /// <summary>The owner has looked.</summary>
-    /// <param name="answer">Who has answered under our identity; null for nobody.</param>
+    /// <summary>Evaluates the result of a probe.</summary>
+    /// <param name="answer">The process that responded, or null if none did.</param>
     /// <param name="highWater">The greatest version that this process has signed.</param>
     /// <param name="now">Monotonic time.</param>
     public IdentityVerdict OnLooked(Twin? answer, PeerVersion highWater, TimeSpan now)
@@ -79,7 +78,7 @@ internal sealed class IdentityGuard(DiscoveryOptions options)
         if (_overtakes >= MaxOvertakes)
             return new IdentityVerdict(null, MayReport(now), IsOver: false);
         if (_overtookAt is { } last && now - last < options.AnnounceInterval)
-            return default; // it will be seen again
+            return default; // retried when the entry is received again
         _overtakes++;
         _overtookAt = now;
         return new IdentityVerdict(newer, Report: false, IsOver: false);

@@ -6,15 +6,15 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Protocol.Entries;
 
 /// <summary>
-/// A received entry whose structure has been walked and whose signature has not been looked at. Enough to decide
-/// whether it is worth a verification; nothing outside of this room ever sees one.
+/// A received entry that has been parsed but not verified. It is used to decide whether verification is worthwhile, and never leaves
+/// discovery.
 /// </summary>
 /// <param name="Bytes">Entry and signature, in the receive buffer.</param>
 /// <param name="Layout">Where its fields are.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct ParsedPeerEntry(ReadOnlyMemory<byte> Bytes, PeerEntryLayout Layout)
 {
-    /// <summary>The largest entry with signature that is looked at.</summary>
+    /// <summary>The maximum size of an entry including its signature, in bytes.</summary>
     public const int MaxLength = 256 * 1024;
 
     public PeerVersion Version => Layout.Version;
@@ -26,7 +26,7 @@ internal readonly record struct ParsedPeerEntry(ReadOnlyMemory<byte> Bytes, Peer
     /// <inheritdoc cref="PeerEntry.IsPlain"/>
     public bool IsPlain => Layout.IsPlain(Bytes.Span);
 
-    /// <summary>Walks an entry and its signature at the beginning of a buffer; bytes after them are ignored.</summary>
+    /// <summary>Parses an entry and its signature. Trailing bytes are ignored.</summary>
     public static bool TryRead(ReadOnlyMemory<byte> buffer, out ParsedPeerEntry entry)
     {
         var reader = new PostcardReader(buffer.Span);
@@ -37,7 +37,7 @@ internal readonly record struct ParsedPeerEntry(ReadOnlyMemory<byte> Bytes, Peer
         return true;
     }
 
-    /// <summary>Canonical form, key and signature, in this order.</summary>
+    /// <summary>Checks the canonical form, the key and the signature, in that order.</summary>
     public EntryFault TryVerify(SignatureVerifier verifier, out SignedPeerEntry? verified)
     {
         verified = null;
@@ -45,7 +45,7 @@ internal readonly record struct ParsedPeerEntry(ReadOnlyMemory<byte> Bytes, Peer
             return EntryFault.TooLarge;
         var signature = Signature.FromRaw(Bytes.Span[Layout.Length..]);
         if (verifier.TryRecall(signature, Bytes.Span, out verified))
-            return EntryFault.None; // the same bytes, so they are canonical as well, and have the same digest
+            return EntryFault.None; // identical bytes have already been verified
         var entry = Bytes.Span[..Layout.Length];
         var digest = UniqueId.Hash(entry);
         var reader = new PostcardReader(entry, PostcardForm.Canonical);
@@ -53,7 +53,7 @@ internal readonly record struct ParsedPeerEntry(ReadOnlyMemory<byte> Bytes, Peer
             return EntryFault.NotCanonical;
         if (!verifier.Verify(Id, digest, signature))
             return EntryFault.Signature;
-        // A copy of its own: the entry outlives the frame it came in.
+        // Copy the bytes, because the entry outlives the receive buffer.
         verified = new SignedPeerEntry(Bytes.ToArray(), Layout, digest, signature);
         verifier.Keep(verified);
         return EntryFault.None;

@@ -8,7 +8,7 @@ internal enum PeerChangeKind
     /// <summary>The peer became visible.</summary>
     Added,
 
-    /// <summary>The peer is known by another entry.</summary>
+    /// <summary>The peer's entry was replaced.</summary>
     Updated,
 
     /// <summary>The peer is gone.</summary>

@@ -5,16 +5,11 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol.Entries;
 
-/// <summary>
-/// Where the fields of an encoded peer entry are. The result of walking an entry: everything a decision needs without
-/// making an object of it.
-/// </summary>
+/// <summary>The field offsets of an encoded peer entry, which allow checking the entry without decoding it into objects.</summary>
 /// <remarks>
-/// <para>protocol: string ‖ network: 32 ‖ version: 2 zigzag ‖ address: id 32 ‖ addresses ‖ tags ‖ streams ‖ groups ‖
-/// tickets.</para>
-/// <para>Walked twice: leniently to learn the span (lengths, counts and variant tags only; ids, texts and integers are
-/// taken as they are), and canonically before the signature is looked at. Offsets count from the entry's first
-/// byte.</para>
+/// <para>Format: protocol (string) ‖ network (32 bytes) ‖ version (2 zigzag varints) ‖ peer id (32 bytes) ‖ addresses ‖ tags ‖ streams ‖
+/// groups ‖ tickets.</para> <para>An entry is parsed twice. A lenient pass finds its extent and checks only lengths, counts and variant
+/// tags. A strict pass checks the canonical form before the signature is verified. Offsets are relative to the entry's first byte.</para>
 /// </remarks>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct PeerEntryLayout
@@ -30,7 +25,7 @@ internal readonly record struct PeerEntryLayout
 
     public int VersionStart { get; private init; }
 
-    /// <summary>Where the address begins, and with it the id of the peer.</summary>
+    /// <summary>The offset of the address, which starts with the peer id.</summary>
     public int AddressStart { get; private init; }
 
     public IdSpan Tags { get; private init; }
@@ -51,9 +46,7 @@ internal readonly record struct PeerEntryLayout
     public bool IsPlain(ReadOnlySpan<byte> entry) =>
         !entry[ProtocolStart..NetworkStart].EndsWith(PeerEntry.ImplementationMark);
 
-    /// <summary>
-    /// Walks the beginning up to and including the peer id: enough to find a stored entry to compare with.
-    /// </summary>
+    /// <summary>Parses up to and including the peer id, which is enough to find the stored entry for comparison.</summary>
     public static bool TryReadHead(ref PostcardReader reader, out PeerEntryLayout layout)
     {
         layout = default;
@@ -76,7 +69,7 @@ internal readonly record struct PeerEntryLayout
         return reader.TryReadRaw(PeerId.Length, out _);
     }
 
-    /// <summary>Walks the rest of an entry whose head has been read from the same reader.</summary>
+    /// <summary>Parses the rest of an entry after <see cref="TryReadHead"/>.</summary>
     public static bool TryReadRest(ref PostcardReader reader, ref PeerEntryLayout layout)
     {
         var start = reader.Position - layout.AddressStart - PeerId.Length;
@@ -103,7 +96,6 @@ internal readonly record struct PeerEntryLayout
         return true;
     }
 
-    /// <summary>Walks a whole entry.</summary>
     public static bool TryRead(ref PostcardReader reader, out PeerEntryLayout layout) =>
         TryReadHead(ref reader, out layout) && TryReadRest(ref reader, ref layout);
 
@@ -113,7 +105,7 @@ internal readonly record struct PeerEntryLayout
         if (!reader.TryReadCount(UniqueId.Length, out var count))
             return false;
         var start = reader.Position;
-        if (!reader.TryReadRaw(count * UniqueId.Length, out var raw)) // cannot overflow: the input holds as many
+        if (!reader.TryReadRaw(count * UniqueId.Length, out var raw)) // cannot overflow: the count was checked against the input size
             return false;
         for (var i = UniqueId.Length; reader.IsCanonical && i < raw.Length; i += UniqueId.Length)
         {
@@ -141,20 +133,20 @@ internal readonly record struct PeerEntryLayout
         return true;
     }
 
-    /// <summary>Some 32-byte ids in a row.</summary>
-    /// <param name="Start">Offset of the first.</param>
-    /// <param name="Count">How many.</param>
+    /// <summary>A contiguous list of 32-byte ids.</summary>
+    /// <param name="Start">The offset of the first id.</param>
+    /// <param name="Count">The number of ids.</param>
     [StructLayout(LayoutKind.Auto)]
     internal readonly record struct IdSpan(int Start, int Count)
     {
-        /// <summary>Offset of the count, which comes before them.</summary>
-        public int CountStart => Start - Math.Max(1, (32 - BitOperations.LeadingZeroCount((uint)Count) + 6) / 7); // canonical: the shortest
+        /// <summary>The offset of the varint count that precedes the ids.</summary>
+        public int CountStart => Start - Math.Max(1, (32 - BitOperations.LeadingZeroCount((uint)Count) + 6) / 7); // canonical varints are minimal
 
-        /// <summary>The bytes of one of them.</summary>
+        /// <summary>Returns the bytes of one id.</summary>
         public ReadOnlySpan<byte> Slice(ReadOnlySpan<byte> entry, int index) =>
             entry.Slice(Start + (index * UniqueId.Length), UniqueId.Length);
 
-        /// <summary>The place of an id among those of a canonical entry; else the complement of where it would be.</summary>
+        /// <summary>Binary-searches a canonical entry. Returns the id's index, or the bitwise complement of its insertion point.</summary>
         public int Find(ReadOnlySpan<byte> entry, ReadOnlySpan<byte> id)
         {
             var (low, high) = (0, Count - 1);

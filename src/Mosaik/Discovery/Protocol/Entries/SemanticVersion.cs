@@ -2,7 +2,7 @@ using System.Buffers;
 
 namespace Mosaik.Discovery.Protocol.Entries;
 
-/// <summary>Syntax of semver 2.0.0, which the protocol field of an entry must have. Never interpreted.</summary>
+/// <summary>Validates the semver 2.0.0 syntax of a peer entry's protocol field. The version number is never interpreted.</summary>
 internal static class SemanticVersion
 {
     private static readonly SearchValues<byte> IdentifierBytes =

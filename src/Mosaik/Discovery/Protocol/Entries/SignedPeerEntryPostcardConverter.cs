@@ -5,10 +5,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol.Entries;
 
-/// <summary>Postcard form of a signed entry inside other messages: its own bytes; verified when read.</summary>
+/// <summary>Serializes a signed entry inside other Postcard messages as its raw bytes, and verifies it when reading.</summary>
 internal sealed class SignedPeerEntryPostcardConverter : PostcardConverter<SignedPeerEntry>
 {
-    /// <summary>The fewest bytes: empty protocol and sets, one-byte varints (a valid entry is longer).</summary>
+    /// <summary>A lower bound that assumes an empty protocol string, empty sets and one-byte varints.</summary>
     public override int MinimumSize => 1 + UniqueId.Length + 2 + PeerId.Length + 5 + Signature.Length;
 
     public override void Write(ref PostcardWriter writer, in SignedPeerEntry value) => writer.WriteRaw(value.Bytes.Span);

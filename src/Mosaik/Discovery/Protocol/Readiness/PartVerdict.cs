@@ -1,13 +1,15 @@
 namespace Mosaik.Discovery.Protocol.Readiness;
 
-/// <summary>The state of one part of a node, and the reason for it.</summary>
+/// <summary>The readiness of one component (group, collection, cache or broadcast), and the reason for it.</summary>
 /// <param name="State">The state.</param>
-/// <param name="Reason">Continues a sentence whose subject is the part. Health checks are shown to clients, so it names no path.</param>
+/// <param name="Reason">
+/// Completes a sentence whose subject is the component. It must not contain paths, because clients can see health checks.
+/// </param>
 internal sealed record PartVerdict(PartState State, string Reason)
 {
     public static PartVerdict Ready { get; } = new(PartState.Ready, "is ready");
 
-    /// <summary>Whether the part misses other nodes, so that a fault in reaching them may be the cause.</summary>
+    /// <summary>Whether the component is waiting for other nodes, so a connectivity fault may be the cause.</summary>
     public bool MissesPeers { get; private init; }
 
     public static PartVerdict NotReady(string reason) => new(PartState.NotReady, reason);

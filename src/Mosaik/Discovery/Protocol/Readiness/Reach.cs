@@ -1,12 +1,14 @@
 namespace Mosaik.Discovery.Protocol.Readiness;
 
-/// <summary>What a node knows about the replicas that it is not connected to.</summary>
+/// <summary>Describes whether a node has reached all other running replicas.</summary>
 internal enum Reach
 {
     /// <summary>A configured peer may be running, and has not been reached.</summary>
     Incomplete,
 
-    /// <summary>Nothing is left to wait for, but the peer settings cannot be the list of this node's replicas: there are none, or they omit it.</summary>
+    /// <summary>
+    /// No peer is pending, but the configured peers cannot be the full replica list, because the list is empty or omits this node.
+    /// </summary>
     Unverified,
 
     /// <summary>The node relies on mDNS or the DHT, which have found no peer. A search cannot prove that there is none.</summary>

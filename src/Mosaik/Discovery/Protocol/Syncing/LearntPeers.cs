@@ -4,23 +4,20 @@ using Mosaik.Quic;
 namespace Mosaik.Discovery.Protocol.Syncing;
 
 /// <summary>
-/// The line of peers learnt second-hand that wait for a sync: taken in random order, as fast as a bucket of tokens
-/// allows.
+/// The sync queue for peers that were learned from other nodes. Peers are dequeued in random order, limited by a token bucket.
 /// </summary>
 /// <remarks>
-/// While the own entry is announced, a sync only repairs what announcing has missed: about 32 newcomers are drawn by
-/// lot however large the catalog is, a sync takes as many tokens as the catalog has portions of 32 entries, and after
-/// three in a row that brought nobody new the line is dissolved. The first one comes 300 ms after the first newcomer,
-/// and with more than 32 entries 1 s to 3 s after it: where many start together announcements bring nearly all of them
-/// in that time, and what was missed is there to be found. With fewer, one that is left of the line is asked 2 s after
-/// the first newcomer: parts of the network that began apart may not have known each other when the first ones were.
+/// <para>While the local entry is announced by gossip, syncs only repair what gossip missed. About 32 new peers are sampled regardless of
+/// the catalog size, and a sync costs one token per 32 catalog entries. The queue is drained after three consecutive syncs find no new
+/// peer.</para> <para>The first sync starts 300 ms after the first peer is queued, or 1 s to 3 s after it if the catalog has more than 32
+/// entries. That lets gossip deliver most entries first when many nodes start together. With a smaller catalog, one peer is kept for a
+/// final sync at 2 s, because partitions that started separately may not have merged before the earlier syncs.</para>
 /// </remarks>
 internal sealed class LearntPeers(RandomSource random)
 {
-    /// <summary>Entries of a snapshot that are worth one token, and newcomers that are drawn.</summary>
+    /// <summary>The number of snapshot entries per token, which is also the sample size.</summary>
     public const int EntriesPerToken = 32;
 
-    /// <summary>Syncs in a row without news until the line is dissolved.</summary>
     public const int FruitlessUntilSettled = 3;
 
     private const int Burst = 16;
@@ -42,28 +39,27 @@ internal sealed class LearntPeers(RandomSource random)
     private int _fruitless;
     private bool _isSettled;
 
-    /// <summary>How many entries a snapshot has about now.</summary>
+    /// <summary>The approximate number of entries in a snapshot.</summary>
     public int CatalogSize { get; set; }
 
     private TimeSpan PatientUntil =>
         _firstAt.GetValueOrDefault() + (_isSettled ? LastLook : CatalogSize > EntriesPerToken ? _longPatience : ShortPatience);
 
-    /// <summary>Whether nobody waits.</summary>
     public bool IsEmpty => _line.Count == 0;
 
-    /// <summary>Whether a newcomer is worth a sync: about 32 of all are.</summary>
+    /// <summary>Returns true with a probability that selects about 32 of all peers.</summary>
     public bool IsDrawn() => CatalogSize <= EntriesPerToken || random.NextBelow(CatalogSize) < EntriesPerToken;
 
-    /// <summary>Puts a peer into the line; an old place in it serves as well.</summary>
+    /// <summary>Queues a peer unless it is already queued.</summary>
     public void Add(PeerId id)
     {
         if (_inLine.Add(id))
             _line.Add(id);
     }
 
-    /// <summary>Takes the next one if there is a token; who no longer waits costs none.</summary>
-    /// <param name="isWaiting">Whether a peer in the line still waits.</param>
-    /// <param name="isAnnounced">Whether announcing keeps the own entry alive.</param>
+    /// <summary>Dequeues a random peer if a token is available. Skipped peers cost no token.</summary>
+    /// <param name="isWaiting">Returns whether a queued peer still needs a sync.</param>
+    /// <param name="isAnnounced">Whether gossip keeps the local entry alive.</param>
     /// <param name="next">The peer.</param>
     public bool TryTake(Predicate<PeerId> isWaiting, bool isAnnounced, out PeerId next)
     {
@@ -76,7 +72,7 @@ internal sealed class LearntPeers(RandomSource random)
             _inLine.Remove(next);
             if (!isWaiting(next))
                 continue;
-            // May end in debt: the next one waits until it is paid.
+            // The balance may go negative, which delays the next sync.
             _tokens -= isAnnounced ? Math.Max(1, (double)CatalogSize / EntriesPerToken) : 1;
             return true;
         }
@@ -84,17 +80,17 @@ internal sealed class LearntPeers(RandomSource random)
         return false;
     }
 
-    /// <summary>When there is a token for the next one.</summary>
+    /// <summary>Returns the time at which the next peer can be dequeued.</summary>
     public TimeSpan NextToken(TimeSpan now, bool isAnnounced)
     {
         Refill(now);
         if (isAnnounced && now < PatientUntil)
             return PatientUntil;
-        // Never too early, for that would be again and again: what is missing may be less than a tick of the clock.
+        // Round up by a tick. The remaining wait may be less than a tick, and waking early would cause a busy loop.
         return _tokens >= 1 ? now : now + TimeSpan.FromSeconds((1 - _tokens) / TokensPerSecond) + OneTick;
     }
 
-    /// <summary>Time has passed.</summary>
+    /// <summary>Refills the token bucket, and starts the initial delay when the first peer has been queued.</summary>
     public void Refill(TimeSpan now)
     {
         if (_firstAt is null && !IsEmpty)
@@ -110,18 +106,18 @@ internal sealed class LearntPeers(RandomSource random)
         _tokensAt = now;
     }
 
-    /// <summary>Somebody new was heard of: there may be more.</summary>
+    /// <summary>Resets the count of empty syncs, because more unknown peers may exist.</summary>
     public void OnNews() => _fruitless = 0;
 
-    /// <summary>A sync has brought nobody; true if what is left of the line would not either.</summary>
+    /// <summary>Counts a sync that found no new peer. Returns true if the queue should be drained.</summary>
     public bool OnFruitless() => ++_fruitless >= FruitlessUntilSettled;
 
-    /// <summary>Dissolves the line, the first time but for one peer; returns who need not wait any more.</summary>
+    /// <summary>Empties the queue and returns the removed peers. With a small catalog, the first call keeps one peer for a final sync.</summary>
     public PeerId[] Dissolve()
     {
         PeerId? last = !_isSettled && CatalogSize <= EntriesPerToken && !IsEmpty ? _line[random.NextBelow(_line.Count)] : null;
         if (last is not null)
-            _fruitless = 0; // those under way do not count against it
+            _fruitless = 0; // syncs still in flight must not drain the kept peer
         _isSettled = true;
         PeerId[] waiting = [.. _line.Where(id => id != last)];
         _line.Clear();

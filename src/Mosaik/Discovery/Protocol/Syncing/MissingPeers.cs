@@ -3,43 +3,40 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Protocol.Syncing;
 
 /// <summary>
-/// Peers that were heard of all the time and no longer are: a connection with them ended without a word, their
-/// keep-alives fail to come, or their entry has gone stale. They did not say goodbye, so they may be back, started anew
-/// or behind a cut that has healed, and nobody else may know where they are.
+/// Tracks peers that disappeared without announcing a departure: a connection was lost, keep-alives stopped, or the entry expired. They may
+/// return after a restart or a healed partition, and no other node may know their addresses.
 /// </summary>
 /// <remarks>
-/// Pure. It remembers where they were, for longer than the catalog does. At most 64 peers, the first to be missed go
-/// first; each for an hour, or while the node has no neighbor, for then they are all it has.
+/// Addresses are kept longer than in the catalog: for an hour, or indefinitely while this node is isolated. Beyond 64 peers, the oldest is
+/// evicted. The class does no I/O.
 /// </remarks>
 internal sealed class MissingPeers
 {
-    /// <summary>Most peers that are missed at once.</summary>
     public const int MaxPeers = 64;
 
-    /// <summary>How long a peer is looked for.</summary>
+    /// <summary>How long the node tries to reconnect to a missing peer.</summary>
     public static readonly TimeSpan Lifetime = TimeSpan.FromHours(1);
 
-    /// <summary>How often the catalog is searched for peers whose keep-alives fail to come.</summary>
+    /// <summary>How often the catalog is scanned for overdue keep-alives.</summary>
     public static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(5);
 
-    // What a peer announced before it was missed may be under way for so long.
+    // Announcements that a peer sent before it disappeared may still arrive for this long.
     private static readonly TimeSpan Echo = TimeSpan.FromSeconds(5);
 
     private readonly SortedDictionary<PeerId, Missing> _peers = [];
 
-    /// <summary>Who is missed, ascending.</summary>
+    /// <summary>The ids of the missing peers, sorted.</summary>
     public IReadOnlyCollection<PeerId> Ids => _peers.Keys;
 
-    /// <summary>Whether a peer is missed.</summary>
     public bool Contains(PeerId id) => _peers.ContainsKey(id);
 
-    /// <summary>Where a peer was; null if it is not missed.</summary>
+    /// <summary>Returns a peer's last known address, or null if it is not missing.</summary>
     public EndpointAddress? AddressOf(PeerId id) => _peers.GetValueOrDefault(id)?.Address;
 
-    /// <summary>A peer is missed from now on; false if it was already.</summary>
+    /// <summary>Marks a peer as missing. Returns false if it already is.</summary>
     /// <param name="entry">Its last entry.</param>
     /// <param name="now">Monotonic time.</param>
-    /// <param name="evicted">Who is no longer looked for, for lack of room.</param>
+    /// <param name="evicted">The peer that was evicted because the table was full, if any.</param>
     public bool TryAdd(PeerEntry entry, TimeSpan now, out PeerId? evicted)
     {
         evicted = null;
@@ -54,7 +51,7 @@ internal sealed class MissingPeers
         return true;
     }
 
-    /// <summary>The catalog holds an entry of a peer: true if it was missed and this shows that it is back.</summary>
+    /// <summary>Removes a missing peer and returns true if the given entry version proves that it is back.</summary>
     /// <param name="id">The peer.</param>
     /// <param name="version">The version of the entry.</param>
     /// <param name="isFirstHand">Whether it came from the peer itself.</param>
@@ -65,10 +62,10 @@ internal sealed class MissingPeers
         && (isFirstHand || now - missing.Since >= Echo)
         && _peers.Remove(id);
 
-    /// <summary>A peer is no longer missed: it has left.</summary>
+    /// <summary>Removes a peer that has announced its departure.</summary>
     public void Remove(PeerId id) => _peers.Remove(id);
 
-    /// <summary>Forgets those that have been missed for too long, and returns them.</summary>
+    /// <summary>Removes and returns the peers that have been missing for <see cref="Lifetime"/>.</summary>
     public List<PeerId> TakeExpired(TimeSpan now)
     {
         List<PeerId> expired = [.. _peers.Where(peer => now - peer.Value.Since >= Lifetime).Select(static peer => peer.Key)];

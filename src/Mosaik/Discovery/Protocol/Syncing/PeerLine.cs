@@ -2,20 +2,20 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol.Syncing;
 
-/// <summary>Peers that wait for their turn, each in one place; who no longer waits is passed over.</summary>
+/// <summary>A FIFO queue of peers without duplicates.</summary>
 internal sealed class PeerLine
 {
     private readonly Queue<PeerId> _line = new();
     private readonly HashSet<PeerId> _inLine = [];
 
-    /// <summary>Puts a peer at the end; an old place serves as well.</summary>
+    /// <summary>Appends a peer. An already queued peer keeps its position.</summary>
     public void Add(PeerId id)
     {
         if (_inLine.Add(id))
             _line.Enqueue(id);
     }
 
-    /// <summary>Takes the first one that still waits.</summary>
+    /// <summary>Dequeues the first peer that satisfies <paramref name="isWaiting"/>, discarding those before it.</summary>
     public bool TryTake(Predicate<PeerId> isWaiting, out PeerId next)
     {
         while (_line.TryDequeue(out next))

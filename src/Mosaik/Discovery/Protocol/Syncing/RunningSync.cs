@@ -2,7 +2,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol.Syncing;
 
-/// <summary>An outbound sync of a <see cref="SyncTable"/> that runs.</summary>
+/// <summary>An outbound sync in progress, tracked by the <see cref="SyncTable"/>.</summary>
 internal sealed class RunningSync(long id, PeerId peer, SyncKind kind)
 {
     public long Id { get; } = id;
@@ -11,12 +11,11 @@ internal sealed class RunningSync(long id, PeerId peer, SyncKind kind)
 
     public SyncKind Kind { get; } = kind;
 
-    /// <summary>Whether it is one of those that are limited together, and whose failure is tried again.</summary>
+    /// <summary>Whether the sync counts toward the background limit and is retried on failure.</summary>
     public bool IsBackground { get; set; }
 
-    /// <summary>Whether it has brought somebody new.</summary>
     public bool BroughtNews { get; set; }
 
-    /// <summary>Whether its snapshot is on its way: what is learnt from now on is not in it.</summary>
+    /// <summary>Whether the snapshot has been captured for sending, so that later changes are not in it.</summary>
     public bool IsSent { get; set; }
 }

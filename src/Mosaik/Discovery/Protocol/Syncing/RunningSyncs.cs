@@ -2,38 +2,36 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol.Syncing;
 
-/// <summary>The outbound syncs of a <see cref="SyncTable"/> that run, and how many there are of each kind.</summary>
+/// <summary>The outbound syncs in progress, with counts for the concurrency limits of the <see cref="SyncTable"/>.</summary>
 internal sealed class RunningSyncs
 {
     private readonly Dictionary<PeerId, List<RunningSync>> _byPeer = [];
     private readonly Dictionary<long, RunningSync> _byId = [];
     private long _lastId;
 
-    /// <summary>How many run in the background.</summary>
+    /// <summary>The number of background syncs.</summary>
     public int Background { get; private set; }
 
-    /// <summary>How many of <see cref="SyncKind.Refresh"/>.</summary>
+    /// <summary>The number of <see cref="SyncKind.Refresh"/> syncs.</summary>
     public int Refreshing { get; private set; }
 
-    /// <summary>How many of <see cref="SyncKind.Learnt"/>.</summary>
+    /// <summary>The number of <see cref="SyncKind.Learnt"/> syncs.</summary>
     public int Learning { get; private set; }
 
-    /// <summary>How many of <see cref="SyncKind.Sought"/>.</summary>
+    /// <summary>The number of <see cref="SyncKind.Sought"/> syncs.</summary>
     public int Seeking { get; private set; }
 
-    /// <summary>How many run with a peer.</summary>
     public int CountOf(PeerId peer) => Of(peer).Count;
 
-    /// <summary>The one that began last with a peer; null if there is none.</summary>
+    /// <summary>Returns the most recently started sync with a peer, or null.</summary>
     public RunningSync? LatestOf(PeerId peer) => Of(peer) is [.., var latest] ? latest : null;
 
-    /// <summary>One with a peer whose snapshot is not on its way yet; null if there is none.</summary>
+    /// <summary>Returns a sync with a peer that has not sent its snapshot yet, or null.</summary>
     public RunningSync? JoinableOf(PeerId peer) => Of(peer).FindLast(static sync => !sync.IsSent);
 
-    /// <summary>The sync of a number; null if it has ended.</summary>
+    /// <summary>Returns a sync by id, or null if it has finished.</summary>
     public RunningSync? Find(long id) => _byId.GetValueOrDefault(id);
 
-    /// <summary>A sync begins.</summary>
     public SyncStart Start(PeerId peer, SyncKind kind, bool isBackground)
     {
         var sync = new RunningSync(++_lastId, peer, kind);
@@ -47,7 +45,7 @@ internal sealed class RunningSyncs
         return new SyncStart(sync.Id, peer, IsNew: true);
     }
 
-    /// <summary>From now on the sync counts as a background sync, whoever asked for it first.</summary>
+    /// <summary>Counts the sync as a background sync from now on, even if a caller started it.</summary>
     public void MoveToBackground(RunningSync sync)
     {
         if (!sync.IsBackground)
@@ -55,7 +53,7 @@ internal sealed class RunningSyncs
         sync.IsBackground = true;
     }
 
-    /// <summary>A sync has ended; null if it was not running.</summary>
+    /// <summary>Removes and returns a sync, or returns null if it was not running.</summary>
     public RunningSync? End(long id)
     {
         if (!_byId.Remove(id, out var sync))

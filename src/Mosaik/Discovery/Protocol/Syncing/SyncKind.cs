@@ -1,17 +1,17 @@
 namespace Mosaik.Discovery.Protocol.Syncing;
 
-/// <summary>What a sync is for, as far as the number of those that run at once depends on it.</summary>
+/// <summary>The purpose of a sync, which determines its concurrency limit.</summary>
 internal enum SyncKind
 {
-    /// <summary>With a peer that somebody has named, or on request.</summary>
+    /// <summary>A requested sync, or a sync with a bootstrap peer, dialed peer or neighbor.</summary>
     Named,
 
-    /// <summary>Keeps the own entry fresh at a peer.</summary>
+    /// <summary>Keeps the local entry from expiring in a peer's catalog.</summary>
     Refresh,
 
-    /// <summary>With a peer learnt second-hand.</summary>
+    /// <summary>A sync with a peer that was learned from another node.</summary>
     Learnt,
 
-    /// <summary>Looks whether a peer that is missed is there again.</summary>
+    /// <summary>Checks whether a missing peer has returned.</summary>
     Sought,
 }

@@ -1,9 +1,9 @@
 namespace Mosaik.Discovery.Protocol.Syncing;
 
-/// <summary>What a <see cref="SyncTable"/> remembers of one peer.</summary>
+/// <summary>The state of one peer in the <see cref="SyncTable"/>.</summary>
 internal sealed class SyncPeer
 {
-    private TimeSpan _persistUntil; // named by the user, who expects it to be found until then
+    private TimeSpan _persistUntil; // a peer that the application dialed is retried until this time
 
     public SyncPhase Phase { get; private set; }
 
@@ -19,38 +19,36 @@ internal sealed class SyncPeer
     /// <summary>A connection was lost since the last sync, and another sync is planned.</summary>
     public bool IsLost { get; set; }
 
-    /// <summary>The peer was there and is missed: it is looked for.</summary>
+    /// <summary>Whether the peer has disappeared and this node is trying to reconnect.</summary>
     public bool IsMissing { get; set; }
 
-    /// <summary>The first sync with the peer was left to others, as happens once.</summary>
+    /// <summary>Whether the first sync was deferred in favor of gossip, which happens at most once.</summary>
     public bool WasLeftToOthers { get; set; }
 
-    /// <summary>Another sync is to follow the running one.</summary>
+    /// <summary>Whether another sync must follow the running one.</summary>
     public bool Again { get; set; }
 
-    /// <summary>Somebody has named the peer: the configuration, the user, or gossip as a neighbor.</summary>
+    /// <summary>Whether the peer is a bootstrap peer, a dialed peer or a gossip neighbor.</summary>
     public bool IsNamed { get; private set; }
 
-    /// <summary>The configuration names the peer.</summary>
     public bool IsBootstrap { get; private set; }
 
-    /// <summary>Grows with every change, so that what was planned for an earlier phase is recognised.</summary>
+    /// <summary>Incremented to invalidate the timers that were set earlier.</summary>
     public int Generation { get; private set; }
 
-    /// <summary>Whether the peer is looked for although the catalog does not hold it.</summary>
+    /// <summary>Whether syncs are retried even if the peer is not in the catalog.</summary>
     public bool IsPersistent(TimeSpan now) => IsBootstrap || IsMissing || now < _persistUntil;
 
-    /// <summary>Makes everything planned so far void.</summary>
+    /// <summary>Changes the phase and invalidates pending timers.</summary>
     public void Enter(SyncPhase phase)
     {
         Phase = phase;
         Generation++;
     }
 
-    /// <summary>A planned sync starts: what else is planned stays.</summary>
+    /// <summary>Marks the start of a sync, keeping pending timers valid.</summary>
     public void Begin() => Phase = SyncPhase.Syncing;
 
-    /// <summary>Makes everything planned so far void; the phase stays.</summary>
     public void Replan() => Generation++;
 
     public void Remember(SyncReason reason, TimeSpan now, TimeSpan persistFor)

@@ -1,20 +1,18 @@
 namespace Mosaik.Discovery.Protocol.Syncing;
 
-/// <summary>
-/// Where a peer is in the state machine of <see cref="SyncTable"/>; Unknown is the absence of a state.
-/// </summary>
+/// <summary>A peer's phase in the state machine of <see cref="SyncTable"/>. Unknown peers have no phase.</summary>
 internal enum SyncPhase
 {
-    /// <summary>A new neighbor, whose entry should come by itself.</summary>
+    /// <summary>The sync is delayed, because the peer's entry should arrive by gossip.</summary>
     Expected,
 
-    /// <summary>A sync is to start when there is room for it.</summary>
+    /// <summary>The sync is waiting for a free slot.</summary>
     Queued,
 
     /// <summary>A background sync runs.</summary>
     Syncing,
 
-    /// <summary>Both catalogs were merged, or the peer was passed over.</summary>
+    /// <summary>Both catalogs were merged, or the sync was skipped.</summary>
     Synced,
 
     /// <summary>The last attempt has failed.</summary>

@@ -1,17 +1,19 @@
 namespace Mosaik.Discovery.Protocol.Syncing;
 
-/// <summary>Why a peer was observed: decides how soon a sync with it starts.</summary>
+/// <summary>Why a peer became a sync candidate, which determines how soon the sync starts.</summary>
 internal enum SyncReason
 {
-    /// <summary>Learnt second-hand; paced, in random order.</summary>
+    /// <summary>The peer was learned from another node. These syncs are rate limited and run in random order.</summary>
     Learnt,
 
-    /// <summary>A direct neighbor without entry; not paced.</summary>
+    /// <summary>The peer is a gossip neighbor without a catalog entry. No rate limit applies.</summary>
     Neighbor,
 
-    /// <summary>Named by the user; not paced, and retried for a while although nothing is known of it.</summary>
+    /// <summary>
+    /// The application dialed the peer. No rate limit applies, and the sync is retried for a while even if the peer is unknown.
+    /// </summary>
     Dialled,
 
-    /// <summary>Named by the configuration; not paced, and retried for ever.</summary>
+    /// <summary>The peer is a configured bootstrap peer. No rate limit applies, and the sync is retried indefinitely.</summary>
     Bootstrap,
 }

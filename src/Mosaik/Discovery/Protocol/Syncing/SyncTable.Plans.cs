@@ -3,10 +3,10 @@ using static Mosaik.Primitives.TimeMath;
 
 namespace Mosaik.Discovery.Protocol.Syncing;
 
-// What is to happen with a peer later: retries of failed syncs, and further syncs with peers that were synced with.
+// Per-peer timers, which retry failed syncs and repeat successful ones.
 internal sealed partial class SyncTable
 {
-    /// <summary>How long a new neighbor's announcement is waited for.</summary>
+    /// <summary>How long to wait for a new neighbor's announcement before syncing with it.</summary>
     internal static readonly TimeSpan AnnouncementTime = TimeSpan.FromMilliseconds(500);
 
     private static readonly TimeSpan LossInterval = TimeSpan.FromSeconds(5);
@@ -16,19 +16,16 @@ internal sealed partial class SyncTable
 
     private TimeSpan? NextPlan => _plans.TryPeek(out _, out var at) ? at : null;
 
-    /// <summary>
-    /// From now on peers are synced with again after an interval, or (null) no longer. Those whose last sync is longer
-    /// ago are due at once.
-    /// </summary>
+    /// <summary>Sets the interval for periodic syncs, or disables them (null). Peers last synced more than an interval ago become due.</summary>
     public void SetRefreshInterval(TimeSpan? interval, TimeSpan now)
     {
         if (interval == _refreshAfter)
             return;
         _refreshAfter = interval;
         if (interval is null)
-            return; // what is planned finds nothing to do
+            return; // pending refresh timers will do nothing
         foreach (var id in _passedOver.ToArray())
-            Find(id); // they have to be synced with now
+            Find(id); // creates state for skipped peers, which now need syncs
         foreach ((var id, var peer) in _peers.OrderBy(static p => p.Key))
         {
             if (peer.Phase != SyncPhase.Synced)
@@ -38,7 +35,7 @@ internal sealed partial class SyncTable
         }
     }
 
-    /// <summary>Circumstances have changed: what has failed is tried again without further wait.</summary>
+    /// <summary>Retries all failed syncs immediately and resets their backoff.</summary>
     public void RetryFailed()
     {
         foreach ((var id, var peer) in _peers.OrderBy(static p => p.Key))
@@ -50,7 +47,7 @@ internal sealed partial class SyncTable
         }
     }
 
-    /// <summary>A connection with the peer has ended without a word from either end.</summary>
+    /// <summary>Schedules a sync with a bootstrap, dialed or missing peer after a connection was lost without a close.</summary>
     public void OnConnectionLost(PeerId id, TimeSpan now)
     {
         if (!_peers.TryGetValue(id, out var peer) || !peer.IsPersistent(now))
@@ -58,7 +55,7 @@ internal sealed partial class SyncTable
         if (peer.Phase == SyncPhase.Failed && now - peer.LastAttempt >= ObserveRetryAge)
             Enqueue(id, peer);
         if (peer.Phase != SyncPhase.Synced || peer.IsLost)
-            return; // a sync is under way or planned
+            return; // a sync is already running or scheduled
         peer.IsLost = true;
         Plan(id, peer, Max(peer.SyncedAt + LossInterval, now));
     }
@@ -76,7 +73,7 @@ internal sealed partial class SyncTable
             PlanLook(id, peer, now);
     }
 
-    /// <summary>If nobody else has told us of the peer soon, there is nobody else to do it.</summary>
+    /// <summary>Waits briefly for the peer's entry to arrive by gossip, and syncs after all if it does not.</summary>
     private void LeaveToOthers(PeerId id, TimeSpan now)
     {
         var peer = FindOrAdd(id);
@@ -95,22 +92,22 @@ internal sealed partial class SyncTable
         peer.Enter(SyncPhase.Failed);
         peer.LastAttempt = now;
         if (outcome == SyncOutcome.DifferentNetwork)
-            return; // remembered as failed, and not retried by itself
-        // Peers named by somebody are the way into the network, and have the backoff of joining.
+            return; // not retried automatically
+        // Persistent peers are this node's entry points to the network, so they use the same backoff as gossip joins.
         double first = peer.IsPersistent(now) ? 2 : 1;
         var mean = Math.Min(60, first * Math.Pow(2, Math.Min(peer.Failures, 6)));
         peer.Failures++;
         Plan(id, peer, now + TimeSpan.FromSeconds(mean * (0.8 + (0.4 * random.NextDouble()))));
     }
 
-    /// <summary>Looks whether the catalog still holds a configured peer, or a missed one is still missed.</summary>
+    /// <summary>Schedules a check of whether a bootstrap peer is still in the catalog, or a missing peer is still missing.</summary>
     private void PlanLook(PeerId id, SyncPeer peer, TimeSpan now) => Plan(id, peer, now + LookInterval);
 
-    /// <summary>A little later than due, so that the two ends of a pair seldom begin at once.</summary>
+    /// <summary>Adds jitter, so that two peers rarely sync with each other at the same time.</summary>
     private void PlanRefresh(PeerId id, SyncPeer peer, TimeSpan at) =>
         Plan(id, peer, at + (_refreshAfter.GetValueOrDefault() * (0.2 * random.NextDouble())));
 
-    /// <summary>Looks at the peer at a time, unless it changes its phase before.</summary>
+    /// <summary>Sets a timer, which a phase change invalidates.</summary>
     private void Plan(PeerId id, SyncPeer peer, TimeSpan at) => _plans.Enqueue((id, peer.Generation), at);
 
     private void CarryOutPlans(TimeSpan now, Predicate<PeerId> isFresh)
@@ -123,7 +120,7 @@ internal sealed partial class SyncTable
             if (peer.Phase == SyncPhase.Synced)
                 LookAtSynced(plan.Id, peer, now, isFresh);
             else if (peer.Phase == SyncPhase.Expected)
-                Begin(plan.Id, peer, SyncReason.Neighbor, now, TimeSpan.Zero); // its entry has not come, or is not one we can take
+                Begin(plan.Id, peer, SyncReason.Neighbor, now, TimeSpan.Zero); // no acceptable entry arrived by gossip
             else if (isFresh(plan.Id) || peer.IsPersistent(now))
                 Enqueue(plan.Id, peer);
             else if (!peer.IsBootstrap)

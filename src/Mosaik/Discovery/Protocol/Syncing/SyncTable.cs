@@ -3,33 +3,22 @@ using Mosaik.Quic;
 
 namespace Mosaik.Discovery.Protocol.Syncing;
 
-/// <summary>
-/// When to sync with whom: the state machine per peer, the queue of background syncs, and the joining of explicit ones.
-/// </summary>
+/// <summary>Schedules catalog syncs. It holds a state machine per peer, queues background syncs, and lets callers share running syncs.</summary>
 /// <remarks>
-/// <para>Unknown → (observe) Queued → (slot free) Syncing → Synced, or Failed → (retry due) Queued. Departure and purge
-/// lead back to Unknown, which is the absence of a state.</para>
-/// <para>At most 8 background syncs run at once, one per peer. Peers named by somebody start first; those learnt
-/// second-hand are paced (<see cref="LearntPeers"/>), so that nodes that start together do not all exchange full
-/// snapshots in a burst. While the own entry is announced, only two of the latter run at once, and when the line is
-/// dissolved those in it are passed over until they are heard of again: so their traffic per node does not grow with
-/// the network.</para>
-/// <para>A new neighbor announces its entry to us, so a sync with it waits that long: what gossip brings needs no
-/// snapshot in either direction.</para>
-/// <para>At most two outbound syncs per peer run at once, background ones included. A caller joins a running one only
-/// if it has not sent its snapshot: what is sent later contains everything the caller knows now.</para>
-/// <para>A configured peer is synced with anew when a connection with it was lost: started anew with the same key it
-/// knows nobody, may have nobody to dial, and everybody else takes its last run for alive until its entry expires. At
-/// most once in 5 s and with the backoff of a failed peer, so that one whose connections are lost again and again costs
-/// little. One that a sync has reached and the catalog does not hold is synced with every 30 s: it may have been
-/// refused for its clock, and then left, which nobody could be told.</para>
-/// <para>A peer that is missed (<see cref="MissingPeers"/>) is looked for with the backoff of a configured one, at most
-/// 4 such peers at a time; if a sync reaches it and it is missed all the same, because its clock is wrong, again every
-/// 30 s.</para>
-/// <para>While the own entry is not announced in any other way, every peer is synced with again before it would
-/// consider us stale: at most once per refresh interval, in whichever direction, and at most 4 at a time.</para>
-/// <para>Pure: it decides, its owner runs the syncs and reports <see cref="OnSnapshotSent"/> and
-/// <see cref="OnFinished"/>.</para>
+/// <para>An observed peer becomes Queued, then Syncing when a slot is free, then Synced or Failed. A failed peer is queued again after a
+/// backoff. A departure or purge removes the peer's state.</para> <para>At most 8 background syncs run concurrently, one per peer.
+/// Bootstrap peers, dialed peers and neighbors have priority. Peers learned from other nodes are rate limited (<see cref="LearntPeers"/>),
+/// so that a mass start causes no burst of snapshots. While gossip announces the local entry, only two such syncs run at a time and drained
+/// peers are skipped, so traffic per node does not grow with the network. A sync with a new neighbor first waits for its announcement,
+/// which may make the sync unnecessary.</para> <para>At most two outbound syncs run per peer, including background syncs. A caller joins a
+/// sync only before its snapshot is sent, so the snapshot includes the caller's changes.</para> <para>A bootstrap peer is synced again
+/// after a lost connection. It may have restarted with an empty catalog and no peers to dial, while other nodes still consider its old
+/// entry valid. A 5 s minimum interval and the failure backoff keep flapping cheap. A bootstrap peer that was reached but is not in the
+/// catalog is synced every 30 s, because it may have been rejected for clock skew and then left unnoticed.</para> <para>Missing peers
+/// (<see cref="MissingPeers"/>) are retried with the same backoff, at most 4 at a time. A peer that responds but stays missing because of
+/// clock skew is synced every 30 s.</para> <para>While the local entry is not announced, every peer is synced before it would expire that
+/// entry: once per refresh interval in either direction, at most 4 at a time.</para> <para>The class does no I/O. The driver runs the syncs
+/// and reports <see cref="OnSnapshotSent"/> and <see cref="OnFinished"/>.</para>
 /// </remarks>
 internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAfter)
 {
@@ -43,7 +32,7 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
 
     private readonly Dictionary<PeerId, SyncPeer> _peers = [];
 
-    // Learnt and never to be synced with, as nearly all of a large network are: nothing else is to be remembered of them.
+    // Learned peers that were not sampled for a sync. In a large network that is nearly all peers, so only their ids are stored.
     private readonly HashSet<PeerId> _passedOver = [];
     private readonly RunningSyncs _running = new();
     private readonly PeerLine _named = new();
@@ -52,22 +41,21 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
     private readonly LearntPeers _learnt = new(random);
     private TimeSpan? _refreshAfter = refreshAfter;
 
-    /// <summary>How many background syncs run.</summary>
     public int RunningBackground => _running.Background;
 
-    /// <summary>How many entries a snapshot has about now.</summary>
+    /// <summary>The approximate number of entries in a snapshot.</summary>
     public int CatalogSize
     {
         get => _learnt.CatalogSize;
         set => _learnt.CatalogSize = value;
     }
 
-    /// <summary>Announcing keeps the own entry alive: a sync is only needed for what it has missed.</summary>
+    /// <summary>Whether gossip keeps the local entry alive, so that syncs only repair what gossip missed.</summary>
     private bool IsAnnounced => _refreshAfter is null;
 
     private bool MayLearn => !IsAnnounced || _running.Learning < MaxLearning;
 
-    /// <summary>A peer was heard of.</summary>
+    /// <summary>Makes a peer a candidate for a sync.</summary>
     public void Observe(PeerId id, SyncReason reason, TimeSpan now, TimeSpan persistFor)
     {
         if (reason == SyncReason.Learnt && _passedOver.Contains(id))
@@ -91,18 +79,17 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
         if (peer.Phase == SyncPhase.Failed && now - peer.LastAttempt >= ObserveRetryAge)
             Enqueue(id, peer);
         else if (peer.Phase == SyncPhase.Queued && peer.IsNamed && !wasNamed)
-            _named.Add(id); // moves forward; its place in the other line is passed over
+            _named.Add(id); // promoted; its item in the other queue will be skipped
     }
 
     /// <summary>
-    /// A sync with the peer is due although there was one: not paced. If one is running, another one follows, because
-    /// its snapshot may be on its way already.
+    /// Queues another sync with priority. If a sync is running, the new one follows it, because its snapshot may already be sent.
     /// </summary>
     public void Refresh(PeerId id, TimeSpan now)
     {
         var peer = FindOrAdd(id);
         if (peer.Phase == SyncPhase.Failed && now - peer.LastAttempt < ObserveRetryAge)
-            return; // its retry is on the way
+            return; // a retry is already scheduled
         if (peer.Phase == SyncPhase.Syncing)
         {
             peer.Again = true;
@@ -113,22 +100,20 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
     }
 
     /// <summary>
-    /// Whether this node is among those that look for a peer they all miss: about 32 of all are, however many there
-    /// are.
+    /// Decides whether this node takes part in contacting a peer that all nodes want to reach. About 32 nodes do, at any network size.
     /// </summary>
     public bool IsDrawn() => _learnt.IsDrawn();
 
-    /// <summary>Whether the peer was ever observed. Entries that somebody fed in were not.</summary>
+    /// <summary>Whether the peer was ever observed. Peers known only through fed entries were not.</summary>
     public bool Knows(PeerId id) => _peers.ContainsKey(id) || _passedOver.Contains(id);
 
-    /// <summary>A known peer is missed: it is looked for until it is found or given up.</summary>
+    /// <summary>Retries a missing peer until <see cref="EndLookingFor"/> is called.</summary>
     public void LookFor(PeerId id, TimeSpan now)
     {
         FindOrAdd(id).IsMissing = true;
         OnConnectionLost(id, now);
     }
 
-    /// <summary>The peer is no longer looked for.</summary>
     public void EndLookingFor(PeerId id)
     {
         if (!_peers.TryGetValue(id, out var peer) || !peer.IsMissing)
@@ -138,7 +123,7 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
             PassOver(peer);
     }
 
-    /// <summary>The peer has left or was purged: what was known of it no longer counts.</summary>
+    /// <summary>Discards the state of a peer that has left or expired.</summary>
     public void Forget(PeerId id)
     {
         if (_passedOver.Remove(id))
@@ -149,12 +134,12 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
         {
             peer.IsMissing = false;
             if (peer.Phase == SyncPhase.Synced)
-                Enqueue(id, peer); // a configured peer is looked for again
+                Enqueue(id, peer); // bootstrap peers are always retried
         }
     }
 
-    /// <summary>A sync, ours or a peer's, has brought somebody new: there may be more.</summary>
-    /// <param name="syncId">The own sync; null for one that the peer has opened.</param>
+    /// <summary>Records that a sync found new peers, which suggests that more may exist.</summary>
+    /// <param name="syncId">The id of the outbound sync, or null for an inbound sync.</param>
     public void OnNews(long? syncId)
     {
         _learnt.OnNews();
@@ -162,17 +147,17 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
             sync.BroughtNews = true;
     }
 
-    /// <summary>The peer syncs with us: both catalogs will be merged, so it leaves the queue.</summary>
+    /// <summary>Marks a peer as synced when it starts an inbound sync, since that merges both catalogs.</summary>
     public void OnInbound(PeerId id, TimeSpan now) => SetSynced(id, now);
 
-    /// <summary>It did not take our snapshot after all.</summary>
+    /// <summary>Queues the peer again, because it did not receive our snapshot after all.</summary>
     public void OnInboundFailed(PeerId id)
     {
         if (Find(id) is { Phase: SyncPhase.Synced } peer)
             Enqueue(id, peer);
     }
 
-    /// <summary>The syncs to start now, after time has passed or something has changed.</summary>
+    /// <summary>Collects the syncs to start now. Call it after every input and timeout.</summary>
     /// <param name="now">Monotonic time.</param>
     /// <param name="isFresh">Whether the catalog holds a fresh entry of a peer.</param>
     /// <param name="starts">Receives the syncs.</param>
@@ -187,7 +172,7 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
         }
     }
 
-    /// <summary>When <see cref="TakeDue"/> has something to do next; null for never by itself.</summary>
+    /// <summary>Returns the time at which <see cref="TakeDue"/> must be called next, or null if no timer is pending.</summary>
     public TimeSpan? NextDue(TimeSpan now)
     {
         var due = NextPlan;
@@ -197,9 +182,7 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
         return due < token ? due : token;
     }
 
-    /// <summary>
-    /// Somebody wants a sync now: joins one that has not sent its snapshot, starts one, or waits (null) for a slot.
-    /// </summary>
+    /// <summary>Joins a sync that has not sent its snapshot, or starts a new one. Returns null if the caller must wait for a slot.</summary>
     public SyncStart? Request(PeerId id)
     {
         if (_running.JoinableOf(id) is { } join)
@@ -207,22 +190,19 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
         return _running.CountOf(id) < MaxPerPeer ? _running.Start(id, SyncKind.Named, isBackground: false) : null;
     }
 
-    /// <summary>A sync is about to send its snapshot: nobody joins it any more.</summary>
+    /// <summary>Called just before a sync sends its snapshot, after which no caller can join it.</summary>
     public void OnSnapshotSent(long syncId)
     {
         if (_running.Find(syncId) is { } sync)
             sync.IsSent = true;
     }
 
-    /// <summary>
-    /// Whether a background sync is the first one with a configured peer, and was not left to others before.
-    /// </summary>
+    /// <summary>Whether a background sync is the first with a bootstrap peer and has not been deferred before.</summary>
     public bool IsFirstContact(long syncId) =>
         _running.Find(syncId) is { IsBackground: true } sync
         && _peers.TryGetValue(sync.Peer, out var peer)
         && peer is { IsBootstrap: true, WasLeftToOthers: false } && peer.SyncedAt == default;
 
-    /// <summary>A sync has ended.</summary>
     public void OnFinished(long syncId, SyncOutcome outcome, TimeSpan now)
     {
         if (_running.End(syncId) is not { } sync)
@@ -278,10 +258,10 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
             _learnt.Add(id);
     }
 
-    /// <summary>Who was learnt second-hand needs a sync only if it is drawn.</summary>
+    /// <summary>Learned peers are synced only if they are randomly sampled.</summary>
     private bool IsSpared(SyncReason reason) => reason == SyncReason.Learnt && IsAnnounced && !_learnt.IsDrawn();
 
-    /// <summary>The state of a peer, null for a stranger. Who was passed over gets one that says so.</summary>
+    /// <summary>Returns a peer's state, or null if it is unknown. Creates the state of a skipped peer on demand.</summary>
     private SyncPeer? Find(PeerId id)
     {
         if (_peers.TryGetValue(id, out var peer) || !_passedOver.Remove(id))
@@ -299,12 +279,10 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
         _peers.Remove(id);
     }
 
-    /// <summary>
-    /// As if there had been a sync, but so long ago that it is due when the entry is no longer announced.
-    /// </summary>
+    /// <summary>Marks the peer as synced without updating its sync time, so that it is due if periodic syncs are enabled.</summary>
     private static void PassOver(SyncPeer peer) => peer.Enter(SyncPhase.Synced);
 
-    /// <summary>Several in a row that brought nobody: what is left in the line would not either.</summary>
+    /// <summary>Skips the remaining learned peers after several consecutive syncs have found no new peer.</summary>
     private void OnFruitless()
     {
         if (!IsAnnounced || !_learnt.OnFruitless())
@@ -338,7 +316,7 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
         _peers[id].Begin();
         if (_running.LatestOf(id) is not { } running)
             return _running.Start(id, kind, isBackground: true);
-        // An explicit sync with that peer is under way; its success sets Synced, its failure is tried again like ours.
+        // A requested sync with this peer is already running. Adopt it, so that a failure is retried.
         _running.MoveToBackground(running);
         return null;
     }

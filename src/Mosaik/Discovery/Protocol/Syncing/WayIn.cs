@@ -3,13 +3,12 @@ using Mosaik.Quic;
 namespace Mosaik.Discovery.Protocol.Syncing;
 
 /// <summary>
-/// When a configured peer that does not answer is dialled anew while a dial of it goes on: nodes that start together
-/// come up in any order, and who has no other way in would wait for the next repetition of a handshake.
+/// Schedules extra connection attempts during a dial of a bootstrap peer. Nodes start in any order, and a node with no other peer would
+/// otherwise wait for the next handshake retransmission.
 /// </summary>
 /// <remarks>
-/// A dial lasts 10 s. Its handshake sends at 0, 1, 3 and 7 s; further attempts fill the seconds between, each a little
-/// early by chance, so that those who wait for the same peer do not stay in step. That makes ten messages, which is as
-/// many as an address may get before any answer.
+/// A dial lasts 10 s, and its handshake is sent at 0, 1, 3 and 7 s. The extra attempts fill the other seconds, with jitter so that nodes
+/// waiting for the same peer do not stay synchronized. The total of ten messages is the limit for an address that has not responded.
 /// </remarks>
 internal static class WayIn
 {
@@ -17,7 +16,7 @@ internal static class WayIn
 
     private static readonly double[] Seconds = [2, 4, 5, 6, 8, 9];
 
-    /// <summary>Draws the times of one dial, counted from its beginning.</summary>
+    /// <summary>Returns the times of the extra attempts, relative to the start of the dial.</summary>
     public static TimeSpan[] DrawRedials(RandomSource random) =>
         [.. Seconds.Select(second => TimeSpan.FromSeconds(second - (LargestLeadSeconds * random.NextDouble())))];
 }
