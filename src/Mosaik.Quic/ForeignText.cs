@@ -4,17 +4,17 @@ using System.Text;
 namespace Mosaik.Quic;
 
 /// <summary>
-/// Texts of others, for logs and terminals. Control characters could rewrite the screen, line separators pretend to be further lines, and marks
-/// for the direction of writing show another order of letters than there is.
+/// Sanitizes untrusted text for logs and terminals. Control characters could rewrite the screen, line separators could forge log lines, and
+/// bidirectional marks could reorder the displayed text.
 /// </summary>
 internal static class ForeignText
 {
-    private const char ZeroWidthNonJoiner = '\u200C', ZeroWidthJoiner = '\u200D'; // parts of words, and of pictures of several people
+    private const char ZeroWidthNonJoiner = '\u200C', ZeroWidthJoiner = '\u200D'; // needed in some scripts and in emoji sequences
 
-    /// <summary>On one line, without columns.</summary>
+    /// <summary>Replaces unsafe characters, including line breaks and tabs.</summary>
     public static string LineOf(string text) => Of(text, "");
 
-    /// <summary>With its own lines and columns.</summary>
+    /// <summary>Replaces unsafe characters but keeps line breaks and tabs.</summary>
     public static string Of(string text) => Of(text.Replace("\r\n", "\n", StringComparison.Ordinal), "\n\t");
 
     private static string Of(string text, string kept)

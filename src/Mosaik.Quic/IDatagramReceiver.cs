@@ -9,9 +9,7 @@ public interface IDatagramReceiver
     /// <summary>Delivers received datagrams. The receiver takes ownership of <paramref name="datagrams"/>.</summary>
     void OnReceived(ReceivedDatagrams datagrams);
 
-    /// <summary>
-    /// Several at once, oldest first: what one call of the system has delivered. They are worked on in one go.
-    /// </summary>
+    /// <summary>Delivers the results of one system call, oldest first, so that they can be processed together.</summary>
     internal void OnReceivedTogether(ReadOnlySpan<ReceivedDatagrams> batch)
     {
         foreach (var datagrams in batch)

@@ -15,10 +15,12 @@ public sealed class QuicConnection : IAsyncDisposable
 
     internal QuicConnection(ConnectionDriver driver) => _driver = driver;
 
-    /// <summary>What is behind the handle, for tests. Its core may be looked at between turns only.</summary>
+    /// <summary>The underlying driver. Tests may inspect its core only while the event loop is not running.</summary>
     internal ConnectionDriver Driver => _driver;
 
-    /// <summary>Runs inside a turn when the peer's host reports that the port of the current path is closed. The connection stays open.</summary>
+    /// <summary>
+    /// Called on the event loop when the peer's host reports that the current path's port is closed. The connection stays open.
+    /// </summary>
     internal Action? PortClosed { get; set; }
 
     /// <summary>An id that is unique among the connections of this process.</summary>

@@ -64,7 +64,7 @@ public sealed class QuicEndpoint : IAsyncDisposable
         if (alpn.Count == 0)
             throw new ArgumentException("At least one protocol must be offered.", nameof(alpn));
         QuicOptions.ValidateAlpn(alpn, nameof(alpn));
-        // Copies: the caller keeps its memory and its list.
+        // Copy the arguments, because the caller may modify them later.
         return _driver.ConnectAsync(remote, peerKey.ToArray(), ServerNames.Of(peerKey.Span), [.. alpn], cancellationToken);
     }
 
@@ -87,11 +87,11 @@ public sealed class QuicEndpoint : IAsyncDisposable
         return connection.PeerKey;
     }
 
-    /// <summary>Asks a server of address discovery where it sees this endpoint. Whether to believe it is for the caller to judge.</summary>
-    /// <exception cref="QuicException">It has refused, or the endpoint is closed.</exception>
+    /// <summary>Asks an address discovery server for this endpoint's public address. The caller must verify the server's certificates.</summary>
+    /// <exception cref="QuicException">The server refused the connection, or the endpoint is closed.</exception>
     internal async ValueTask<AddressReport> AskAddressAsync(IPEndPoint server, string? serverName, string alpn, CancellationToken cancellationToken)
     {
-        const ulong Finished = 1;   // as iroh says it
+        const ulong Finished = 1;   // the close code that iroh uses
         var connection = await _driver.ConnectAsync(server, default, serverName, [alpn], cancellationToken).ConfigureAwait(false);
         try
         {
@@ -172,12 +172,12 @@ public sealed class QuicEndpoint : IAsyncDisposable
     }
 
     /// <summary>
-    /// All datagrams for one remote address leave from another port from now on, until nothing has come there for a while: a router lets
-    /// that address in at this port alone.
+    /// Sends all datagrams for <paramref name="remote"/> from a separate socket until that socket becomes idle. Used when a NAT admits that
+    /// address on only one port.
     /// </summary>
     internal void OpenSideSocket(IPEndPoint local, IPEndPoint remote) => _driver.OpenSideSocket(local, remote);
 
-    /// <summary>All leave from the endpoint's own again.</summary>
+    /// <summary>Closes all sockets opened by <see cref="OpenSideSocket"/>.</summary>
     internal void CloseSideSockets() => _driver.CloseSideSockets();
 
     /// <summary>

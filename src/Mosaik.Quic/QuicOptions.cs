@@ -282,9 +282,7 @@ public sealed record QuicOptions
     /// </summary>
     internal ReadOnlyMemory<byte>? StatelessResetKey { get; init; }
 
-    /// <summary>
-    /// Changes what connections are made with: a relay's certificate; for tests, traces and ways to take rare paths on purpose.
-    /// </summary>
+    /// <summary>Customizes the connection settings, for example with a relay's certificate or with test traces and options.</summary>
     internal Func<ConnectionSettings, ConnectionSettings>? AdjustConnections { get; init; }
 
     /// <summary>Validates all options.</summary>

@@ -40,7 +40,7 @@ public abstract class RandomSource
     {
         ArgumentOutOfRangeException.ThrowIfZero(exclusiveMax);
 
-        // Rejection within the smallest power of two that covers the range: at most two draws on average.
+        // Rejection sampling within the smallest power of two that covers the range: at most two draws on average.
         var mask = exclusiveMax == 1 ? 0 : ulong.MaxValue >> BitOperations.LeadingZeroCount(exclusiveMax - 1);
         ulong value;
         do
@@ -57,13 +57,10 @@ public abstract class RandomSource
         return (int)NextBelow((ulong)exclusiveMax);
     }
 
-    /// <summary>
-    /// The generator of the operating system, asked for many bytes at once: most requests are for a few bytes, and a
-    /// call costs as much as hundreds of them.
-    /// </summary>
+    /// <summary>Buffers the OS generator, because most requests are small and one call costs as much as generating hundreds of bytes.</summary>
     /// <remarks>
-    /// Every thread has its own store, so there is no lock and no byte is given out twice; bytes are zeroed as they are
-    /// given out. Virtual machines are cloned with their memory, the store included: so it serves numbers and ids, never a key.
+    /// Each thread has its own buffer, so no lock is needed. Bytes are used once and then zeroed. Cloning a virtual machine duplicates the
+    /// buffer, so it supplies only numbers and ids, never keys.
     /// </remarks>
     private sealed class CryptographicSource : RandomSource
     {
@@ -75,7 +72,7 @@ public abstract class RandomSource
         [ThreadStatic]
         private static byte[]? Store;
 
-        // How many bytes at the end of the store were not given out yet.
+        // The number of unused bytes at the end of the buffer.
         [ThreadStatic]
         private static int Left;
 

@@ -46,7 +46,7 @@ public class ReceivedDatagrams
     /// <summary>The ECN bits of the datagrams.</summary>
     public Ecn Ecn { get; set; }
 
-    /// <summary>The driver's place for these datagrams in its queue, made when it was first needed.</summary>
+    /// <summary>The cached work item that queues these datagrams for the driver. Created on first use.</summary>
     internal IWork? Work { get; set; }
 
     /// <summary>Returns this instance to the socket for reuse.</summary>

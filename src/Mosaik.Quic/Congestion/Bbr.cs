@@ -1,41 +1,36 @@
 namespace Mosaik.Quic.Congestion;
 
-/// <summary>What <see cref="Bbr"/> is doing.</summary>
+/// <summary>The phases of the <see cref="Bbr"/> state machine.</summary>
 internal enum BbrPhase
 {
-    /// <summary>The rate doubles with each round trip until the path gives no more.</summary>
+    /// <summary>The sending rate doubles each round trip until the delivery rate stops growing.</summary>
     Startup,
 
-    /// <summary>The queue that this has built is emptied.</summary>
+    /// <summary>Drains the queue that built up during startup.</summary>
     Drain,
 
-    /// <summary>At the rate of the path; one round trip in eight a quarter more, and the next a quarter less.</summary>
+    /// <summary>Sends at the estimated bandwidth, except for one round trip in eight at 125% and the next at 75%.</summary>
     ProbeBandwidth,
 
-    /// <summary>Little is in flight for a moment, so that the round trip is seen without a queue.</summary>
+    /// <summary>Briefly reduces the bytes in flight to measure the RTT without queuing delay.</summary>
     ProbeRoundTrip,
 }
 
-/// <summary>BBR (draft-cardwell-iccrg-bbr-congestion-control-00): sends at the rate that the path was seen to deliver.</summary>
+/// <summary>BBR (draft-cardwell-iccrg-bbr-congestion-control-00): sends at the path's measured delivery rate.</summary>
 /// <remarks>
-/// <para>
-/// Algorithm: the path is two numbers, the highest delivery rate of ten round trips and the shortest round trip of ten seconds;
-/// their product is what it holds. Packets are paced at that rate times the gain of the <see cref="BbrPhase"/>. The window is a
-/// safeguard: twice the product, and as much again as acknowledgements were seen to come in bursts.
-/// </para>
-/// <para>
-/// Single losses mean nothing. Two things are taken from later versions of BBR: a round trip that loses much (here a tenth) ends
-/// the startup and lowers a ceiling of the window, which rises again with each probe, so that short queues are not flooded; and the
-/// round trip is probed with half the product in flight, not with four datagrams.
-/// </para>
-/// <para>Marks of congestion are not answered, so packets are not marked.</para>
+/// <para>BBR models the path with two values: the maximum delivery rate over ten round trips and the minimum RTT over ten seconds. Their
+/// product is the bandwidth-delay product (BDP). Packets are paced at that rate times the gain of the <see cref="BbrPhase"/>. The window is
+/// only a safeguard: twice the BDP, plus the measured ACK aggregation.</para> <para>Isolated losses are ignored. Two rules come from later
+/// versions of BBR. First, a round trip with heavy loss (here 10%) ends startup and lowers a window ceiling, which each probe raises again;
+/// this protects shallow buffers. Second, the RTT is probed with half the BDP in flight instead of four datagrams.</para> <para>BBR does
+/// not react to ECN, so its packets are not marked.</para>
 /// </remarks>
 internal sealed class Bbr : CongestionController
 {
     private const double StartupGain = 2.885;           // 2 / ln 2: doubles the rate per round trip
     private const double WindowGain = 2;
     private const double ProbeGain = 1.25;
-    private const double PacingMargin = 0.99;           // a queue that has built up by mistake empties by itself
+    private const double PacingMargin = 0.99;           // slightly below the estimate, so that a standing queue drains
     private const int CyclePhases = 8;
     private const int RoundsRemembered = 10;
     private const int RoundsWithoutGrowth = 3;
@@ -59,17 +54,15 @@ internal sealed class Bbr : CongestionController
     private bool _isPathFull;
     private long _ceiling = long.MaxValue;
 
-    /// <summary>A controller that knows nothing of its path.</summary>
     public Bbr(int maxDatagramSize = 1200)
         : base(maxDatagramSize) => Rate = _rate = new DeliveryRate();
 
-    /// <summary>What it is doing.</summary>
     public BbrPhase Phase { get; private set; }
 
-    /// <summary>What the path is believed to carry.</summary>
+    /// <summary>The estimated bandwidth of the path.</summary>
     public double BytesPerSecond => _bandwidth.Value * TimeSpan.TicksPerSecond;
 
-    /// <summary>Timers are no finer, and so the window has to last that long.</summary>
+    /// <summary>The minimum RTT, but at least the timer granularity, which the window must cover.</summary>
     private TimeSpan RoundTrip => _roundTrip is { Shortest: var shortest } && shortest > Pacer.MinPacedRtt ? shortest : Pacer.MinPacedRtt;
 
     private long PathBytes => (long)(_bandwidth.Value * RoundTrip.Ticks);
@@ -101,7 +94,7 @@ internal sealed class Bbr : CongestionController
         Advance(now);
         SetWindow(bytes);
         var rate = Math.Max(PacingGain * PacingMargin * _bandwidth.Value, (double)SmallestWindow / RoundTrip.Ticks);
-        // Until the path was full once, a low rate only says that there was little to send.
+        // Until the path has been saturated once, a low rate only means that the sender was application-limited.
         PacingRate = _isPathFull ? rate : Math.Max(rate, PacingRate > 0 ? PacingRate : StartupGain * Window / RoundTrip.Ticks);
     }
 
@@ -120,7 +113,7 @@ internal sealed class Bbr : CongestionController
         var endsRound = delivery.DeliveredBefore >= _round.Delivered;
         if (endsRound)
             EndRound();
-        // Acknowledgements that were held up come faster than anything can be delivered.
+        // Ignore intervals below the minimum RTT: compressed ACKs overestimate the delivery rate.
         if (delivery.Interval > TimeSpan.Zero && delivery.Interval >= _roundTrip?.Shortest)
         {
             var rate = (double)delivery.Bytes / delivery.Interval.Ticks;
@@ -138,7 +131,7 @@ internal sealed class Bbr : CongestionController
         var delivered = _rate.Delivered - _round.Delivered;
         if (_round.Lost >= (long)HeavyLossDatagrams * MaxDatagramSize && _round.Lost > HeavyLossShare * (delivered + _round.Lost))
         {
-            // What got through in one round trip is what path and queue hold together.
+            // The bytes delivered in one round trip equal the capacity of the path plus its queue.
             _ceiling = Math.Max(delivered, (long)(Math.Min(Window, _ceiling) * HeavyLossFactor));
             _isPathFull = true;
             CongestionEvents++;
@@ -179,7 +172,7 @@ internal sealed class Bbr : CongestionController
         }
     }
 
-    /// <summary>Flows that begin together must not probe together: the low bits of the time are as good as chance.</summary>
+    /// <summary>Starts at a pseudo-random phase (the low bits of the time), so that flows that start together do not probe together.</summary>
     private void BeginCycle(TimeSpan now) =>
         (Phase, _cycle) = (BbrPhase.ProbeBandwidth, (2 + (int)((ulong)now.Ticks % (CyclePhases - 2)), now));
 

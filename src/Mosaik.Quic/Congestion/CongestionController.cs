@@ -2,32 +2,31 @@ namespace Mosaik.Quic.Congestion;
 
 /// <summary>The congestion window of one path and the bytes in flight against it (RFC 9002 §7).</summary>
 /// <remarks>
-/// Method order: <see cref="OnPacketSent"/>; per settled packet <see cref="OnPacketRemoved"/>, and per ACK frame first
-/// <see cref="OnLost"/>, then <see cref="OnAcknowledged"/> with the bytes of packets for which <see cref="MayGrow"/>
-/// held.
+/// Call order: <see cref="OnPacketSent"/>, then <see cref="OnPacketRemoved"/> when the packet leaves flight. For each ACK frame, call
+/// <see cref="OnLost"/> before <see cref="OnAcknowledged"/>.
 /// </remarks>
 internal abstract class CongestionController
 {
     /// <summary>Every path carries datagrams of this size (RFC 9000 §14).</summary>
     public const int SmallestDatagramSize = 1200;
 
-    /// <summary>The first window is this many bytes unless ten datagrams are fewer (RFC 9002 §7.2).</summary>
+    /// <summary>Caps the initial window of ten datagrams (RFC 9002 §7.2).</summary>
     private const long InitialWindowBytes = 14_720;
 
-    /// <summary>Datagrams a window may lack and still count as used; the pacer sends in small bursts.</summary>
+    /// <summary>The window counts as fully used with up to this many datagrams free, because the pacer sends in small bursts.</summary>
     private const int UnusedDatagramsAllowed = 3;
 
-    /// <summary>A controller in slow start with the initial window: 12,000 bytes for datagrams of 1200.</summary>
+    /// <summary>Starts in slow start with the initial window: 12,000 bytes for 1200-byte datagrams.</summary>
     protected CongestionController(int maxDatagramSize = 1200)
     {
         MaxDatagramSize = maxDatagramSize;
         Window = Math.Min(10L * maxDatagramSize, Math.Max(InitialWindowBytes, 2L * maxDatagramSize));
     }
 
-    /// <summary>Whether packets of this path are marked, so that the network can tell of congestion without dropping them.</summary>
+    /// <summary>The ECN validation state of this path.</summary>
     public EcnMarking Ecn { get; } = new();
 
-    /// <summary>Bytes a datagram may have on this path.</summary>
+    /// <summary>The maximum datagram size on this path, in bytes.</summary>
     public int MaxDatagramSize { get; set; }
 
     /// <summary>The smallest window: two datagrams.</summary>
@@ -42,7 +41,7 @@ internal abstract class CongestionController
     /// <summary>Bytes of packets that count as in flight and are neither acknowledged nor lost.</summary>
     public long BytesInFlight { get; private set; }
 
-    /// <summary>Bytes of all packets so far that counted as in flight when they were sent.</summary>
+    /// <summary>Total bytes of sent packets that counted as in flight.</summary>
     public long BytesSent { get; private set; }
 
     /// <summary>Bytes that may be sent now.</summary>
@@ -51,16 +50,16 @@ internal abstract class CongestionController
     /// <summary>Whether the window still doubles per round trip.</summary>
     public bool IsSlowStart => Window < SlowStartThreshold;
 
-    /// <summary>How often the window was reduced.</summary>
+    /// <summary>The number of window reductions.</summary>
     public ulong CongestionEvents { get; protected set; }
 
-    /// <summary>How often a reduction was taken back.</summary>
+    /// <summary>The number of reductions that were undone because the loss was spurious.</summary>
     public ulong UndoneReductions { get; protected set; }
 
-    /// <summary>Bytes per tick at which packets are to leave; 0 = as window and round-trip time say.</summary>
+    /// <summary>The pacing rate in bytes per tick, or 0 to derive it from the window and the RTT.</summary>
     public double PacingRate { get; protected set; }
 
-    /// <summary>The measurements of a controller that goes by the rate of the path, not by losses and marks.</summary>
+    /// <summary>The delivery rate estimator of a rate-based controller; null for a loss-based controller.</summary>
     public DeliveryRate? Rate { get; protected init; }
 
     /// <summary>When the window was last reduced.</summary>
@@ -69,7 +68,7 @@ internal abstract class CongestionController
     /// <summary>When the newest packet was sent.</summary>
     protected TimeSpan LastSent { get; private set; }
 
-    /// <summary>Whether the window was used since this was last reset.</summary>
+    /// <summary>Whether the window has been fully used since this flag was last cleared.</summary>
     protected bool WasUsed { get; set; }
 
     /// <summary>A packet that counts as in flight was sent.</summary>
@@ -86,7 +85,7 @@ internal abstract class CongestionController
             : BytesInFlight + (long)UnusedDatagramsAllowed * MaxDatagramSize >= Window;
     }
 
-    /// <summary>A packet that counted as in flight was acknowledged, lost or forgotten.</summary>
+    /// <summary>Removes a packet from flight because it was acknowledged, lost or discarded.</summary>
     public void OnPacketRemoved(int size)
     {
         BytesInFlight -= size;
@@ -94,34 +93,27 @@ internal abstract class CongestionController
             throw new InvalidOperationException("More bytes were removed than were in flight.");
     }
 
-    /// <summary>
-    /// Whether a packet sent at that time opens the window when it is acknowledged: not before the last reduction.
-    /// </summary>
+    /// <summary>Whether acknowledging a packet may grow the window: only if it was sent after the last reduction.</summary>
     public bool MayGrow(TimeSpan timeSent) => RecoveryStart is null || timeSent > RecoveryStart;
 
-    /// <summary>
-    /// Packets were acknowledged; <paramref name="bytes"/> counts those for which <see cref="MayGrow"/> held.
-    /// </summary>
-    /// <param name="now">The time.</param>
-    /// <param name="newestTimeSent">When the newest of them was sent.</param>
-    /// <param name="bytes">Their bytes.</param>
-    /// <param name="smoothedRtt">The path's smoothed round-trip time, with this acknowledgement's sample.</param>
-    /// <param name="sample">That sample, if there is one.</param>
+    /// <summary>Handles newly acknowledged packets.</summary>
+    /// <param name="now">The current time.</param>
+    /// <param name="newestTimeSent">When the newest acknowledged packet was sent.</param>
+    /// <param name="bytes">The total size of the acknowledged packets for which <see cref="MayGrow"/> is true.</param>
+    /// <param name="smoothedRtt">The path's smoothed RTT, including <paramref name="sample"/>.</param>
+    /// <param name="sample">The RTT sample from this ACK, if any.</param>
     public abstract void OnAcknowledged(
         TimeSpan now, TimeSpan newestTimeSent, long bytes, TimeSpan smoothedRtt, TimeSpan? sample = null);
 
-    /// <summary>
-    /// Packets were lost, or marked by a router whose queue is long, the newest of them sent at that time; true when this
-    /// reduced the window.
-    /// </summary>
+    /// <summary>Handles lost or ECN-CE marked packets. Returns true if the window was reduced.</summary>
     public abstract bool OnLost(TimeSpan now, TimeSpan newestTimeSent, long bytes);
 
-    /// <summary>The last reduction was for nothing: what counted as lost has arrived (RFC 9438 §4.9).</summary>
+    /// <summary>Undoes the last reduction because the loss was spurious (RFC 9438 §4.9).</summary>
     public virtual void UndoReduction()
     {
     }
 
-    /// <summary>The last reduction stays, whatever arrives later.</summary>
+    /// <summary>Makes the last reduction final, so that it can no longer be undone.</summary>
     public virtual void KeepReduction()
     {
     }
@@ -129,7 +121,7 @@ internal abstract class CongestionController
     /// <summary>Everything was lost for three probe timeouts: start again from the minimum (RFC 9002 §7.6.2).</summary>
     public abstract void OnPersistentCongestion();
 
-    /// <summary>The application did not use the window since the last acknowledgement that opened it.</summary>
+    /// <summary>Called when the application has not filled the window since the last ACK that grew it.</summary>
     protected virtual void OnUnusedWindow(TimeSpan now)
     {
     }

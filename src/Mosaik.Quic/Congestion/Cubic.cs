@@ -3,37 +3,30 @@ namespace Mosaik.Quic.Congestion;
 
 /// <summary>CUBIC (RFC 9438), the default controller.</summary>
 /// <remarks>
-/// <para>
-/// Algorithm, windows in datagrams. After a reduction the window follows W(t) = C·(t − K)³ + W_max, where t is the time
-/// since congestion avoidance began, W_max the window before the reduction and K the time the curve needs from the
-/// reduced window back to W_max: fast at first, flat around W_max, then probing ever faster. Per acknowledged window
-/// the step is W(t + RTT) − window, limited to half of the window (§4.2, §4.4, §4.5). Where a Reno flow with the same
-/// average, W_est, would be faster, the window is W_est (§4.3). A reduction multiplies by β = 0.7; if the window had
-/// not come back to W_max, the flow makes room and remembers (1 + β)/2 of the window (fast convergence, §4.7).
-/// </para>
-/// <para>
-/// Reduction starts from the window, not from the bytes in flight as §4.6 has it: the window never grows while it is
-/// unused, so it cannot be stale, and losses already taken out of flight do not count twice. Time in which the
-/// application does not fill the window is taken out of t (§5.8). After persistent congestion the next congestion
-/// avoidance starts with K = 0 and W_max = window (§4.8).
-/// </para>
-/// <para>Method order: that of <see cref="CongestionController"/>.</para>
+/// <para>Windows in the formulas are in datagrams. After a reduction the window follows W(t) = C·(t − K)³ + W_max, where t is the time
+/// since congestion avoidance began, W_max is the window before the reduction, and K is the time to reach W_max again. For each
+/// acknowledged window, the window grows by W(t + RTT) − window, but by at most half (§4.2, §4.4, §4.5). If the Reno-friendly estimate
+/// W_est is larger, the window is W_est (§4.3). A reduction multiplies the window by β = 0.7. If the window had not reached W_max, W_max
+/// becomes (1 + β)/2 of the window, to release bandwidth (fast convergence, §4.7).</para> <para>Unlike §4.6, a reduction starts from the
+/// window instead of the bytes in flight. The window never grows while it is unused, so it cannot be stale, and lost packets that already
+/// left flight do not count twice. Application-limited time is excluded from t (§5.8). After persistent congestion, congestion avoidance
+/// restarts with K = 0 and W_max = window (§4.8).</para>
 /// </remarks>
 internal sealed class Cubic(int maxDatagramSize = 1200) : LossBasedController(maxDatagramSize)
 {
-    /// <summary>The factor of a reduction (§4.6).</summary>
+    /// <summary>The multiplicative decrease factor (§4.6).</summary>
     public const double Beta = 0.7;
 
     /// <summary>The steepness of the curve, datagrams per second³ (§5).</summary>
     public const double C = 0.4;
 
-    /// <summary>Reno's step with a reduction of β that is as aggressive as one datagram with a half (§4.3).</summary>
+    /// <summary>The additive increase that, with decrease factor β, matches Reno's average throughput (§4.3).</summary>
     private const double RenoAlpha = 3 * (1 - Beta) / (1 + Beta);
 
     private double _maxWindow;          // W_max, bytes; 0 = unknown
     private double _priorWindow;        // the window before the last reduction, bytes
     private double _renoWindow;         // W_est, bytes
-    private double _fraction;           // part of a byte that the window still lacks
+    private double _fraction;           // growth of less than one byte, carried over to the next ACK
     private double _originSeconds;      // K
     private TimeSpan? _epochStart;      // t = 0, or null outside congestion avoidance
     private TimeSpan _lastAcknowledged;

@@ -4,23 +4,23 @@ namespace Mosaik.Quic.Congestion;
 
 /// <summary>Measures how fast a path delivers (draft-cheng-iccrg-delivery-rate-estimation).</summary>
 /// <remarks>
-/// Algorithm: whenever something is sent, what was delivered until then is noted. When it is acknowledged, the bytes delivered in
-/// between, divided by the longer of the times it took to send and to acknowledge them, are a rate that the path has carried. What
-/// leaves at one time shares a note, so that packets need no room for it. There are never more notes than packets in flight.
+/// Each send records a snapshot of the bytes delivered so far. When the packet is acknowledged, the rate is the bytes delivered since the
+/// snapshot, divided by the longer of the send interval and the ACK interval. Packets sent at the same time share a snapshot, so no
+/// per-packet state is needed. There are never more snapshots than packets in flight.
 /// </remarks>
 internal sealed class DeliveryRate
 {
     private readonly Queue<Note> _notes = new();
-    private Note _newest = new() { SentAt = TimeSpan.MinValue };    // of those acknowledged; more of its batch may follow
+    private Note _newest = new() { SentAt = TimeSpan.MinValue };    // last acknowledged; kept for later ACKs of its batch
     private TimeSpan _lastNoted = TimeSpan.MinValue;
     private TimeSpan _deliveredAt;
-    private TimeSpan _deliveredSentAt;      // when the packet was sent that was delivered last
-    private long _limitedUntil;             // until so much is delivered, the sender is the bottleneck
+    private TimeSpan _deliveredSentAt;      // send time of the most recently delivered packet
+    private long _limitedUntil;             // samples are application-limited until Delivered reaches this value
 
     /// <summary>Bytes acknowledged so far.</summary>
     public long Delivered { get; private set; }
 
-    /// <summary>A packet leaves, and so many bytes were in flight before it.</summary>
+    /// <summary>Records a sent packet. <paramref name="bytesInFlight"/> excludes that packet.</summary>
     public void OnSent(TimeSpan now, long bytesInFlight)
     {
         if (bytesInFlight == 0)
@@ -36,10 +36,10 @@ internal sealed class DeliveryRate
         _notes.Enqueue(new Note(now, Delivered, _deliveredAt, _deliveredSentAt, Delivered < _limitedUntil));
     }
 
-    /// <summary>More could have been sent: for a round trip, what is measured says little of the path.</summary>
+    /// <summary>Marks the next round trip as application-limited: its samples may underestimate the bandwidth.</summary>
     public void OnSenderLimited(long bytesInFlight) => _limitedUntil = Delivered + bytesInFlight + 1;
 
-    /// <summary>Bytes were acknowledged, the newest of them sent at that time; false if nothing follows from it.</summary>
+    /// <summary>Records acknowledged bytes. Returns false if they yield no rate sample.</summary>
     public bool TrySample(TimeSpan now, TimeSpan newestTimeSent, long bytes, out RateSample sample)
     {
         Delivered += bytes;
@@ -60,10 +60,10 @@ internal sealed class DeliveryRate
     private readonly record struct Note(TimeSpan SentAt, long Delivered, TimeSpan DeliveredAt, TimeSpan DeliveredSentAt, bool IsLimited);
 }
 
-/// <summary>So many bytes were delivered in such a time.</summary>
-/// <param name="Bytes">The bytes.</param>
-/// <param name="Interval">The time.</param>
-/// <param name="DeliveredBefore">All that had been delivered when the newest packet was sent.</param>
-/// <param name="IsSenderLimited">The path may carry more: the sender had too little to send.</param>
+/// <summary>One delivery rate measurement.</summary>
+/// <param name="Bytes">The bytes delivered during the interval.</param>
+/// <param name="Interval">The duration of the measurement.</param>
+/// <param name="DeliveredBefore">The total bytes delivered when the newest acknowledged packet was sent.</param>
+/// <param name="IsSenderLimited">Whether the sender had too little data to fill the path.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct RateSample(long Bytes, TimeSpan Interval, long DeliveredBefore, bool IsSenderLimited);

@@ -1,25 +1,23 @@
 namespace Mosaik.Quic.Congestion;
 
-/// <summary>
-/// Whether what is sent on one path is marked as ECN-capable, and what the peer's counts say of it (RFC 9000 §13.4.2).
-/// </summary>
+/// <summary>ECN validation for one path: decides from the peer's ECN counts whether to mark packets (RFC 9000 §13.4.2).</summary>
 /// <remarks>
-/// Algorithm: the first <see cref="TestPackets"/> packets are marked ECT(0). Once one of them is acknowledged with counts that
-/// fit, all are marked. Counts that are missing or too small (somebody on the way clears the mark), counts of what was never
-/// sent, and marked packets of which none arrives (somebody drops them) end the marking for this path. A full buffer drops
-/// dozens in a row, too: so once a path has carried marks, what counts is how often all was lost, not how much.
+/// The first <see cref="TestPackets"/> packets are marked ECT(0). Once one is acknowledged with consistent counts, all packets are marked.
+/// Validation fails if the counts are missing or too small (a middlebox clears the mark), if they include marks that were never sent, or if
+/// no marked packet arrives (a middlebox drops them). A full buffer also drops dozens of packets in a row, so a validated path counts
+/// rounds of loss instead of lost packets.
 /// </remarks>
 internal sealed class EcnMarking
 {
-    /// <summary>Packets marked before anything is known of the path.</summary>
+    /// <summary>The number of packets that are marked to test the path.</summary>
     public const int TestPackets = 10;
 
-    /// <summary>Losses in a row that end the test.</summary>
+    /// <summary>The number of consecutive losses that fail the test.</summary>
     public const int LostTestPackets = 3;
 
     /// <summary>
-    /// Losses in a row, each of something sent after the one before was noticed, on a path that has carried marks: its route may
-    /// have changed.
+    /// The number of consecutive loss rounds that disable marking on a validated path, whose route may have changed. A loss starts a new
+    /// round if the packet was sent after the previous loss was detected.
     /// </summary>
     public const int LostRounds = 3;
 
@@ -30,10 +28,8 @@ internal sealed class EcnMarking
     private bool _haveVanished;
     private bool _areMiscounted;
 
-    /// <summary>Whether marks are of no use on this path.</summary>
     public bool HasFailed => _haveVanished || _areMiscounted;
 
-    /// <summary>Whether nothing is known of the path yet.</summary>
     public bool IsTesting => !HasFailed && !_hasPassed;
 
     /// <summary>Whether the next packets are to be marked.</summary>
@@ -55,7 +51,7 @@ internal sealed class EcnMarking
         _haveVanished |= ++_lostInARow >= (_hasPassed ? LostRounds : LostTestPackets);
     }
 
-    /// <summary>What counted as lost was only late: where nothing else spoke against marks they are tried again.</summary>
+    /// <summary>Restarts the test after spurious losses. A failure caused by invalid counts remains.</summary>
     public void OnLossesUndone()
     {
         _haveVanished = false;
@@ -64,14 +60,13 @@ internal sealed class EcnMarking
     }
 
     /// <summary>
-    /// Marked packets were acknowledged, by a frame that acknowledges more than all before it; true if the network says that it
-    /// is congested.
+    /// Validates the counts of an ACK frame that raises the largest acknowledged packet number. Returns true if they report congestion.
     /// </summary>
-    /// <param name="acknowledged">How many of the newly acknowledged packets were marked, on whatever path.</param>
-    /// <param name="includesOwn">Whether one of them was sent on this path.</param>
+    /// <param name="acknowledged">The number of newly acknowledged marked packets, on any path.</param>
+    /// <param name="includesOwn">Whether any of those packets was sent on this path.</param>
     /// <param name="sent">Marked packets sent in this packet number space.</param>
-    /// <param name="before">The counts known so far.</param>
-    /// <param name="counts">Those of the frame; all 0 if it has none.</param>
+    /// <param name="before">The previous ECN counts.</param>
+    /// <param name="counts">The frame's ECN counts; all 0 if it has none.</param>
     public bool OnAcknowledged(
         ulong acknowledged, bool includesOwn, ulong sent,
         (ulong Ect0, ulong Ect1, ulong Experienced) before, (ulong Ect0, ulong Ect1, ulong Experienced) counts)

@@ -2,17 +2,15 @@ namespace Mosaik.Quic.Congestion;
 
 /// <summary>Ends the first slow start before the queue of the bottleneck overflows (HyStart++, RFC 9406).</summary>
 /// <remarks>
-/// Algorithm: when the smallest round-trip time of a round is an eighth above that of the round before, though at least 4 and
-/// at most 16 ms, a queue is building up, and the window grows at a quarter of the pace from then on. If it was jitter, a
-/// smaller round-trip time shows it, and slow start goes on; after five such rounds it is over. Packets are paced, so that the
-/// growth per acknowledgement has no limit of its own (§4.3).
+/// When a round's minimum RTT exceeds the previous round's by an eighth (clamped to 4–16 ms), a queue is building up. Conservative slow
+/// start then grows the window at a quarter of the rate, and ends slow start after five rounds. If the RTT drops again, the increase was
+/// jitter and normal slow start resumes. Packets are paced, so growth per ACK needs no limit (§4.3).
 /// </remarks>
 internal sealed class HyStart
 {
-    /// <summary>Samples before a round is judged.</summary>
+    /// <summary>The number of RTT samples required to evaluate a round.</summary>
     public const int MinSamples = 8;
 
-    /// <summary>Rounds of careful growth.</summary>
     public const int CarefulRounds = 5;
 
     private const int CarefulDivisor = 4;
@@ -20,19 +18,19 @@ internal sealed class HyStart
     private static readonly TimeSpan MinRise = TimeSpan.FromMilliseconds(4);
     private static readonly TimeSpan MaxRise = TimeSpan.FromMilliseconds(16);
 
-    private TimeSpan _before = TimeSpan.MaxValue;       // the smallest of the last round
-    private TimeSpan _smallest = TimeSpan.MaxValue;     // of this one
-    private TimeSpan? _baseline;                        // the same when careful growth began
+    private TimeSpan _before = TimeSpan.MaxValue;
+    private TimeSpan _smallest = TimeSpan.MaxValue;
+    private TimeSpan? _baseline;                        // minimum RTT when conservative slow start began
     private int _samples;
     private int _rounds;
 
     /// <summary>Whether the window grows more slowly, because a queue seems to build up.</summary>
     public bool IsCareful => _baseline is not null;
 
-    /// <summary>Whether slow start is over.</summary>
+    /// <summary>Whether slow start should end.</summary>
     public bool IsOver => _rounds >= CarefulRounds;
 
-    /// <summary>By how much the window grows for acknowledged bytes.</summary>
+    /// <summary>Returns the window increase for <paramref name="bytes"/> acknowledged bytes.</summary>
     public long GrowthFor(long bytes) => IsCareful ? Math.Max(1, bytes / CarefulDivisor) : bytes;
 
     /// <summary>A round trip has passed.</summary>

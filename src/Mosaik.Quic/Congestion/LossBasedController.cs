@@ -1,19 +1,13 @@
 namespace Mosaik.Quic.Congestion;
 
-/// <summary>A controller to which every loss is a sign of congestion (RFC 9002 §7.3, appendix B).</summary>
+/// <summary>Base class for controllers that treat every loss as congestion (RFC 9002 §7.3, appendix B).</summary>
 /// <remarks>
-/// <para>
-/// This base keeps what all loss-based controllers share: slow start, the first one with a look at the round-trip time
-/// (<see cref="HyStart"/>), the recovery period (one reduction per round
-/// trip: packets sent before it began neither open nor reduce the window again), the collapse to
-/// <see cref="CongestionController.MinimumWindow"/> on persistent congestion, and the rule that the window grows only while it is used. The
-/// subclass says how to grow in congestion avoidance and by how much to reduce.
-/// </para>
-/// <para>
-/// The window counts as used when, at some moment of this round trip or the last, the bytes in flight were at least
-/// half of it in slow start, all of it but three datagrams later. So no caller has to tell whether it ran out of data,
-/// and a drain that processes many ACKs before the next packet is sent does not look like an idle application.
-/// </para>
+/// <para>This class implements slow start (the first time with <see cref="HyStart"/>), the recovery period (packets sent before it began
+/// neither grow nor reduce the window), and the collapse to <see cref="CongestionController.MinimumWindow"/> on persistent congestion. The
+/// subclass defines the growth in congestion avoidance and the size of a reduction.</para> <para>The window grows only while it is used. It
+/// counts as used if, during this round trip or the last, the bytes in flight reached half the window in slow start, or came within three
+/// datagrams of it afterwards. Callers therefore need not report that they ran out of data, and processing many ACKs between two sends is
+/// not mistaken for an idle application.</para>
 /// </remarks>
 internal abstract class LossBasedController(int maxDatagramSize) : CongestionController(maxDatagramSize)
 {
@@ -97,7 +91,7 @@ internal abstract class LossBasedController(int maxDatagramSize) : CongestionCon
         Restart();
     }
 
-    /// <summary>Opens the window in congestion avoidance.</summary>
+    /// <summary>Grows the window in congestion avoidance.</summary>
     protected abstract void Grow(TimeSpan now, long bytes, TimeSpan smoothedRtt);
 
     /// <summary>
@@ -105,9 +99,9 @@ internal abstract class LossBasedController(int maxDatagramSize) : CongestionCon
     /// </summary>
     protected abstract void Reduce(TimeSpan now);
 
-    /// <summary>Takes the subclass's part of the last reduction back.</summary>
+    /// <summary>Restores the subclass's state from before the last reduction.</summary>
     protected abstract void Restore();
 
-    /// <summary>Forgets the history of the window after persistent congestion.</summary>
+    /// <summary>Resets the subclass's state after persistent congestion.</summary>
     protected abstract void Restart();
 }

@@ -2,35 +2,30 @@ namespace Mosaik.Quic.Congestion;
 
 /// <summary>Spreads packets over the round trip (RFC 9002 §7.7).</summary>
 /// <remarks>
-/// <para>
-/// Algorithm: a token bucket filled at 1.25 × window / smoothed RTT. It holds 2 ms worth of tokens, at least 10 and at
-/// most 64 datagrams, and starts full. <see cref="Budget"/> is asked once before a batch and bounds it,
-/// <see cref="OnSent"/> is told once after it, so a segmented send is never cut in the middle. Once less than a
-/// datagram is left, the bucket first fills up to a quantum (2 ms worth, 1–10 datagrams), so that a fast path gets few
-/// large batches, not many small ones. Below a smoothed RTT of 1 ms there is no pacing: timers would cost more than
-/// bursts.
-/// </para>
-/// <para>
-/// Method order: <see cref="Budget"/>; if it is zero, wait until <see cref="NextSendTime"/>; after the batch
-/// <see cref="OnSent"/>. Packets that merely acknowledge need no budget and are not counted: those of a fast download
-/// exceed the pace of whoever only receives. Probes need none either, and the bucket may go below zero for them.
-/// </para>
+/// <para>A token bucket fills at 1.25 × window / smoothed RTT. It holds 2 ms of tokens (10 to 64 datagrams) and starts full. The budget
+/// applies to a whole batch, so a segmented send is never interrupted. When less than a datagram is left, the bucket must first refill to a
+/// quantum (2 ms, 1–10 datagrams), so that a fast path sends few large batches. Below a smoothed RTT of 1 ms there is no pacing: timers
+/// would cost more than bursts.</para> <para>Call <see cref="Budget"/> before a batch and <see cref="OnSent"/> after it. If the budget is
+/// zero, wait until <see cref="NextSendTime"/>. ACK-only packets are exempt, because the ACKs for a fast download would exceed the
+/// receiver's pacing rate. Probes need no budget either, but are counted and may make the bucket negative.</para>
 /// </remarks>
 internal sealed class Pacer
 {
     /// <summary>The rate relative to window / RTT.</summary>
     public const double Gain = 1.25;
 
-    /// <summary>The fewest datagrams of a full bucket.</summary>
+    /// <summary>The minimum bucket capacity.</summary>
     public const int MinBurstDatagrams = 10;
 
-    /// <summary>The most datagrams of a full bucket.</summary>
+    /// <summary>The maximum bucket capacity.</summary>
     public const int MaxBurstDatagrams = 64;
 
-    /// <summary>A full bucket is worth this much time.</summary>
+    /// <summary>The bucket capacity, as time at the pacing rate.</summary>
     public static readonly TimeSpan BurstTime = TimeSpan.FromMilliseconds(2);
 
-    /// <summary>The same for an exact rate, which has no gain to make up for timers that are late.</summary>
+    /// <summary>
+    /// Replaces <see cref="BurstTime"/> when the controller sets an exact rate, which has no gain to compensate for late timers.
+    /// </summary>
     public static readonly TimeSpan ExactBurstTime = TimeSpan.FromMilliseconds(8);
 
     /// <summary>The smoothed RTT below which nothing is paced.</summary>
@@ -48,14 +43,12 @@ internal sealed class Pacer
     /// <summary>Bytes a full bucket holds.</summary>
     public long Capacity => (long)_capacity;
 
-    /// <summary>
-    /// Bytes the next batch may have: whole datagrams, 0 = wait, <see cref="long.MaxValue"/> = not paced.
-    /// </summary>
-    /// <param name="now">The time.</param>
-    /// <param name="smoothedRtt">Of the path.</param>
-    /// <param name="window">Its congestion window.</param>
-    /// <param name="maxDatagramSize">Bytes of a datagram.</param>
-    /// <param name="exactRate">Bytes per tick, if the controller knows better than window and round-trip time.</param>
+    /// <summary>Returns the byte limit of the next batch, in whole datagrams: 0 = wait, <see cref="long.MaxValue"/> = not paced.</summary>
+    /// <param name="now">The current time.</param>
+    /// <param name="smoothedRtt">The path's smoothed RTT.</param>
+    /// <param name="window">The path's congestion window.</param>
+    /// <param name="maxDatagramSize">The datagram size in bytes.</param>
+    /// <param name="exactRate">The controller's rate in bytes per tick, or 0 to derive it from the window and the RTT.</param>
     public long Budget(TimeSpan now, TimeSpan smoothedRtt, long window, int maxDatagramSize, double exactRate = 0)
     {
         Refill(now, smoothedRtt, window, maxDatagramSize, exactRate);
@@ -67,7 +60,7 @@ internal sealed class Pacer
         return _refilling ? 0 : (long)_tokens / maxDatagramSize * maxDatagramSize;
     }
 
-    /// <summary>A batch was sent, with so many bytes that count as in flight.</summary>
+    /// <summary>Deducts the in-flight bytes of a sent batch.</summary>
     public void OnSent(long bytes)
     {
         if (!_paced)
@@ -77,7 +70,7 @@ internal sealed class Pacer
             _refilling = true;
     }
 
-    /// <summary>When the budget is not zero any more; valid after <see cref="Budget"/> was asked.</summary>
+    /// <summary>When the budget becomes nonzero. Valid after a call to <see cref="Budget"/>.</summary>
     public TimeSpan NextSendTime
     {
         get

@@ -1,16 +1,16 @@
 namespace Mosaik.Quic.Congestion;
 
-/// <summary>The largest value of the last rounds in which there were any.</summary>
+/// <summary>A windowed maximum filter over the most recent rounds that had samples.</summary>
 internal sealed class RecentMaximum(int rounds)
 {
     private readonly double[] _ofRound = new double[rounds];
     private long _round;
     private int _place;
 
-    /// <summary>It; 0 before the first value.</summary>
+    /// <summary>The maximum, or 0 before the first sample.</summary>
     public double Value { get; private set; }
 
-    /// <summary>Takes a value. The first of a round takes the place of the oldest round.</summary>
+    /// <summary>Adds a sample. The first sample of a round evicts the oldest round.</summary>
     public void Add(long round, double value)
     {
         if (round != _round)

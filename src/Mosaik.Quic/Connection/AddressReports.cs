@@ -5,15 +5,15 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Quic.Connection;
 
 /// <summary>
-/// A server tells its client from where it sees it come, and again when that changes (docs/protocol/quic.md#address-discovery). Exists
-/// only where both have agreed on it.
+/// OBSERVED_ADDRESS state: the server reports the client's source address and each change of it (docs/protocol/quic.md#address-discovery).
+/// Created only if both sides negotiated the extension.
 /// </summary>
 internal sealed class AddressReports(bool isClient)
 {
-    private ulong? _number;     // of the newest report
+    private ulong? _number;     // sequence number of the newest report
     private bool _isLost;
 
-    /// <summary>What the newest report says; null before the first.</summary>
+    /// <summary>The most recently reported address; null before the first report.</summary>
     public IPEndPoint? Newest { get; private set; }
 
     /// <summary>Whether a report is due for a client at this address.</summary>
@@ -29,10 +29,10 @@ internal sealed class AddressReports(bool isClient)
         frames.Add(new SentFrame(SentFrameKind.ObservedAddress, number));
     }
 
-    /// <summary>The newest report is made again.</summary>
+    /// <summary>Schedules a new report if the lost report was the newest.</summary>
     public void OnLost(ulong number) => _isLost |= number == _number;
 
-    /// <summary>OBSERVED_ADDRESS on a client; false if a newer one has overtaken it.</summary>
+    /// <summary>Handles OBSERVED_ADDRESS on a client. Returns false if the frame is outdated.</summary>
     public bool TryTake(in Frame frame)
     {
         if (frame.SequenceNumber <= _number)

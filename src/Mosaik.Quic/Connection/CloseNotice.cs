@@ -4,22 +4,22 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Connection;
 
-/// <summary>Our CONNECTION_CLOSE, and when it is repeated. Exists only while the connection is closing (RFC 9000 §10.2.1).</summary>
-/// <param name="info">Why.</param>
+/// <summary>The local CONNECTION_CLOSE frame and its retransmission state while the connection is closing (RFC 9000 §10.2.1).</summary>
+/// <param name="info">The reason for closing.</param>
 /// <param name="frameType">The frame that caused a transport error.</param>
 internal sealed class CloseNotice(QuicCloseInfo info, ulong frameType)
 {
-    /// <summary>A reason phrase longer than this is cut; it always fits a datagram.</summary>
+    /// <summary>Longer reason phrases are truncated, so that the frame always fits in a datagram.</summary>
     private const int MaxReasonLength = 512;
 
     private readonly byte[] _reason = Cut(info.Reason);
     private ulong _datagrams;
     private ulong _nextAnswer = 1;
 
-    /// <summary>Whether it has to be sent.</summary>
+    /// <summary>Whether the frame needs to be sent.</summary>
     public bool IsPending { get; private set; } = true;
 
-    /// <summary>What still comes is answered with the close again, ever more rarely.</summary>
+    /// <summary>Schedules the frame again in response to incoming datagrams, with exponential backoff.</summary>
     public void OnDatagram()
     {
         if (++_datagrams < _nextAnswer)
@@ -28,7 +28,7 @@ internal sealed class CloseNotice(QuicCloseInfo info, ulong frameType)
         IsPending = true;
     }
 
-    /// <summary>True once for each time that it has to be sent.</summary>
+    /// <summary>Returns and clears <see cref="IsPending"/>.</summary>
     public bool TryTake()
     {
         var wasPending = IsPending;
@@ -37,8 +37,8 @@ internal sealed class CloseNotice(QuicCloseInfo info, ulong frameType)
     }
 
     /// <summary>
-    /// Below the 1-RTT level an application close becomes APPLICATION_ERROR without words, since the peer may not be
-    /// authenticated yet (RFC 9000 §10.2.3).
+    /// Writes the frame. Below the 1-RTT level, an application close becomes APPLICATION_ERROR without a reason phrase, because the peer
+    /// may not be authenticated yet (RFC 9000 §10.2.3).
     /// </summary>
     public bool TryWrite(EncryptionLevel level, ref FrameWriter writer)
     {
@@ -52,7 +52,7 @@ internal sealed class CloseNotice(QuicCloseInfo info, ulong frameType)
     private static byte[] Cut(string reason)
     {
         Span<byte> utf8 = stackalloc byte[MaxReasonLength];
-        // Cuts at a whole character.
+        // Truncates at a character boundary.
         _ = Utf8.FromUtf16(reason, utf8, out _, out var written);
         return utf8[..written].ToArray();
     }

@@ -3,7 +3,7 @@ using Mosaik.Quic.Streams;
 
 namespace Mosaik.Quic.Connection;
 
-/// <summary>What happened on a connection.</summary>
+/// <summary>The kinds of connection events.</summary>
 internal enum ConnectionEventKind
 {
     /// <summary>The handshake is complete: peer key, ALPN and exporter are available, streams may be opened.</summary>
@@ -12,31 +12,31 @@ internal enum ConnectionEventKind
     /// <summary>The handshake is confirmed (RFC 9001 §4.1.2).</summary>
     Confirmed,
 
-    /// <summary>Something happened on a stream; see <see cref="ConnectionEvent.Stream"/>.</summary>
+    /// <summary>A stream event; see <see cref="ConnectionEvent.Stream"/>.</summary>
     Stream,
 
-    /// <summary>An attempt to move has ended: <see cref="QuicConnectionCore.Path"/> tells where the connection is.</summary>
+    /// <summary>A migration succeeded or failed; <see cref="QuicConnectionCore.Path"/> is the resulting path.</summary>
     MoveEnded,
 
-    /// <summary>Another one of several paths carries the data: <see cref="QuicConnectionCore.Path"/> tells which.</summary>
+    /// <summary>Multipath selected a different active path; see <see cref="QuicConnectionCore.Path"/>.</summary>
     PathChanged,
 
-    /// <summary>The server has told where it sees us: <see cref="QuicConnectionCore.ObservedAddress"/>.</summary>
+    /// <summary>The server reported our address; see <see cref="QuicConnectionCore.ObservedAddress"/>.</summary>
     AddressObserved,
 
     /// <summary>A datagram has arrived; see <see cref="QuicConnectionCore.TryReadDatagram"/>.</summary>
     Datagram,
 
-    /// <summary>The peer has not answered in time: <see cref="QuicConnectionCore.UnansweredProbes"/> has grown.</summary>
+    /// <summary>A probe timeout expired; <see cref="QuicConnectionCore.UnansweredProbes"/> has increased.</summary>
     Unanswered,
 
     /// <summary>
-    /// The connection ended; <see cref="QuicConnectionCore.CloseInfo"/> says how. Data received before is still
-    /// readable. Raised exactly once, after every stream event of data received before.
+    /// The connection closed; see <see cref="QuicConnectionCore.CloseInfo"/>. Data already received remains readable. Raised exactly once,
+    /// after all stream events for that data.
     /// </summary>
     Closed,
 
-    /// <summary>The last event: the endpoint has forgotten the connection.</summary>
+    /// <summary>The last event: the endpoint has removed the connection.</summary>
     Drained,
 }
 
@@ -44,13 +44,13 @@ internal enum ConnectionEventKind
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct ConnectionEvent(ConnectionEventKind Kind, StreamEvent Stream = default);
 
-/// <summary>Events of a connection and of its streams, in the order in which things happened.</summary>
+/// <summary>The ordered queue of connection and stream events.</summary>
 internal sealed class ConnectionEvents(StreamSet streams)
 {
     private readonly Queue<ConnectionEvent> _waiting = new();
     private bool _isClosed;
 
-    /// <summary>Adds an event, behind those that the streams have by now.</summary>
+    /// <summary>Queues an event after all pending stream events.</summary>
     public void Raise(ConnectionEventKind kind)
     {
         while (streams.TryPollEvent(out var streamEvent))
@@ -59,7 +59,6 @@ internal sealed class ConnectionEvents(StreamSet streams)
         _isClosed |= kind == ConnectionEventKind.Closed;
     }
 
-    /// <summary>The next event.</summary>
     public bool TryPoll(out ConnectionEvent e)
     {
         if (_waiting.TryDequeue(out e))
@@ -70,17 +69,16 @@ internal sealed class ConnectionEvents(StreamSet streams)
         return true;
     }
 
-    /// <summary>Nobody is to hear of them.</summary>
+    /// <summary>Discards the queued events.</summary>
     public void Clear() => _waiting.Clear();
 }
 
-/// <summary>Who stands for a connection in the layer above. The connection only keeps it; who polls the endpoint calls it.</summary>
+/// <summary>The upper layer's handler for a connection. The connection only stores it; the code that polls the endpoint calls it.</summary>
 internal interface IConnectionListener
 {
-    /// <summary>Something has happened.</summary>
     void OnEvent(in ConnectionEvent e);
 
-    /// <summary>A batch of datagrams was handled: address and round-trip time may be others now.</summary>
+    /// <summary>Called after a batch of datagrams was processed. The address and the RTT may have changed.</summary>
     void OnReceived(TimeSpan now)
     {
     }

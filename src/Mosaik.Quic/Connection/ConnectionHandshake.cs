@@ -9,8 +9,8 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Quic.Connection;
 
 /// <summary>
-/// What both ends agree on and how far they are: TLS, transport parameters, the ids and tokens of the first packets, and the
-/// frames with which a server ends the handshake (RFC 9000 §6, §7, §17.2.5; RFC 9001 §4).
+/// The handshake state of a connection: TLS, transport parameters, initial connection ids and tokens, and the server's HANDSHAKE_DONE and
+/// NEW_TOKEN frames (RFC 9000 §6, §7, §17.2.5; RFC 9001 §4).
 /// </summary>
 internal sealed class ConnectionHandshake : IDisposable
 {
@@ -22,13 +22,13 @@ internal sealed class ConnectionHandshake : IDisposable
     private ConnectionId? _peerInitialId;
     private bool _hasTlsNews;
     private bool _handshakeDonePending;
-    private byte[]? _newToken;              // for the client, until it has it
+    private byte[]? _newToken;              // kept until the client acknowledges NEW_TOKEN
     private bool _newTokenPending;
 
-    /// <summary>A handshake that has not begun.</summary>
-    /// <param name="settings">What all connections share.</param>
-    /// <param name="isClient">Our role.</param>
-    /// <param name="alpn">Protocols by preference.</param>
+    /// <summary>Creates the handshake without starting it.</summary>
+    /// <param name="settings">The endpoint's connection settings.</param>
+    /// <param name="isClient">Whether this side is the client.</param>
+    /// <param name="alpn">The application protocols, in order of preference.</param>
     /// <param name="originalDestination">The destination id of the client's very first Initial.</param>
     /// <param name="retrySource">On a server, the source id of its Retry.</param>
     /// <param name="token">On a client, the token of an earlier connection.</param>
@@ -44,40 +44,39 @@ internal sealed class ConnectionHandshake : IDisposable
         Token = token ?? [];
     }
 
-    /// <summary>Our role.</summary>
     public bool IsClient => _isClient;
 
     /// <summary>Whether our parameters offer multipath and NAT traversal.</summary>
     public bool OffersMultipath { get; init; }
 
-    /// <summary>Whether the connection is one of address discovery: with an anonymous client, and for nothing else.</summary>
+    /// <summary>Whether the connection is used only for address discovery, with an anonymous client.</summary>
     public bool DiscoversAddress { get; init; }
 
-    /// <summary>On the client of such a one: the certificates of the server.</summary>
+    /// <summary>The server's certificates, on an address discovery client.</summary>
     public IReadOnlyList<byte[]> PeerCertificates => _tls?.PeerCertificates ?? [];
 
-    /// <summary>What both ends have agreed on, once the peer's parameters are known.</summary>
+    /// <summary>The negotiated extensions, once the peer's parameters are known.</summary>
     public FrameExtensions Extensions { get; private set; }
 
     /// <summary>The destination id of the client's very first Initial.</summary>
     public ConnectionId OriginalDestination { get; }
 
-    /// <summary>What a client shows in its Initial packets.</summary>
+    /// <summary>The address validation token that a client sends in its Initial packets.</summary>
     public byte[] Token { get; private set; }
 
     /// <summary>The peer's transport parameters, once they are known.</summary>
     public TransportParameters? PeerParameters { get; private set; }
 
-    /// <summary>Whether TLS is done.</summary>
+    /// <summary>Whether the TLS handshake is complete.</summary>
     public bool IsComplete { get; private set; }
 
-    /// <summary>Whether any packet of the peer was authentic.</summary>
+    /// <summary>Whether any packet from the peer has been authenticated.</summary>
     public bool HasHeardPeer => _peerInitialId is not null;
 
     /// <summary>The authenticated key of the peer; empty before the handshake is complete.</summary>
     public ReadOnlyMemory<byte> PeerPublicKey => IsComplete && _tls is not null ? _tls.PeerPublicKey : default;
 
-    /// <summary>On a client that was answered by another key than the dialled one: that key.</summary>
+    /// <summary>On a client, the server's key if it differs from the expected key.</summary>
     public ReadOnlyMemory<byte> UnexpectedPeerKey => _tls is null ? default : _tls.UnexpectedPeerKey;
 
     /// <summary>The application protocol agreed on; empty before the handshake is complete.</summary>
@@ -86,7 +85,7 @@ internal sealed class ConnectionHandshake : IDisposable
     /// <summary>Whether HANDSHAKE_DONE or NEW_TOKEN waits to be written.</summary>
     public bool HasPendingFrames => _handshakeDonePending || _newTokenPending;
 
-    /// <summary>Begins as the client of the peer with this key.</summary>
+    /// <summary>Starts TLS as a client that expects the server to have <paramref name="peerKey"/>.</summary>
     public void StartClient(ConnectionIds ids, ReadOnlyMemory<byte> peerKey, string? serverName)
     {
         _tls = TlsHandshakeCore.Client(new TlsClientSettings
@@ -106,10 +105,10 @@ internal sealed class ConnectionHandshake : IDisposable
         _tls.Start();
     }
 
-    /// <summary>Whether a long header has another source id than the peer's first packet, which fixes it (RFC 9000 §7.2).</summary>
+    /// <summary>Whether a long header's source id differs from that of the peer's first packet, which RFC 9000 §7.2 forbids.</summary>
     public bool IsOtherSource(in PacketHeader header) => _peerInitialId is { } known && header.SourceConnectionId != known;
 
-    /// <summary>Notes the source id of an authentic packet; true if it is the first.</summary>
+    /// <summary>Records the source id of the first authenticated packet. Returns false for later packets.</summary>
     public bool TryAdoptPeerId(in ConnectionId id)
     {
         if (HasHeardPeer)
@@ -119,8 +118,8 @@ internal sealed class ConnectionHandshake : IDisposable
     }
 
     /// <summary>
-    /// Takes id and token of a Retry; false if it has to be ignored. It counts once, before anything authentic has arrived, and
-    /// never with the id that we use already (RFC 9000 §17.2.5.2).
+    /// Adopts the id and token of a Retry. Returns false if the Retry is invalid, follows another Retry or an authenticated packet, or
+    /// repeats the original destination id (RFC 9000 §17.2.5.2).
     /// </summary>
     public bool TryFollowRetry(in IncomingPacket packet)
     {
@@ -136,7 +135,9 @@ internal sealed class ConnectionHandshake : IDisposable
         return true;
     }
 
-    /// <summary>Whether a Version Negotiation packet answers us. A list with the version we use does not (RFC 9000 §6.2).</summary>
+    /// <summary>
+    /// Whether a Version Negotiation packet validly rejects this attempt. A packet that lists our version is ignored (RFC 9000 §6.2).
+    /// </summary>
     public bool IsRefusedBy(in IncomingPacket packet)
     {
         if (!IsUnansweredClient || packet.Header.SourceConnectionId != OriginalDestination)
@@ -150,7 +151,7 @@ internal sealed class ConnectionHandshake : IDisposable
         return true;
     }
 
-    /// <summary>Gives the CRYPTO data that is in order to TLS; returns its alert if it refuses.</summary>
+    /// <summary>Passes contiguous CRYPTO data to TLS. Returns the alert as an error if TLS rejects the data.</summary>
     public QuicError? Receive(ConnectionIds ids, EncryptionLevel level, CryptoStream crypto, out string reason)
     {
         var tls = _tls ?? StartServer(ids);
@@ -170,7 +171,7 @@ internal sealed class ConnectionHandshake : IDisposable
         return null;
     }
 
-    /// <summary>Whether TLS has received something since this was last asked.</summary>
+    /// <summary>Returns whether TLS has received data since the last call.</summary>
     public bool TakeTlsNews()
     {
         if (!_hasTlsNews)
@@ -179,21 +180,20 @@ internal sealed class ConnectionHandshake : IDisposable
         return true;
     }
 
-    /// <summary>What TLS wants done next.</summary>
     public bool TryPollTlsEvent(out TlsEvent e)
     {
         e = default;
         return _tls is not null && _tls.TryPollEvent(out e);
     }
 
-    /// <summary>Reads and checks the peer's transport parameters; null if they are wrong.</summary>
+    /// <summary>Parses and validates the peer's transport parameters. Returns null if they are invalid.</summary>
     public TransportParameters? TryAcceptParameters(ReadOnlySpan<byte> encoded, out string reason)
     {
         var parameters = TransportParameters.TryParse(encoded, out var wrong);
         wrong ??= parameters?.Validate(senderIsServer: _isClient, _peerInitialId.GetValueOrDefault(), OriginalDestination, _retrySource);
         if (OffersMultipath && parameters?.InitialMaxPathId is not null)
         {
-            // Nothing but the destination id tells on which path a packet is.
+            // Only the destination id identifies a packet's path.
             wrong ??= _peerInitialId is { IsEmpty: false } ? null : "multipath without connection ids";
             Extensions = FrameExtensions.Multipath | (parameters.MaxPeerAddresses > 0 ? FrameExtensions.NatTraversal : FrameExtensions.None);
         }
@@ -203,10 +203,9 @@ internal sealed class ConnectionHandshake : IDisposable
         return wrong is null ? PeerParameters = parameters : null;
     }
 
-    /// <summary>TLS is done.</summary>
     public void OnComplete() => IsComplete = true;
 
-    /// <summary>A server tells its client that the handshake is confirmed, and gives it a token for the next one.</summary>
+    /// <summary>On a server, queues HANDSHAKE_DONE and a NEW_TOKEN for the client's next connection.</summary>
     public void Confirm(byte[] newToken)
     {
         _handshakeDonePending = true;
@@ -214,7 +213,7 @@ internal sealed class ConnectionHandshake : IDisposable
         _newTokenPending = true;
     }
 
-    /// <summary>Writes what fits of HANDSHAKE_DONE and NEW_TOKEN.</summary>
+    /// <summary>Writes the pending HANDSHAKE_DONE and NEW_TOKEN frames if they fit.</summary>
     public void WriteFrames(ref FrameWriter writer, ref SentFrameList frames)
     {
         if (_handshakeDonePending && writer.TryWriteHandshakeDone())
@@ -229,10 +228,9 @@ internal sealed class ConnectionHandshake : IDisposable
         }
     }
 
-    /// <summary>The client has its token.</summary>
     public void OnNewTokenAcknowledged() => _newToken = null;
 
-    /// <summary>HANDSHAKE_DONE or NEW_TOKEN is to be sent again.</summary>
+    /// <summary>Schedules a lost HANDSHAKE_DONE or NEW_TOKEN frame for retransmission.</summary>
     public void OnLost(SentFrameKind kind)
     {
         if (kind == SentFrameKind.HandshakeDone)
@@ -252,7 +250,7 @@ internal sealed class ConnectionHandshake : IDisposable
 
     private bool IsUnansweredClient => _isClient && _retrySource is null && !HasHeardPeer;
 
-    /// <summary>With the first CRYPTO data: an Initial without any is not worth it.</summary>
+    /// <summary>Deferred until CRYPTO data arrives, so that an Initial without any does not cost a TLS setup.</summary>
     private TlsHandshakeCore StartServer(ConnectionIds ids)
     {
         _tls = TlsHandshakeCore.Server(new TlsServerSettings

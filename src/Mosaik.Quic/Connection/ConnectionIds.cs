@@ -6,8 +6,8 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Quic.Connection;
 
 /// <summary>
-/// The ids of both ends, and what the endpoint has to know of them: ours lead to the connection, and the token of the peer's id
-/// in use resets it (RFC 9000 §5.1, §10.3). With multipath each path has its own.
+/// The local and remote connection ids of one path. Registers the local ids with the endpoint for routing, and the reset token of the
+/// current remote id for stateless reset detection (RFC 9000 §5.1, §10.3).
 /// </summary>
 internal sealed class ConnectionIds
 {
@@ -16,7 +16,7 @@ internal sealed class ConnectionIds
     private StatelessResetToken? _registeredToken;
     private bool _isInUse;
 
-    /// <summary>Makes our first id.</summary>
+    /// <summary>Issues the first local id.</summary>
     public ConnectionIds(IConnectionOwner owner, QuicConnectionCore connection, in ConnectionId firstRemote)
     {
         _owner = owner;
@@ -35,29 +35,30 @@ internal sealed class ConnectionIds
         Remote = new RemoteConnectionIds(path);
     }
 
-    /// <summary>Our first id.</summary>
     public ConnectionId LocalInitial { get; }
 
-    /// <summary>Those we gave to the peer.</summary>
+    /// <summary>The ids issued to the peer.</summary>
     public LocalConnectionIds Local { get; }
 
-    /// <summary>Those it gave to us.</summary>
+    /// <summary>The ids issued by the peer.</summary>
     public RemoteConnectionIds Remote { get; }
 
     /// <summary>Whether NEW_CONNECTION_ID or RETIRE_CONNECTION_ID frames wait to be written.</summary>
     public bool HasPendingFrames => Local.HasPendingFrames || Remote.HasPendingFrames;
 
-    /// <summary>Those of another path of the same connection: none yet, and not in use before <see cref="BeginUse"/>.</summary>
+    /// <summary>Creates an empty set for another path of this connection. It is inactive until <see cref="BeginUse"/>.</summary>
     public ConnectionIds ForPath(uint path) => new(this, path);
 
-    /// <summary>Packets are sent on the path from now on, so the peer may answer them with a reset.</summary>
+    /// <summary>
+    /// Registers the peer's reset token. Call before sending on the path, because the peer may respond with a stateless reset.
+    /// </summary>
     public void BeginUse()
     {
         _isInUse = true;
         RegisterPeerToken();
     }
 
-    /// <summary>Ours lead to the connection no longer.</summary>
+    /// <summary>Removes all local ids from the endpoint's routing table.</summary>
     public void RetireAll()
     {
         for (var i = 0; i < Local.Count; i++)
@@ -72,7 +73,7 @@ internal sealed class ConnectionIds
         return token;
     }
 
-    /// <summary>A server's parameters have the reset token of its first id.</summary>
+    /// <summary>Stores the reset token of the server's first id from its transport parameters.</summary>
     public void ApplyPeerParameters(TransportParameters peer)
     {
         if (peer.StatelessResetToken.IsEmpty)
@@ -81,26 +82,24 @@ internal sealed class ConnectionIds
         RegisterPeerToken();
     }
 
-    /// <summary>The handshake is complete: the peer gets as many ids as it stores.</summary>
+    /// <summary>Issues ids up to the peer's limit. Called when the handshake completes.</summary>
     public void BeginIssuing(ulong peerLimit)
     {
         Local.SetPeerLimit(peerLimit);
         IssueMissing();
     }
 
-    /// <summary>NEW_CONNECTION_ID.</summary>
     public QuicError? OnNewConnectionId(in Frame frame)
     {
         if (Remote.OnNewConnectionId(frame.SequenceNumber, frame.RetirePriorTo, frame.ConnectionId, frame.StatelessResetToken) is { } error)
             return error;
-        // A client's first id has no reset token: on it a server would not learn that the client was restarted.
+        // A client's first id has no reset token, so a server that kept using it could not detect a client restart.
         if (Remote.CurrentResetToken is null)
             Remote.TrySwitch();
         RegisterPeerToken();
         return null;
     }
 
-    /// <summary>RETIRE_CONNECTION_ID.</summary>
     public QuicError? OnRetireConnectionId(in IncomingPacket packet, in Frame frame)
     {
         var error = Local.OnRetired(frame.SequenceNumber, packet.Header.DestinationConnectionId, out var retired);
@@ -112,14 +111,14 @@ internal sealed class ConnectionIds
         return error;
     }
 
-    /// <summary>Goes on with another id of the peer, if there is one.</summary>
+    /// <summary>Switches to another remote id, if one is available.</summary>
     public void Switch()
     {
         if (Remote.TrySwitch())
             RegisterPeerToken();
     }
 
-    /// <summary>Goes on with the peer's id for another address; false if there is none.</summary>
+    /// <summary>Switches to the remote id for a different address. Returns false if none is available.</summary>
     public bool TryMove(IPEndPoint from, IPEndPoint to)
     {
         if (!Remote.TryMove(from, to))
@@ -128,11 +127,10 @@ internal sealed class ConnectionIds
         return true;
     }
 
-    /// <summary>Whether the peer says with this datagram that it has forgotten us.</summary>
     public bool IsStatelessReset(ReadOnlySpan<byte> datagram) =>
         datagram.Length >= StatelessResetToken.MinDatagramLength && Remote.IsStatelessReset(datagram);
 
-    /// <summary>Writes what fits.</summary>
+    /// <summary>Writes the pending frames that fit.</summary>
     public void WriteFrames(ref FrameWriter writer, ref SentFrameList frames)
     {
         if (Local.HasPendingFrames)
@@ -141,7 +139,7 @@ internal sealed class ConnectionIds
             Remote.WriteFrames(ref writer, ref frames);
     }
 
-    /// <summary>No token resets the connection any more.</summary>
+    /// <summary>Removes the peer's reset token from the endpoint.</summary>
     public void UnregisterPeerToken()
     {
         if (_registeredToken is { } old)
@@ -158,7 +156,7 @@ internal sealed class ConnectionIds
         }
     }
 
-    /// <summary>Only the token of the id in use counts (RFC 9000 §10.3.1).</summary>
+    /// <summary>Registers only the token of the current remote id (RFC 9000 §10.3.1).</summary>
     private void RegisterPeerToken()
     {
         var token = _isInUse ? Remote.CurrentResetToken : null;

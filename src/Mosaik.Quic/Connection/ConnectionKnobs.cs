@@ -1,20 +1,17 @@
 namespace Mosaik.Quic.Connection;
 
 /// <summary>
-/// Makes a connection behave like peers that are legal but unusual, as noq is, so that tests reach the rare paths of
-/// the other side. Everything is off by default.
+/// Test options that enable valid but unusual behavior, like that of noq (iroh's QUIC stack), to exercise rare code paths in the peer. All
+/// are off by default.
 /// </summary>
 internal sealed record ConnectionKnobs
 {
-    /// <summary>Nothing unusual.</summary>
     public static ConnectionKnobs None { get; } = new();
 
-    /// <summary>Start a key update after so many 1-RTT packets of a key; 0 = only at the AEAD limit.</summary>
+    /// <summary>Start a key update after this many 1-RTT packets per key; 0 = only at the AEAD limit.</summary>
     public ulong KeyUpdateAfterPackets { get; init; }
 
-    /// <summary>
-    /// At most so many bytes of frames in one Initial packet before padding; 0 = no limit. Splits a ClientHello.
-    /// </summary>
+    /// <summary>The maximum frame bytes per Initial packet before padding, to split a ClientHello; 0 = no limit.</summary>
     public int MaxInitialFrameBytes { get; init; }
 
     /// <summary>
@@ -25,7 +22,7 @@ internal sealed record ConnectionKnobs
     /// <summary>Rewrites the encoded transport parameters (order, grease); null = as encoded.</summary>
     public Func<byte[], byte[]>? TransportParameters { get; init; }
 
-    /// <summary>A fixed X25519 private key, for recorded conversations.</summary>
+    /// <summary>A fixed X25519 private key, for replaying recorded handshakes.</summary>
     public ReadOnlyMemory<byte> FixedX25519PrivateKey { get; init; }
 
     /// <summary>Use this destination id for the first Initial of a client instead of 20 random bytes.</summary>

@@ -9,15 +9,14 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Quic.Connection;
 
 /// <summary>
-/// What every connection of an endpoint shares: limits, identity, randomness. Immutable; the values are those of
-/// docs/protocol/quic.md#transport-parameters.
+/// Immutable settings shared by all connections of an endpoint. For the defaults, see docs/protocol/quic.md#transport-parameters.
 /// </summary>
 internal sealed record ConnectionSettings
 {
     /// <summary>The identity that signs handshakes; owned by the endpoint.</summary>
     public required Ed25519SigningKey Identity { get; init; }
 
-    /// <summary>Connection ids, skipped packet numbers, TLS randoms.</summary>
+    /// <summary>Randomness for connection ids, skipped packet numbers and TLS.</summary>
     public required RandomSource Random { get; init; }
 
     /// <summary>TLS suites in order of preference.</summary>
@@ -29,28 +28,27 @@ internal sealed record ConnectionSettings
     /// <summary>max_idle_timeout; zero = none.</summary>
     public TimeSpan IdleTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>A PING after this long without traffic; zero = never.</summary>
+    /// <summary>A PING is sent after this long without traffic; zero = never.</summary>
     public TimeSpan KeepAliveInterval { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>An incomplete handshake ends after this long.</summary>
     public TimeSpan HandshakeTimeout { get; init; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>initial_max_data and the first window.</summary>
+    /// <summary>initial_max_data, which is also the initial window size.</summary>
     public ulong ConnectionReceiveWindow { get; init; } = 16 * 1024 * 1024;
 
-    /// <summary>initial_max_stream_data_* and the first window.</summary>
+    /// <summary>initial_max_stream_data_*, which is also the initial window size.</summary>
     public ulong StreamReceiveWindow { get; init; } = 1_250_000;
 
-    /// <summary>What the window of a connection may grow to; nothing less than it begins with counts.</summary>
+    /// <summary>The auto-tuning limit of the connection window. Values below the initial size are ignored.</summary>
     public ulong MaxConnectionReceiveWindow { get; init; }
 
-    /// <summary>The same for a stream.</summary>
+    /// <summary>The auto-tuning limit of a stream window. Values below the initial size are ignored.</summary>
     public ulong MaxStreamReceiveWindow { get; init; }
 
     /// <summary>Unacknowledged bytes a connection may hold.</summary>
     public long SendWindow { get; init; } = 10_000_000;
 
-    /// <summary>Bytes of one stream that are not yet in packets.</summary>
+    /// <summary>The maximum unsent bytes per stream.</summary>
     public int StreamSendBuffer { get; init; } = 256 * 1024;
 
     /// <summary>initial_max_streams_bidi.</summary>
@@ -59,54 +57,52 @@ internal sealed record ConnectionSettings
     /// <summary>initial_max_streams_uni.</summary>
     public ulong MaxUnidirectionalStreams { get; init; } = 100;
 
-    /// <summary>max_udp_payload_size: what we are ready to receive.</summary>
+    /// <summary>max_udp_payload_size: the largest datagram that this endpoint accepts.</summary>
     public ulong MaxUdpPayloadSize { get; init; } = 1472;
 
-    /// <summary>The largest datagram that is sent where the path carries it.</summary>
+    /// <summary>The upper limit of path MTU discovery.</summary>
     public int MaxDatagramSize { get; init; } = 1452;
 
-    /// <summary>Datagrams that wait on each side, to be sent or to be read; 0 = none are exchanged.</summary>
+    /// <summary>The capacity of the DATAGRAM send queue and receive queue; 0 disables DATAGRAM frames.</summary>
     public int DatagramQueueLength { get; init; }
 
-    /// <summary>Which addresses lead through a relay; a connection that begins at one offers multipath. Null = none do.</summary>
+    /// <summary>Identifies relayed addresses; null = none. A connection that starts on a relayed address offers multipath.</summary>
     public Func<IPEndPoint, bool>? IsRelayed { get; init; }
 
     /// <summary>
-    /// Makes the endpoint a server of address discovery: all clients are anonymous, and are told where they are seen. Asked for each
-    /// handshake, since certificates are renewed; null from it, as without it, means raw keys.
+    /// Makes the endpoint an address discovery server, which accepts anonymous clients and reports their observed addresses. Called for
+    /// each handshake, because certificates are renewed. If it is unset or returns null, TLS uses raw public keys.
     /// </summary>
     public Func<CertifiedKey?>? Certificate { get; init; }
 
-    /// <summary>The way to an address that we write to first.</summary>
+    /// <summary>Selects the path to a remote address when this side sends first.</summary>
     public Func<IPEndPoint, PathAddress> PathTo { get; init; } = static remote => new PathAddress(remote);
 
     /// <summary>active_connection_id_limit.</summary>
     public int ActiveConnectionIdLimit { get; init; } = 5;
 
-    /// <summary>
-    /// Memory of send and receive buffers, shared by all connections of one endpoint and by nobody else.
-    /// </summary>
+    /// <summary>The pool for send and receive buffers. It must not be shared between endpoints.</summary>
     public BlockPool Buffers { get; init; } = new();
 
-    /// <summary>Key-log lines; null = off.</summary>
+    /// <summary>Receives TLS key log lines; null = off.</summary>
     public Action<string>? KeyLog { get; init; }
 
-    /// <summary>Makes the trace of a new connection (argument: true for clients); null = no traces.</summary>
+    /// <summary>Creates the trace of a new connection (argument: true for clients); null = no traces.</summary>
     public Func<bool, ConnectionTrace?>? Trace { get; init; }
 
-    /// <summary>Leave out packet numbers against optimistic acknowledgements.</summary>
+    /// <summary>Whether to skip packet numbers to detect optimistic ACK attacks.</summary>
     public bool SkipPacketNumbers { get; init; } = true;
 
-    /// <summary>Makes the controller of a path whose datagrams have so many bytes.</summary>
+    /// <summary>Creates a path's congestion controller from its maximum datagram size.</summary>
     public Func<int, CongestionController> NewCongestionController { get; init; } = static size => new Cubic(size);
 
     /// <summary>The version a client starts with.</summary>
     public uint InitialVersion { get; init; } = PacketHeader.Version1;
 
-    /// <summary>Ways to take rare paths on purpose; never set in production.</summary>
+    /// <summary>Test options; never set in production.</summary>
     public ConnectionKnobs Knobs { get; init; } = ConnectionKnobs.None;
 
-    /// <summary>Longer than any connection lives, and far from overflowing when it is added to the time.</summary>
+    /// <summary>The cap on timeouts: effectively infinite, but safe to add to a timestamp without overflow.</summary>
     public static TimeSpan LongestTimeout { get; } = TimeSpan.FromMilliseconds(1L << 40);
 
     /// <summary>The part of <paramref name="options"/> that connections need.</summary>

@@ -1,15 +1,15 @@
 namespace Mosaik.Quic.Connection;
 
-/// <summary>The life of a connection (RFC 9000 §10). It only moves forward.</summary>
+/// <summary>The lifecycle states of a connection (RFC 9000 §10). A connection never returns to an earlier state.</summary>
 internal enum ConnectionState
 {
-    /// <summary>Keys are being agreed on.</summary>
+    /// <summary>The TLS handshake is in progress.</summary>
     Handshaking,
 
     /// <summary>The TLS handshake is complete; data flows.</summary>
     Open,
 
-    /// <summary>We closed; the close is repeated in answer to packets for three probe timeouts.</summary>
+    /// <summary>Closed locally. For three probe timeouts, incoming packets are answered with CONNECTION_CLOSE.</summary>
     Closing,
 
     /// <summary>The peer closed; nothing is sent any more for three probe timeouts.</summary>

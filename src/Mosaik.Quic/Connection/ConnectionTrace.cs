@@ -3,19 +3,19 @@ using Mosaik.Quic.Tls;
 
 namespace Mosaik.Quic.Connection;
 
-/// <summary>Why a received packet was not used.</summary>
+/// <summary>The reason why a received packet was dropped.</summary>
 internal enum PacketDropReason
 {
     /// <summary>The header could not be read, the fixed bit was 0 or the version was not ours.</summary>
     HeaderInvalid,
 
-    /// <summary>The connection id belongs to nobody or differs from the first packet of the datagram.</summary>
+    /// <summary>The connection id is unknown or differs from that of the datagram's first packet.</summary>
     ConnectionIdMismatch,
 
-    /// <summary>No keys for this level yet, and no room to keep the packet.</summary>
+    /// <summary>The keys for this level are not available yet, and the packet could not be buffered.</summary>
     KeysUnavailable,
 
-    /// <summary>The keys of this level are gone.</summary>
+    /// <summary>The keys for this level have been discarded.</summary>
     KeysDiscarded,
 
     /// <summary>The authentication tag is wrong.</summary>
@@ -32,9 +32,8 @@ internal enum PacketDropReason
 }
 
 /// <summary>
-/// Receives what a connection does, in the terms of qlog (draft-ietf-quic-qlog-quic-events). A connection without a
-/// trace pays one null check per event. Every method does nothing by default; an implementation overrides what it wants
-/// and must not throw.
+/// Receives a connection's qlog events (draft-ietf-quic-qlog-quic-events). Without a trace, each event costs one null check. All methods do
+/// nothing by default. Overrides must not throw.
 /// </summary>
 internal abstract class ConnectionTrace
 {
@@ -49,7 +48,7 @@ internal abstract class ConnectionTrace
         TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size, bool ackEliciting)
     { }
 
-    /// <summary>transport:packet_received, after the packet was opened; the payload is in the clear.</summary>
+    /// <summary>transport:packet_received, with the decrypted payload.</summary>
     public virtual void PacketReceived(TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size,
         ReadOnlySpan<byte> payload)
     { }

@@ -6,10 +6,10 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Connection;
 
-/// <summary>Lays the packets of one datagram of a path side by side, pads, seals and records them (RFC 9000 §12.2, §14.1).</summary>
+/// <summary>Coalesces packets into one datagram, then pads, encrypts and records them (RFC 9000 §12.2, §14.1).</summary>
 /// <remarks>
-/// Method order, per level: <see cref="TryBegin"/>, frames into the writer and into <see cref="Frames"/>, then <see cref="Add"/>
-/// or <see cref="Abandon"/>. Packets stay unsealed until <see cref="Seal"/>, so that the last one can still be padded.
+/// For each level, call <see cref="TryBegin"/>, write the frames and record them in <see cref="Frames"/>, then call <see cref="Add"/> or
+/// <see cref="Abandon"/>. Packets stay unencrypted until <see cref="Seal"/>, so that the last one can still be padded.
 /// </remarks>
 internal sealed class DatagramBuilder(
     uint path, LevelState application, EncryptionLevels levels, LossDetector loss, ConnectionIds ids, ConnectionHandshake handshake,
@@ -21,13 +21,13 @@ internal sealed class DatagramBuilder(
     private readonly PendingPacket[] _packets = new PendingPacket[3];
     private int _count;
 
-    /// <summary>Bytes of the packets so far, once sealed.</summary>
+    /// <summary>The size that the packets added so far will have after encryption.</summary>
     public int Length { get; private set; }
 
-    /// <summary>What to remember of the frames of the packet that was begun.</summary>
+    /// <summary>The loss recovery records of the current packet's frames.</summary>
     public ref SentFrameList Frames => ref _packets[_count].Frames;
 
-    /// <summary>Writes the header of the next packet and gives the room for its frames; false when not even a small one fits.</summary>
+    /// <summary>Writes the next packet's header and returns its payload buffer. Returns false if not even a small packet fits.</summary>
     public bool TryBegin(Span<byte> datagram, LevelState state, scoped in ConnectionId destination, out Span<byte> payload)
     {
         const int LengthSize = 2;       // a packet never needs more than 14 bits of length
@@ -43,7 +43,7 @@ internal sealed class DatagramBuilder(
         payload = default;
         if (room.Length < headerLength + SmallestUsefulPayload + PacketProtection.TagLength)
             return false;
-        // The list of frames is empty: they moved out with the packet before, or were released.
+        // The slot's frame list is empty: the previous packet's frames were moved to loss recovery or released.
         ref var packet = ref _packets[_count];
         packet.State = state;
         packet.Start = Length;
@@ -59,14 +59,14 @@ internal sealed class DatagramBuilder(
         return true;
     }
 
-    /// <summary>Acknowledges what the level of the packet has received, if there is room.</summary>
+    /// <summary>Writes an ACK frame for the current packet's number space, if it fits.</summary>
     public void WriteAck(TimeSpan now, ref FrameWriter writer, int reserved = 0)
     {
         ref var packet = ref _packets[_count];
         var space = packet.State.Space;
         if (space.Received.Count == 0)
         {
-            // The peer claims to know of everything already, also of what it has just sent: nothing is owed to it.
+            // The peer claims to have received ACKs for all packets, including the latest, so nothing is left to acknowledge.
             space.Acks.OnAckSent();
             return;
         }
@@ -81,7 +81,7 @@ internal sealed class DatagramBuilder(
             levels.OneRtt.OnAckSent(largest);
     }
 
-    /// <summary>The frames of the packet are written.</summary>
+    /// <summary>Completes the current packet after its frames are written.</summary>
     public void Add(ref FrameWriter writer, bool ackEliciting)
     {
         ref var packet = ref _packets[_count++];
@@ -93,10 +93,10 @@ internal sealed class DatagramBuilder(
         Length += packet.SealedLength;
     }
 
-    /// <summary>The packet that was begun is not sent.</summary>
+    /// <summary>Discards the current packet.</summary>
     public void Abandon() => Frames.Release();
 
-    /// <summary>Lengthens the last packet with PADDING until the datagram has so many bytes, or is full.</summary>
+    /// <summary>Pads the last packet until the datagram has <paramref name="target"/> bytes or is full.</summary>
     public void PadTo(Span<byte> datagram, int target)
     {
         var missing = Math.Min(target, datagram.Length) - Length;
@@ -109,10 +109,10 @@ internal sealed class DatagramBuilder(
         Length += missing;
     }
 
-    /// <summary>Seals and records all packets, and returns the length of the datagram. The next one can begin.</summary>
+    /// <summary>Encrypts and records all packets, resets the builder, and returns the datagram's length.</summary>
     /// <param name="now">The time of sending.</param>
-    /// <param name="datagram">Where they were written.</param>
-    /// <param name="isOffPath">It takes another path than the one in use: its fate says nothing of that one.</param>
+    /// <param name="datagram">The buffer that contains the packets.</param>
+    /// <param name="isOffPath">Whether the datagram is sent outside the current path, so that its loss or ACK must not affect that path.</param>
     public int Seal(TimeSpan now, Span<byte> datagram, bool isOffPath = false)
     {
         var sentHandshake = false;
@@ -130,7 +130,7 @@ internal sealed class DatagramBuilder(
             else
             {
                 PacketHeaderWriter.PatchLength(packet, pending.Layout, size);
-                keys = state.Write!;    // no packet is begun without
+                keys = state.Write!;    // packets are only built at levels that have write keys
                 sentHandshake |= state.Level == EncryptionLevel.Handshake;
             }
             PacketProtection.Seal(keys, packet, pending.Layout.PacketNumberOffset, pending.Layout.PacketNumberLength, pending.Number, path);
@@ -151,7 +151,9 @@ internal sealed class DatagramBuilder(
         return length;
     }
 
-    /// <summary>Fills a datagram with one 1-RTT packet: a path frame or else a PING, a further challenge if there is one, and padding.</summary>
+    /// <summary>
+    /// Fills a datagram with one padded 1-RTT packet: PATH_CHALLENGE, PATH_RESPONSE or PING, plus an optional extra challenge.
+    /// </summary>
     public bool TryBuildProbe(
         TimeSpan now, Span<byte> datagram, in ConnectionId destination, in SentFrame frame, bool isOffPath, ulong? challenge = null)
     {

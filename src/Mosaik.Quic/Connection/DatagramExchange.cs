@@ -5,19 +5,19 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Connection;
 
-/// <summary>Data that is sent once and arrives or does not (RFC 9221). Exists only where it is wanted.</summary>
+/// <summary>Sends and receives unreliable datagrams (RFC 9221). Created only if datagrams are enabled.</summary>
 internal sealed class DatagramExchange(int queueLength, ConnectionHandshake handshake, NumberedPath path)
 {
-    /// <summary>Largest header of a 1-RTT packet but for the connection id: flags and packet number.</summary>
+    /// <summary>The maximum 1-RTT header size without the connection id: flags and packet number.</summary>
     private const int ShortHeaderRest = 1 + 4;
 
     private readonly DatagramQueue _outgoing = new(queueLength);
     private readonly DatagramQueue _incoming = new(queueLength);
 
-    /// <summary>The path that carries the data.</summary>
+    /// <summary>The active path.</summary>
     public NumberedPath Path { get; set; } = path;
 
-    /// <summary>Bytes of the largest datagram that can be sent now; 0 if the peer takes none.</summary>
+    /// <summary>The size of the largest datagram that can be sent now; 0 if the peer does not support datagrams.</summary>
     public int MaxLength
     {
         get
@@ -29,13 +29,12 @@ internal sealed class DatagramExchange(int queueLength, ConnectionHandshake hand
         }
     }
 
-    /// <summary>Datagrams of both directions that were given up here, because too many waited or the path became too narrow.</summary>
+    /// <summary>Datagrams dropped locally, in either direction, because a queue was full or the path MTU decreased.</summary>
     public long Dropped => _outgoing.Dropped + _incoming.Dropped;
 
-    /// <summary>Whether any wait to be written.</summary>
     public bool HasPendingFrames => _outgoing.Count > 0;
 
-    /// <summary>Queues a datagram; false if it is too long for now.</summary>
+    /// <summary>Queues a datagram. Returns false if it exceeds <see cref="MaxLength"/>.</summary>
     public bool TrySend(ReadOnlySpan<byte> datagram)
     {
         if (MaxLength is var most && (most == 0 || datagram.Length > most))
@@ -44,13 +43,13 @@ internal sealed class DatagramExchange(int queueLength, ConnectionHandshake hand
         return true;
     }
 
-    /// <summary>DATAGRAM.</summary>
+    /// <summary>Queues the payload of a received DATAGRAM frame.</summary>
     public void OnReceived(ReadOnlySpan<byte> datagram) => _incoming.Add(datagram);
 
     /// <summary>Takes the oldest datagram received.</summary>
     public bool TryRead([NotNullWhen(true)] out byte[]? datagram) => _incoming.TryTake(out datagram);
 
-    /// <summary>Writes what fits.</summary>
+    /// <summary>Writes the queued datagrams that fit.</summary>
     public void WriteFrames(ref FrameWriter writer, ref SentFrameList frames)
     {
         while (_outgoing.TryPeek(out var datagram))
@@ -61,7 +60,7 @@ internal sealed class DatagramExchange(int queueLength, ConnectionHandshake hand
                 continue;
             }
             if (!writer.TryWriteDatagram(datagram))
-                return;     // the next packet has more room
+                return;     // retry in the next packet
             _outgoing.TryTake(out _);
             frames.Add(new SentFrame(SentFrameKind.Datagram));
         }

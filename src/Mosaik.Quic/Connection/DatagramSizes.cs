@@ -4,20 +4,20 @@ using Mosaik.Quic.Recovery;
 
 namespace Mosaik.Quic.Connection;
 
-/// <summary>How large datagrams may be on the path in use: its probes, and what their fate means (RFC 9000 §14.3, §14.4).</summary>
+/// <summary>Runs path MTU discovery for the current path and applies its result (RFC 9000 §14.3, §14.4).</summary>
 internal sealed class DatagramSizes(
     uint path, ConnectionSettings settings, ConnectionHandshake handshake, LossDetector loss, ConnectionTrace? trace)
 {
-    /// <summary>A connection that has sent less has nothing to gain from larger datagrams; most connections are short.</summary>
+    /// <summary>Probing starts after this many sent bytes. Most connections are too short to benefit from larger datagrams.</summary>
     public const ulong BytesWorthProbing = 100_000;
 
-    /// <summary>So many rounds of losses, with nothing large arriving in between, are a black hole.</summary>
+    /// <summary>A black hole is assumed after this many loss rounds in which no large packet was acknowledged.</summary>
     private const int BlackHoleRounds = 3;
 
     private readonly IReadOnlyList<int> _forcedSizes = settings.Knobs.MtuProbes;
     private int _forcedLeft;
     private MtuDiscovery? _search;
-    private CongestionController? _searched;     // the controller stands for the path: a new port of the same host keeps it
+    private CongestionController? _searched;     // identifies the path: it survives a port change on the same host
 
     private MtuDiscovery Search
     {
@@ -37,10 +37,10 @@ internal sealed class DatagramSizes(
     public void OnHandshakeConfirmed() => _forcedLeft = _forcedSizes.Count;
 
     /// <summary>The probe to send now, if any.</summary>
-    /// <param name="now">The time.</param>
-    /// <param name="isWorthIt">Whether much was sent to a proved address, and more waits.</param>
-    /// <param name="size">Bytes of its datagram.</param>
-    /// <param name="frame">What to remember of it.</param>
+    /// <param name="now">The current time.</param>
+    /// <param name="isWorthIt">Whether the address is validated, enough bytes were sent, and more data is queued.</param>
+    /// <param name="size">The size of the probe datagram.</param>
+    /// <param name="frame">The probe's loss recovery record.</param>
     public bool TryTakeProbe(TimeSpan now, bool isWorthIt, out int size, out SentFrame frame)
     {
         if (_forcedLeft > 0)
@@ -59,13 +59,13 @@ internal sealed class DatagramSizes(
         return true;
     }
 
-    /// <summary>A probe has arrived.</summary>
+    /// <summary>A probe was acknowledged.</summary>
     public void OnAcknowledged(int size) => Search.OnAcknowledged(size);
 
     /// <summary>A probe was lost.</summary>
     public void OnLost(int size) => Search.OnLost(size);
 
-    /// <summary>The system has refused a datagram of this size; false if it had the least size there is.</summary>
+    /// <summary>Handles the OS rejecting a datagram as too large. Returns false if it already had the minimum size.</summary>
     public bool OnRefused(TimeSpan now, int size)
     {
         if (size <= PathState.MinDatagramSize)
@@ -75,14 +75,14 @@ internal sealed class DatagramSizes(
         return true;
     }
 
-    /// <summary>The way is another one, and may carry less.</summary>
+    /// <summary>Falls back to the minimum size, because the new route may have a smaller MTU.</summary>
     public void OnRouteChanged(TimeSpan now)
     {
         Search.OnBlackHole(now);
         Update(now);
     }
 
-    /// <summary>After acknowledgements, losses and timeouts: draws the conclusions.</summary>
+    /// <summary>Checks for a black hole and applies the current size. Call after ACKs, losses and timeouts.</summary>
     public void Update(TimeSpan now)
     {
         if (loss.LargeLossRounds >= BlackHoleRounds)

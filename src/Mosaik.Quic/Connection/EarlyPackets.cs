@@ -2,17 +2,16 @@ using Mosaik.Quic.Paths;
 
 namespace Mosaik.Quic.Connection;
 
-/// <summary>Packets that came before their keys (RFC 9001 §5.7).</summary>
+/// <summary>Buffers packets that arrive before their keys are available (RFC 9001 §5.7).</summary>
 internal sealed class EarlyPackets(ulong maxPacketBytes)
 {
     private const int MaxPackets = 8;
 
     private readonly List<Kept> _kept = [];
 
-    /// <summary>How many wait.</summary>
     public int Count => _kept.Count;
 
-    /// <summary>Keeps a copy; false if there is no room.</summary>
+    /// <summary>Buffers a copy. Returns false if the buffer is full or the packet is too large.</summary>
     public bool TryKeep(in IncomingPacket packet)
     {
         if (_kept.Count == MaxPackets || (ulong)packet.Size > maxPacketBytes)
@@ -21,7 +20,7 @@ internal sealed class EarlyPackets(ulong maxPacketBytes)
         return true;
     }
 
-    /// <summary>All that wait; those whose keys are still missing can be kept again.</summary>
+    /// <summary>Removes and returns all packets. The caller may buffer them again if their keys are still missing.</summary>
     public Kept[] TakeAll()
     {
         Kept[] all = [.. _kept];
@@ -29,6 +28,6 @@ internal sealed class EarlyPackets(ulong maxPacketBytes)
         return all;
     }
 
-    /// <summary>One packet, with what was known of its datagram.</summary>
+    /// <summary>A packet and the metadata of its datagram.</summary>
     public readonly record struct Kept(PathAddress Path, Ecn Ecn, byte[] Bytes, int DatagramLength);
 }

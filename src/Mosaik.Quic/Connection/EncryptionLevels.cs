@@ -6,29 +6,29 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Connection;
 
-/// <summary>What came of the attempt to open a packet.</summary>
+/// <summary>The result of decrypting a packet.</summary>
 internal enum Opening
 {
-    /// <summary>It is authentic.</summary>
+    /// <summary>The packet was decrypted and authenticated.</summary>
     Opened,
 
-    /// <summary>The keys of its level have not come yet, or are gone.</summary>
+    /// <summary>The keys for the packet's level are not available yet or were discarded.</summary>
     NoKeys,
 
-    /// <summary>It is too short to be a packet.</summary>
+    /// <summary>The packet is too short.</summary>
     HeaderInvalid,
 
-    /// <summary>It is not authentic.</summary>
+    /// <summary>Authentication failed.</summary>
     Failed,
 
-    /// <summary>The same, and so many were that the keys must not be used any more (RFC 9001 §6.6).</summary>
+    /// <summary>Authentication failed and the AEAD integrity limit was reached (RFC 9001 §6.6).</summary>
     FailedTooOften,
 
-    /// <summary>It is authentic, and breaks the rule that <see cref="OneRttKeys.Violation"/> names.</summary>
+    /// <summary>The packet is authentic but violates a key update rule; see <see cref="OneRttKeys.Violation"/>.</summary>
     UpdateViolation,
 }
 
-/// <summary>The three encryption levels of a connection: their keys come, open packets, and go (RFC 9001 §4.9, §5, §6).</summary>
+/// <summary>Installs, uses and discards the keys of a connection's three encryption levels (RFC 9001 §4.9, §5, §6).</summary>
 internal sealed class EncryptionLevels
 {
     private readonly LevelState[] _levels;
@@ -37,7 +37,6 @@ internal sealed class EncryptionLevels
     private readonly bool _isClient;
     private ulong _failedOpens;
 
-    /// <summary>Levels without keys.</summary>
     public EncryptionLevels(ConnectionSettings settings, bool isClient, LossDetector loss, ConnectionTrace? trace)
     {
         _isClient = isClient;
@@ -53,42 +52,41 @@ internal sealed class EncryptionLevels
         OneRtt = new OneRttKeys(settings.Knobs.KeyUpdateAfterPackets);
     }
 
-    /// <summary>The 1-RTT level of the path that carries the data.</summary>
+    /// <summary>The 1-RTT level of the active path.</summary>
     public LevelState Application { get; private set; }
 
-    /// <summary>Whether 1-RTT packets come on several paths, whose numbers say nothing of each other.</summary>
+    /// <summary>Whether 1-RTT packets arrive on several paths, each with its own packet number space.</summary>
     public bool HasSeveralPaths { get; set; }
 
-    /// <summary>Its keys.</summary>
+    /// <summary>The 1-RTT keys, which all paths share.</summary>
     public OneRttKeys OneRtt { get; }
 
-    /// <summary>In the order in which their packets stand in a datagram.</summary>
+    /// <summary>The levels, in the order in which packets are coalesced.</summary>
     public ReadOnlySpan<LevelState> All => _levels;
 
     /// <summary>Whether CRYPTO data of Initial or Handshake packets waits to be sent.</summary>
     public bool HasHandshakeData =>
         this[EncryptionLevel.Initial].Crypto.HasPendingFrames || this[EncryptionLevel.Handshake].Crypto.HasPendingFrames;
 
-    /// <summary>One of them.</summary>
     public LevelState this[EncryptionLevel level] => _levels[(int)level];
 
-    /// <summary>Another path carries the data from now on.</summary>
+    /// <summary>Switches to the 1-RTT level of a new active path.</summary>
     public void Use(LevelState application) => _levels[(int)EncryptionLevel.OneRtt] = Application = application;
 
     /// <summary>Whether packets of a level can be sent.</summary>
     public bool CanSeal(LevelState state) => state.Level == EncryptionLevel.OneRtt ? OneRtt.CanWrite : state.Write is not null;
 
-    /// <summary>Whether CRYPTO data of the level before is left when keys of the next one come (RFC 9001 §4.1.3).</summary>
+    /// <summary>Whether the previous level has unread CRYPTO data, which is an error when new keys arrive (RFC 9001 §4.1.3).</summary>
     public bool HasUnreadBelow(EncryptionLevel level) => level != EncryptionLevel.Initial && this[level - 1].Crypto.HasUnread;
 
-    /// <summary>The keys of Initial packets follow from this id (RFC 9001 §5.2).</summary>
+    /// <summary>Derives the Initial keys from <paramref name="id"/> and installs them (RFC 9001 §5.2).</summary>
     public void InstallInitial(in ConnectionId id)
     {
         Span<byte> bytes = stackalloc byte[ConnectionId.MaxLength];
         InstallInitial(InitialKeys.Derive(bytes[..id.CopyTo(bytes)]));
     }
 
-    /// <summary>Takes over the keys of Initial packets.</summary>
+    /// <summary>Takes ownership of the Initial keys.</summary>
     public void InstallInitial((PacketKeys Client, PacketKeys Server) keys)
     {
         var initial = this[EncryptionLevel.Initial];
@@ -96,7 +94,7 @@ internal sealed class EncryptionLevels
         (initial.Write, initial.Read) = _isClient ? keys : (keys.Server, keys.Client);
     }
 
-    /// <summary>Takes over keys to seal with.</summary>
+    /// <summary>Takes ownership of a level's encryption keys.</summary>
     public void InstallWrite(TimeSpan now, EncryptionLevel level, PacketKeys keys)
     {
         if (level == EncryptionLevel.OneRtt)
@@ -108,7 +106,7 @@ internal sealed class EncryptionLevels
         _trace?.KeyUpdated(now, level, write: true, 0);
     }
 
-    /// <summary>Takes over keys to open with.</summary>
+    /// <summary>Takes ownership of a level's decryption keys.</summary>
     public void InstallRead(TimeSpan now, EncryptionLevel level, PacketKeys keys)
     {
         if (level == EncryptionLevel.OneRtt)
@@ -118,9 +116,9 @@ internal sealed class EncryptionLevels
         _trace?.KeyUpdated(now, level, write: false, 0);
     }
 
-    /// <summary>Opens a packet in place and fills in its number and payload.</summary>
-    /// <param name="packet">With header, level and path.</param>
-    /// <param name="isHandshakeComplete">1-RTT packets are not opened before (RFC 9001 §5.7).</param>
+    /// <summary>Decrypts a packet in place and sets its number and payload.</summary>
+    /// <param name="packet">The packet, with its header, level and path set.</param>
+    /// <param name="isHandshakeComplete">1-RTT packets are decrypted only if this is true (RFC 9001 §5.7).</param>
     public Opening TryOpen(ref IncomingPacket packet, bool isHandshakeComplete)
     {
         var state = this[packet.Level];
@@ -140,7 +138,7 @@ internal sealed class EncryptionLevels
         var payload = bytes[(numberOffset + numberLength)..];
         var phase = PacketHeader.KeyPhase(bytes[0]);
         var result = !isApplication
-            ? state.Read!.TryOpen(packet.Number, header, payload) ? OpenResult.Opened : OpenResult.Failed   // it had protection
+            ? state.Read!.TryOpen(packet.Number, header, payload) ? OpenResult.Opened : OpenResult.Failed   // null-checked above
             : HasSeveralPaths
                 ? OneRtt.TryOpenOnPath(packet.Now + _loss.ThreeProbeTimeouts, phase, packet.On.Id, packet.Number, header, payload)
                 : OneRtt.TryOpen(
@@ -160,7 +158,7 @@ internal sealed class EncryptionLevels
         return Opening.Opened;
     }
 
-    /// <summary>Updates the 1-RTT keys when their limit comes near; false when they are used up.</summary>
+    /// <summary>Updates the 1-RTT keys when they approach their usage limit. Returns false if they are exhausted.</summary>
     public bool TryKeepUsable(TimeSpan now)
     {
         if (!OneRtt.NeedsUpdate)
@@ -170,7 +168,7 @@ internal sealed class EncryptionLevels
         return !OneRtt.IsExhausted;
     }
 
-    /// <summary>A level has done its work.</summary>
+    /// <summary>Discards a level's keys and recovery state.</summary>
     public void Discard(TimeSpan now, EncryptionLevel level)
     {
         var state = this[level];
@@ -181,7 +179,7 @@ internal sealed class EncryptionLevels
         _trace?.KeyDiscarded(now, level);
     }
 
-    /// <summary>The connection is over: keys and buffers go.</summary>
+    /// <summary>Releases all keys and buffers after the connection has closed.</summary>
     public void Release()
     {
         foreach (var state in _levels)

@@ -3,8 +3,8 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Quic.Connection;
 
 /// <summary>
-/// What an endpoint remembers in each of its connections instead of in tables of its own: its places in the queues and
-/// in the timer heap, and what has to be undone when it is forgotten.
+/// The endpoint's bookkeeping for one connection, stored in the connection to avoid lookup tables: queue membership, timer heap position,
+/// and the counts to release when the connection is removed.
 /// </summary>
 internal struct EndpointHooks
 {
@@ -14,13 +14,13 @@ internal struct EndpointHooks
     /// <summary>The connection waits in one of the work queues.</summary>
     public bool IsQueued;
 
-    /// <summary>The connection waits in the queue of those that may have events.</summary>
+    /// <summary>The connection is queued to be polled for events.</summary>
     public bool IsEventQueued;
 
-    /// <summary>The deadline the heap knows; null when the connection is not in the heap.</summary>
+    /// <summary>The deadline in the timer heap; null when the connection is not in the heap.</summary>
     public TimeSpan? Deadline;
 
-    /// <summary>Its place in the heap while <see cref="Deadline"/> is set.</summary>
+    /// <summary>The position in the timer heap while <see cref="Deadline"/> is set.</summary>
     public int HeapIndex;
 
     /// <summary>The connection counts as an unfinished incoming handshake.</summary>
@@ -29,15 +29,15 @@ internal struct EndpointHooks
     /// <summary>The connection is complete and waits to be accepted.</summary>
     public bool IsAwaitingAccept;
 
-    /// <summary>Which source the unfinished handshake is counted for; null if it has not proved its address.</summary>
+    /// <summary>The source whose handshake limit this connection counts against; null if the address is not validated.</summary>
     public SourceKey? Source;
 
-    /// <summary>The destination id of the first Initial we saw, under which copies of it are routed.</summary>
+    /// <summary>The destination id of the first Initial, used to route its retransmissions.</summary>
     public ConnectionId FirstDestination;
 
-    /// <summary>What the endpoint last counted as received and unread.</summary>
+    /// <summary>The unread bytes that the endpoint last counted for this connection.</summary>
     public ulong BufferedBytes;
 
-    /// <summary>Our windows are frozen and must be thawed when the endpoint has room again.</summary>
+    /// <summary>The receive windows are frozen until the endpoint is below its buffer limit again.</summary>
     public bool IsFrozen;
 }

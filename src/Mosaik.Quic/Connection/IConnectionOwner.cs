@@ -3,36 +3,32 @@ using Mosaik.Quic.Paths;
 
 namespace Mosaik.Quic.Connection;
 
-/// <summary>
-/// What a connection asks of the endpoint that routes to it. Every call is made from inside a call into the connection
-/// and must not call back into it.
-/// </summary>
+/// <summary>The services that an endpoint provides to its connections. Implementations must not call back into the connection.</summary>
 internal interface IConnectionOwner
 {
-    /// <summary>Where peers may reach the endpoint directly, the most promising address first.</summary>
+    /// <summary>The endpoint's direct addresses, best candidate first.</summary>
     IReadOnlyList<IPEndPoint> OwnAddresses => [];
 
-    /// <summary>The connection may have something to send, another deadline or an event.</summary>
+    /// <summary>Signals that the connection may have data to send, a new deadline or an event.</summary>
     void OnWork(QuicConnectionCore connection);
 
-    /// <summary>Makes a connection id that routes to the connection from now on.</summary>
+    /// <summary>Creates a connection id and routes it to the connection.</summary>
     ulong IssueConnectionId(QuicConnectionCore connection);
 
-    /// <summary>The id no longer routes to the connection.</summary>
+    /// <summary>Removes an id from the routing table.</summary>
     void RetireConnectionId(ulong connectionId);
 
-    /// <summary>The stateless reset token that goes with one of our ids.</summary>
+    /// <summary>Returns the stateless reset token of a local id.</summary>
     StatelessResetToken GetResetToken(ulong connectionId);
 
-    /// <summary>A datagram of unknown destination that ends in this token resets the connection.</summary>
+    /// <summary>Registers a peer's reset token: an unroutable datagram that ends in this token resets the connection.</summary>
     void AddPeerResetToken(QuicConnectionCore connection, in StatelessResetToken token);
 
-    /// <summary>Makes a token by which the client of a connection can prove its address the next time.</summary>
+    /// <summary>Creates a NEW_TOKEN token that validates the client's address on its next connection.</summary>
     byte[] CreateAddressToken(TimeSpan now, in PathAddress client);
 
-    /// <summary>The server of a connection gave us such a token.</summary>
+    /// <summary>Stores a NEW_TOKEN token received from the connection's server.</summary>
     void KeepAddressToken(QuicConnectionCore connection, ReadOnlySpan<byte> token);
 
-    /// <summary>The token is not in use any more.</summary>
     void RemovePeerResetToken(QuicConnectionCore connection, in StatelessResetToken token);
 }

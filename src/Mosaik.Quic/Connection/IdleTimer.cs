@@ -3,23 +3,22 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Connection;
 
-/// <summary>How long a connection waits for its peer, and the PING that keeps it from ending in silence (RFC 9000 §10.1).</summary>
+/// <summary>The idle timeout, handshake timeout and keep-alive timer of a connection (RFC 9000 §10.1).</summary>
 internal sealed class IdleTimer(ConnectionSettings settings, LossDetector loss, TimeSpan start)
 {
     private TimeSpan _timeout = settings.IdleTimeout;
     private TimeSpan _idleSince = start;
-    private TimeSpan _keepAliveInterval;    // known with the peer's parameters
+    private TimeSpan _keepAliveInterval;    // set when the peer's parameters arrive
     private TimeSpan? _handshakeDeadline = start + settings.HandshakeTimeout;
     private TimeSpan? _keepAliveDeadline;
     private bool _sentSinceLastReceive;
 
-    /// <summary>Of the path that carries the data.</summary>
+    /// <summary>The loss detector of the active path.</summary>
     public LossDetector Loss { get; set; } = loss;
 
-    /// <summary>How long a connection, or one of its paths, may be quiet; zero = for ever.</summary>
+    /// <summary>The idle time after which the connection or one of its paths sends a PING; zero = never.</summary>
     public TimeSpan KeepAliveInterval => _keepAliveInterval;
 
-    /// <summary>Whether the peer is to be made to answer.</summary>
     public bool IsPingPending { get; private set; }
 
     /// <summary>The earliest of its deadlines; <see cref="TimeSpan.MaxValue"/> if there is none.</summary>
@@ -35,8 +34,8 @@ internal sealed class IdleTimer(ConnectionSettings settings, LossDetector loss, 
     }
 
     /// <summary>
-    /// Never earlier than after three probe timeouts, so that a lost packet does not end the connection. Computed when it is
-    /// read: it moves with every packet.
+    /// At least three probe timeouts away, so that a lost packet does not close the connection. Computed on demand because every packet
+    /// changes it.
     /// </summary>
     private TimeSpan IdleDeadline
     {
@@ -49,22 +48,22 @@ internal sealed class IdleTimer(ConnectionSettings settings, LossDetector loss, 
         }
     }
 
-    /// <summary>The shorter timeout of both ends holds.</summary>
+    /// <summary>Adopts the shorter of the two idle timeouts.</summary>
     public void ApplyPeerParameters(TransportParameters peer)
     {
         var theirs = TimeSpan.FromMilliseconds(
             Math.Min(peer.MaxIdleTimeoutMilliseconds, ConnectionSettings.LongestTimeout.TotalMilliseconds));
         if (_timeout == TimeSpan.Zero || (theirs != TimeSpan.Zero && theirs < _timeout))
             _timeout = theirs;
-        // Or silence would end connections that are to outlive it.
+        // Keep-alives must be frequent enough to prevent the negotiated idle timeout.
         var longestSilence = _timeout == TimeSpan.Zero ? TimeSpan.MaxValue : _timeout / 3;
         _keepAliveInterval = settings.KeepAliveInterval < longestSilence ? settings.KeepAliveInterval : longestSilence;
     }
 
-    /// <summary>The handshake was in time; from now on the connection is kept alive.</summary>
+    /// <summary>Cancels the handshake timeout and enables keep-alives.</summary>
     public void OnHandshakeComplete() => _handshakeDeadline = null;
 
-    /// <summary>An authentic packet came: the peer lives.</summary>
+    /// <summary>Restarts the timer when an authenticated packet arrives.</summary>
     public void OnReceived(TimeSpan now)
     {
         _sentSinceLastReceive = false;
@@ -80,11 +79,11 @@ internal sealed class IdleTimer(ConnectionSettings settings, LossDetector loss, 
         Restart(now);
     }
 
-    /// <summary>Why the connection has waited long enough, if it has.</summary>
+    /// <summary>Returns the timeout that has expired, or null.</summary>
     public QuicCloseKind? Expiry(TimeSpan now) =>
         now >= _handshakeDeadline ? QuicCloseKind.HandshakeTimeout : now >= IdleDeadline ? QuicCloseKind.IdleTimeout : null;
 
-    /// <summary>Asks for a PING if the connection has been quiet for long enough.</summary>
+    /// <summary>Requests a PING if the keep-alive interval has elapsed.</summary>
     public bool TryKeepAlive(TimeSpan now)
     {
         if (!(now >= _keepAliveDeadline))
@@ -94,13 +93,12 @@ internal sealed class IdleTimer(ConnectionSettings settings, LossDetector loss, 
         return true;
     }
 
-    /// <summary>The peer is to be made to answer.</summary>
     public void AskForPing()
     {
         IsPingPending = true;
     }
 
-    /// <summary>Last in a packet: any ack-eliciting frame before it does the work of the PING.</summary>
+    /// <summary>Writes a pending PING unless the packet is already ack-eliciting. Call after all other frames.</summary>
     public void WritePing(ref FrameWriter writer, ref SentFrameList frames)
     {
         foreach (ref readonly var frame in frames.AsSpan())

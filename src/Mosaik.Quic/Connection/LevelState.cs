@@ -13,25 +13,20 @@ namespace Mosaik.Quic.Connection;
 /// </summary>
 internal sealed class LevelState(EncryptionLevel level, PacketSpace space, CryptoStream crypto)
 {
-    /// <summary>Which level.</summary>
     public EncryptionLevel Level { get; } = level;
 
-    /// <summary>The packet number space of the level.</summary>
     public PacketSpace Space { get; } = space;
 
-    /// <summary>CRYPTO data of the level.</summary>
     public CryptoStream Crypto { get; } = crypto;
 
-    /// <summary>Keys to open with; null before installation, after discard, and for 1-RTT.</summary>
+    /// <summary>The decryption keys; null before installation, after discard, and for 1-RTT.</summary>
     public PacketKeys? Read { get; set; }
 
-    /// <summary>Keys to seal with; null before installation, after discard, and for 1-RTT.</summary>
+    /// <summary>The encryption keys; null before installation, after discard, and for 1-RTT.</summary>
     public PacketKeys? Write { get; set; }
 
-    /// <summary>True once keys and state of the level are gone for good.</summary>
     public bool IsDiscarded { get; private set; }
 
-    /// <summary>The packet type of the level.</summary>
     public PacketType PacketType => Level switch
     {
         EncryptionLevel.Initial => PacketType.Initial,
@@ -39,7 +34,7 @@ internal sealed class LevelState(EncryptionLevel level, PacketSpace space, Crypt
         _ => PacketType.OneRtt,
     };
 
-    /// <summary>Keys and CRYPTO data go for good.</summary>
+    /// <summary>Permanently discards the keys and the CRYPTO data.</summary>
     public void Discard()
     {
         IsDiscarded = true;

@@ -3,7 +3,7 @@ using Mosaik.Quic.Crypto;
 
 namespace Mosaik.Quic.Connection;
 
-/// <summary>How an attempt to open a 1-RTT packet ended.</summary>
+/// <summary>The result of opening (decrypting and authenticating) a 1-RTT packet.</summary>
 internal enum OpenResult
 {
     /// <summary>Opened with the current or the previous keys.</summary>
@@ -23,32 +23,23 @@ internal enum OpenResult
 /// The 1-RTT keys of both directions through all key updates (RFC 9001 §6).
 /// </summary>
 /// <remarks>
-/// <para>
-/// Each direction has a generation, starting at 0; the key-phase bit is its lowest bit. The next read generation is
-/// derived in advance, so that a flip takes as long as any packet. A packet whose phase differs from the current one is
-/// either late (its number is below the first of the current phase: previous keys) or the start of the next phase (its
-/// number is above all of the current phase: next keys). When the peer flips, our write keys follow at once unless we
-/// flipped first; so simultaneous updates by both sides count as one.
-/// </para>
-/// <para>
-/// Violations: a packet of the old phase numbered above the boundary, and a second flip before anything of the current
-/// phase was acknowledged by us. Old read keys live for three probe timeouts. Header protection never changes.
-/// </para>
-/// <para>
-/// Calls: Install…, then <see cref="TryOpen"/> per packet, <see cref="OnAckSent"/> / <see cref="OnAcknowledged"/>,
-/// <see cref="TryUpdate"/> when <see cref="NeedsUpdate"/>, <see cref="DropPrevious"/> at <see cref="PreviousExpiry"/>.
-/// It does not count forged packets; the connection does, over all levels.
-/// </para>
+/// <para>Each direction has a key generation, starting at 0, whose lowest bit is the key phase. The next read keys are derived in advance,
+/// so that a key update does not change packet timing. A packet with a different phase is either late (numbered below the current phase:
+/// previous keys) or starts the next phase (numbered above it: next keys). When the peer updates its keys, our write keys follow
+/// immediately unless we updated first, so simultaneous updates count as one.</para> <para>Two cases are violations: an old-phase packet
+/// numbered above the phase boundary, and a second update before we have acknowledged a packet of the current phase. Old read keys are kept
+/// for three probe timeouts. Header protection keys never change.</para> <para>After installing the keys, call <see cref="TryOpen"/> for
+/// each packet, <see cref="OnAckSent"/> and <see cref="OnAcknowledged"/> for ACKs, <see cref="TryUpdate"/> when <see cref="NeedsUpdate"/>,
+/// and <see cref="DropPrevious"/> at <see cref="PreviousExpiry"/>. The connection counts forged packets across all levels.</para>
 /// </remarks>
 internal sealed class OneRttKeys : IDisposable
 {
-    /// <summary>An update starts so many packets before the confidentiality limit.</summary>
+    /// <summary>An update starts this many packets before the confidentiality limit.</summary>
     private const ulong UpdateMargin = 10_000;
 
     /// <summary>
-    /// The next read keys are derived after so many packets of a phase: early enough that a flip, which no known peer
-    /// makes before its tenth packet, costs no more than any packet, and late enough that neither a handshake nor a
-    /// short exchange pays for keys it never uses.
+    /// The next read keys are derived after this many packets of a phase. No known peer updates before its tenth packet, so the keys are
+    /// ready in time, and short connections never derive them.
     /// </summary>
     private const int PacketsBeforeDerivation = 8;
 
@@ -64,29 +55,27 @@ internal sealed class OneRttKeys : IDisposable
     private bool _writePhaseAcknowledged;           // the peer has acknowledged a packet of the current write phase
     private readonly ulong _updateAfter;
 
-    /// <summary>An empty set.</summary>
-    /// <param name="updateAfter">Update after so many packets; 0 = shortly before the limit of the suite.</param>
+    /// <summary>Creates the set without keys.</summary>
+    /// <param name="updateAfter">The packet count that triggers an update; 0 = shortly before the cipher suite's limit.</param>
     public OneRttKeys(ulong updateAfter) => _updateAfter = updateAfter;
 
-    /// <summary>True once packets can be opened.</summary>
     public bool CanRead => _read is not null;
 
-    /// <summary>True once packets can be sealed.</summary>
     public bool CanWrite => _write is not null;
 
-    /// <summary>How often the peer's keys were updated.</summary>
+    /// <summary>The number of updates of the peer's keys.</summary>
     public ulong ReadGeneration { get; private set; }
 
-    /// <summary>How often our keys were updated.</summary>
+    /// <summary>The number of updates of our keys.</summary>
     public ulong WriteGeneration { get; private set; }
 
     /// <summary>The key-phase bit of packets we send.</summary>
     public bool WritePhase => (WriteGeneration & 1) != 0;
 
-    /// <summary>The keys to seal with. Only when <see cref="CanWrite"/>.</summary>
+    /// <summary>The encryption keys. Requires <see cref="CanWrite"/>.</summary>
     public PacketKeys Write => _write ?? throw new InvalidOperationException("No 1-RTT write keys yet.");
 
-    /// <summary>Removes header protection of every generation. Only when <see cref="CanRead"/>.</summary>
+    /// <summary>The header protection shared by all read generations. Requires <see cref="CanRead"/>.</summary>
     public HeaderProtection ReadHeaderProtection =>
         (_read ?? throw new InvalidOperationException("No 1-RTT read keys yet.")).HeaderProtection;
 
@@ -99,22 +88,20 @@ internal sealed class OneRttKeys : IDisposable
     /// <summary>When the old read keys are to be dropped; null when there are none.</summary>
     public TimeSpan? PreviousExpiry { get; private set; }
 
-    /// <summary>
-    /// True when so many packets were sealed that the keys must be updated (or the packet not be sent).
-    /// </summary>
+    /// <summary>Whether the write keys have encrypted enough packets to require an update.</summary>
     public bool NeedsUpdate => _write is not null
         && PacketsSealed >= (_updateAfter != 0 ? _updateAfter : _write.ConfidentialityLimit - UpdateMargin);
 
-    /// <summary>True when not a single further packet may be sealed with the current keys.</summary>
+    /// <summary>Whether the write keys have reached the confidentiality limit and must not be used again.</summary>
     public bool IsExhausted => _write is not null && PacketsSealed >= _write.ConfidentialityLimit;
 
-    /// <summary>Which rule the packet broke that gave <see cref="OpenResult.UpdateViolation"/>.</summary>
+    /// <summary>The reason for the last <see cref="OpenResult.UpdateViolation"/>.</summary>
     public string Violation { get; private set; } = "";
 
-    /// <summary>Takes the first read keys.</summary>
+    /// <summary>Takes ownership of the first read keys.</summary>
     public void InstallRead(PacketKeys keys) => _read = keys;
 
-    /// <summary>Takes the first write keys.</summary>
+    /// <summary>Takes ownership of the first write keys.</summary>
     public void InstallWrite(PacketKeys keys) => _write = keys;
 
     /// <summary>Counts a packet about to be sealed.</summary>
@@ -127,7 +114,7 @@ internal sealed class OneRttKeys : IDisposable
         TimeSpan now, TimeSpan threeProbeTimeouts, bool phase, ulong packetNumber, ulong nextWriteNumber,
         ReadOnlySpan<byte> header, Span<byte> payload, out ulong generation)
     {
-        // CanRead was checked by the caller; the three fields are set together.
+        // The caller has checked CanRead.
         var read = _read!;
         generation = ReadGeneration;
         if (phase == ((ReadGeneration & 1) != 0))
@@ -148,8 +135,8 @@ internal sealed class OneRttKeys : IDisposable
     }
 
     /// <summary>
-    /// Opens a payload of a connection with several paths. The number of a packet does not tell there whether the other phase is
-    /// the one before or the next, so both are tried.
+    /// Decrypts a multipath payload. Packet numbers are per path and cannot distinguish the previous phase from the next, so both keys are
+    /// tried.
     /// </summary>
     public OpenResult TryOpenOnPath(
         TimeSpan previousExpiry, bool phase, uint path, ulong packetNumber, ReadOnlySpan<byte> header, Span<byte> payload)
@@ -169,7 +156,7 @@ internal sealed class OneRttKeys : IDisposable
         return OpenResult.OpenedWithUpdate;
     }
 
-    /// <summary>On one of several paths the peer has acknowledged a packet that was sealed with the current keys.</summary>
+    /// <summary>With multipath, records that the peer acknowledged a packet encrypted with the current keys.</summary>
     public void OnWritePhaseAcknowledged() => _writePhaseAcknowledged = true;
 
     /// <summary>We sent an ACK whose largest number is <paramref name="largest"/>.</summary>
@@ -193,8 +180,7 @@ internal sealed class OneRttKeys : IDisposable
     }
 
     /// <summary>
-    /// Moves our write keys one generation on, if the rules allow it now: the previous update must be complete in both
-    /// directions. The caller checks that the handshake is confirmed.
+    /// Updates the write keys if the previous update is complete in both directions. The caller must check that the handshake is confirmed.
     /// </summary>
     public bool TryUpdate(ulong nextWriteNumber)
     {
@@ -206,7 +192,7 @@ internal sealed class OneRttKeys : IDisposable
         return true;
     }
 
-    /// <summary>Forgets the old read keys.</summary>
+    /// <summary>Discards the old read keys.</summary>
     public void DropPrevious()
     {
         _previousRead?.Dispose();
@@ -224,7 +210,7 @@ internal sealed class OneRttKeys : IDisposable
         _read = _nextRead = _write = null;
     }
 
-    /// <summary>A failed attempt leaves the bytes as they were.</summary>
+    /// <summary>Decrypts in place, and restores the ciphertext on failure.</summary>
     private static bool TryOpenOrKeep(PacketKeys keys, uint path, ulong packetNumber, ReadOnlySpan<byte> header, Span<byte> payload)
     {
         var copy = ArrayPool<byte>.Shared.Rent(payload.Length);
@@ -253,7 +239,7 @@ internal sealed class OneRttKeys : IDisposable
             var aboveCurrent = _readHighest is not { } highest || packetNumber > highest;
             if (aboveCurrent && NextRead.TryOpen(packetNumber, header, payload))
             {
-                // An answer to our own update needs no acknowledgement of the phase before.
+                // A response to our own update does not require an ACK of the previous phase.
                 var peerStarted = WriteGeneration == ReadGeneration;
                 if (peerStarted && ReadGeneration > 0 && !_readPhaseAcknowledged)
                 {

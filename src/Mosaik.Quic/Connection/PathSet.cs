@@ -5,32 +5,32 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Quic.Connection;
 
 /// <summary>
-/// The paths of one path id, and which of them is sent what: the one in use, the one that was left, the one that a client
-/// tries, and any that a challenge came from (RFC 9000 §8, §9). Nothing else changes the address of a path id.
+/// Handles validation and migration for one path id (RFC 9000 §8, §9). It tracks the current address, the previous address, an address that
+/// a client is trying, and the source of the last challenge. Only this class changes a path id's address.
 /// </summary>
 /// <remarks>
-/// <see cref="PathMigration"/> is the rule by which one path takes over from another; loss detection and connection ids are
-/// told here when it has. A server follows its client; a client moves by itself (<see cref="TryMove"/>), or when its
-/// server is heard from elsewhere only (<see cref="Admit"/>).
+/// <see cref="PathMigration"/> switches addresses, and this class then updates loss detection and connection ids. A server follows its
+/// client's address. A client migrates on request (<see cref="TryMove"/>), or when the server's packets arrive only from a new address
+/// (<see cref="Admit"/>).
 /// </remarks>
 internal sealed class PathSet(
     PathMigration migration, bool isClient, LossDetector loss, ConnectionIds ids, ConnectionEvents events, RandomSource random,
     ConnectionStatistics statistics, ConnectionTrace? trace)
 {
     /// <summary>
-    /// After the handshake, a path that is not validated is still used for datagrams of at least this size: a challenge
-    /// must get out although only small packets came in. A packet with the longest connection id fits.
+    /// After the handshake, an unvalidated path may send if its amplification allowance has this many bytes, so that a challenge can be
+    /// sent even if only small packets arrived. A packet with the longest connection id fits.
     /// </summary>
     public const int SmallestUsefulDatagram = 80;
 
     /// <summary>The most that <see cref="WriteFrames"/> writes: a PATH_RESPONSE, a PING and a PATH_CHALLENGE.</summary>
     public const int MaxFrameBytes = 19;
 
-    /// <summary>Trial openings per second for packets from an address that is not ours to expect.</summary>
+    /// <summary>Limits the decryption attempts for packets from unexpected addresses.</summary>
     private const int MaxStrayTrialsPerSecond = 100;
 
     private RateWindow _strayTrials = new(MaxStrayTrialsPerSecond, TimeSpan.FromSeconds(1));
-    private ConnectionId _lastPeerChoice;   // the one of our ids that the peer used last
+    private ConnectionId _lastPeerChoice;   // the local id that the peer used last
     private ulong? _responsePending;
     private (PathAddress To, ulong Data, int Room, bool HasNewId)? _offPathResponse;
     private PathTrial? _trial;
@@ -40,16 +40,16 @@ internal sealed class PathSet(
     /// <summary>The path that data is sent on.</summary>
     public PathState Current => migration.Current;
 
-    /// <summary>Whether a client looks for its server at an address of its choice.</summary>
+    /// <summary>Whether a client's requested migration is in progress.</summary>
     public bool IsMoving => _trial is { IsChosen: true };
 
-    /// <summary>That address; null if it does not.</summary>
+    /// <summary>The target of the requested migration, or null.</summary>
     public PathAddress? MoveTo => _trial is { IsChosen: true } trial ? trial.Address : null;
 
     /// <summary>Whether PATH_CHALLENGE or PATH_RESPONSE waits to be written for the path in use.</summary>
     public bool HasPendingFrames => Current.HasChallenge || _responsePending is not null;
 
-    /// <summary>Whether nothing can be sent before more comes from the address, or it is proved.</summary>
+    /// <summary>Whether sending is blocked until the address sends more data or is validated.</summary>
     public bool IsAmplificationLimited =>
         Current.SendAllowance < (loss.IsHandshakeConfirmed ? SmallestUsefulDatagram : Current.MaxDatagramSize);
 
@@ -63,7 +63,7 @@ internal sealed class PathSet(
         }
     }
 
-    /// <summary>Decides whether a datagram from this source is looked at, and credits the path.</summary>
+    /// <summary>Returns whether to decrypt a datagram from this source, and credits it to the amplification allowance.</summary>
     public bool Accept(ref IncomingPacket packet)
     {
         var (now, path) = (packet.Now, Current);
@@ -72,7 +72,7 @@ internal sealed class PathSet(
             path.OnDatagramReceived(packet.DatagramLength);
             if (!path.IsValidated)
             {
-                // The packet that validates an address during the handshake may have been a copy from another one.
+                // The Handshake packet that would have validated this address may have arrived from another address.
                 if (loss.IsHandshakeConfirmed && !path.IsValidating)
                     path.BeginValidation(now, loss.ProbeTimeout);
                 loss.SetAmplificationLimited(now, IsAmplificationLimited);
@@ -86,17 +86,17 @@ internal sealed class PathSet(
         }
         if (migration.HasLeft(packet.Path) && (!isClient || migration.HasJustMoved(now)))
             return true;
-        // Copies of a client's first packets may come from any of its addresses; they are read, but neither credited nor
-        // answered there: iroh copies them to every address it knows.
+        // iroh sends a client's first packets to every address it knows, so copies may arrive from any client address. They are processed,
+        // but their source is neither credited nor answered.
         packet.IsFromElsewhere = isClient;
         return (!isClient || _mayMove) && _strayTrials.TryTake(now);
     }
 
-    /// <summary>Decides whether an authentic packet is read.</summary>
+    /// <summary>Returns whether to process an authenticated packet.</summary>
     /// <remarks>
-    /// A server does not move, and a client discards what comes from elsewhere (RFC 9000 §9). But hosts get other addresses: if such
-    /// a packet is the newest, and for a probe timeout nothing is heard on the path in use, the client looks for its server there.
-    /// Who merely forwards copies is not followed, since the originals still come.
+    /// RFC 9000 §9 assumes that servers do not migrate, so a client discards packets from other addresses. A server's address can change,
+    /// though. If such a packet is the newest and the current path then stays silent for a probe timeout, the client probes the new
+    /// address. An attacker who forwards copies cannot trigger this, because the originals still arrive.
     /// </remarks>
     public bool Admit(in IncomingPacket packet, bool isNewest)
     {
@@ -110,7 +110,7 @@ internal sealed class PathSet(
             return false;
         if (_trial is null || _trial.Address != packet.Path)
         {
-            // Which of our addresses it was sent to does not matter: a client leaves that choice to the system.
+            // Omit the local address: a client lets the OS choose it.
             var to = new PathAddress(packet.Path.Remote, null, packet.Path.DialSocket) { SharedSocket = packet.Path.SharedSocket };
             _trial = new PathTrial(to, isChosen: false);
             _trial.Begin(packet.Now + loss.ProbeTimeout, loss.ProbeTimeout);
@@ -119,7 +119,7 @@ internal sealed class PathSet(
         return false;
     }
 
-    /// <summary>A client's Handshake packet proves that it receives where we sent (RFC 9000 §8.1).</summary>
+    /// <summary>A client's Handshake packet validates its address (RFC 9000 §8.1).</summary>
     public void OnHandshakePacket(in IncomingPacket packet)
     {
         if (packet.Path != Current.Address || Current.IsValidated)
@@ -128,7 +128,7 @@ internal sealed class PathSet(
         loss.SetAmplificationLimited(packet.Now, false);
     }
 
-    /// <summary>The newest 1-RTT packet that is no probe decides where a client is (RFC 9000 §9.3).</summary>
+    /// <summary>Migrates to the source address of the client's newest non-probing 1-RTT packet (RFC 9000 §9.3).</summary>
     public void Follow(in IncomingPacket packet)
     {
         var hasNewId = packet.Header.DestinationConnectionId != _lastPeerChoice;
@@ -140,16 +140,16 @@ internal sealed class PathSet(
         {
             return;
         }
-        // A client that asks another address of ours from where it was has been credited for this datagram already.
+        // If only our local address changed, Accept has already credited this datagram.
         if (packet.Path != left)
             Current.OnDatagramReceived(packet.DatagramLength);
         OnPathChanged(packet.Now);
-        // A peer that changed its id on purpose gets a fresh one in return, so that observers cannot link the paths (§9.5).
+        // If the peer switched connection ids, switch too, so that observers cannot link the paths (§9.5).
         if (hasNewId)
             ids.TryMove(left.Remote, packet.Path.Remote);
     }
 
-    /// <summary>The answer goes where the challenge came from (RFC 9000 §8.2.2); only the newest one is kept.</summary>
+    /// <summary>Queues a PATH_RESPONSE to the challenge's source (RFC 9000 §8.2.2). Only the newest response is kept.</summary>
     public void OnChallenge(in IncomingPacket packet, ulong data)
     {
         if (packet.Path.IsSamePath(Current.Address))
@@ -161,7 +161,7 @@ internal sealed class PathSet(
         _offPathResponse = (packet.Path, data, room, packet.Header.DestinationConnectionId != _lastPeerChoice);
     }
 
-    /// <summary>PATH_RESPONSE.</summary>
+    /// <summary>Handles PATH_RESPONSE.</summary>
     public void OnResponse(TimeSpan now, ulong data)
     {
         if (TryFinishMove(now, data) || !migration.OnPathResponse(data))
@@ -173,18 +173,17 @@ internal sealed class PathSet(
         trace?.PathChanged(now, Current.Address, validated: true);
     }
 
-    /// <summary>Begins to look for the server at another address; an attempt that is under way is given up.</summary>
-    /// <returns>False if the connection is there already.</returns>
+    /// <summary>Starts migrating to another server address and cancels any attempt in progress.</summary>
+    /// <returns>False if the connection already uses that address.</returns>
     public bool TryMove(in PathAddress to)
     {
         _trial = to.IsSamePath(Current.Address) ? null : new PathTrial(to, isChosen: true);
         return IsMoving;
     }
 
-    /// <summary>The attempt is not wanted any more.</summary>
     public void GiveUpMove() => _trial = null;
 
-    /// <summary>Once the handshake is confirmed: no address may change before (RFC 9000 §9).</summary>
+    /// <summary>Starts a pending migration. Call once the handshake is confirmed; RFC 9000 §9 forbids migrating earlier.</summary>
     public void BeginTrial(TimeSpan now, TransportParameters? peer)
     {
         _mayMove = peer is not { DisableActiveMigration: true };
@@ -194,7 +193,7 @@ internal sealed class PathSet(
             EndTrial();
     }
 
-    /// <summary>Repeats challenges, and gives up paths that do not answer.</summary>
+    /// <summary>Retransmits challenges and abandons unresponsive addresses.</summary>
     public void HandleTimeout(TimeSpan now)
     {
         var tried = Current.Address;
@@ -207,7 +206,7 @@ internal sealed class PathSet(
             GiveUp(trial);
     }
 
-    /// <summary>Writes what fits of the frames for the path in use, into a datagram of at most so many bytes.</summary>
+    /// <summary>Writes the current path's pending frames that fit. <paramref name="datagramRoom"/> is the datagram's size limit.</summary>
     public void WriteFrames(ref FrameWriter writer, ref SentFrameList frames, int datagramRoom)
     {
         const int PathFrameLength = 9;
@@ -216,8 +215,8 @@ internal sealed class PathSet(
             _responsePending = null;
             _wantsFullSize = true;
             frames.Add(new SentFrame(SentFrameKind.PathResponse, 0, data));
-            // Not a probing packet: who asks may have been led elsewhere by somebody who forwards our packets, and comes back
-            // by it (RFC 9000 §9.3.3).
+            // The PING makes this a non-probing packet, which brings the peer back if an attacker diverted it by forwarding our packets
+            // (RFC 9000 §9.3.3).
             if (writer.TryWritePing())
                 frames.Add(new SentFrame(SentFrameKind.Ping));
         }
@@ -229,7 +228,7 @@ internal sealed class PathSet(
         }
     }
 
-    /// <summary>Whether the datagram that is being finished has to fill 1200 bytes: for a path frame, or as the first after a move.</summary>
+    /// <summary>Returns and clears whether to pad this datagram to 1200 bytes: it has a path frame or is the first after a migration.</summary>
     public bool TakeWantsFullSize()
     {
         var isWanted = _wantsFullSize;
@@ -237,16 +236,16 @@ internal sealed class PathSet(
         return isWanted;
     }
 
-    /// <summary>What is due for a path that is not in use: an answer, or a challenge to the one that was left or is tried.</summary>
+    /// <summary>Takes a packet that is due outside the current path: a response, or a challenge to the previous or candidate address.</summary>
     public bool TryTakeOffPath(TimeSpan now, out OffPathPacket packet)
     {
         if (_offPathResponse is { } response)
         {
             _offPathResponse = null;
-            // Who asks with an id of its own for that address gets an answer with another one, too (RFC 9000 §9.5).
+            // If the challenge used a new connection id, the response does too (RFC 9000 §9.5).
             var id = response.HasNewId && ids.Remote.TryUse(response.To.Remote, out var other)
                 ? other : ids.Remote.UsedFor(response.To.Remote);
-            // Another address of ours was asked by a peer whose datagrams count for the path in use, too: they count once.
+            // If only our local address differs, the challenge was also credited to the current path. Do not spend that credit twice.
             var room = response.To == Current.Address ? (int)Math.Min(response.Room, Current.SendAllowance) : response.Room;
             packet = new OffPathPacket(response.To, id, new SentFrame(SentFrameKind.PathResponse, 0, response.Data), room);
             return room >= SmallestUsefulDatagram;
@@ -256,7 +255,7 @@ internal sealed class PathSet(
             packet = Challenge(left, ids.Remote.UsedFor(left.Remote), data);
             return true;
         }
-        // With an id that no other address has seen. A server that has moved cannot be asked for one, and may get the one in use (§9.5).
+        // Use an id that no other address has seen. A server whose address changed cannot supply one, so it may get the current id (§9.5).
         if (_trial is { } trial && trial.TryTakeChallenge(now, random, out data, out var size) && size >= SmallestUsefulDatagram
             && (ids.Remote.TryUse(trial.Address.Remote, out var unseen) || !trial.IsChosen))
         {
@@ -267,7 +266,7 @@ internal sealed class PathSet(
         return false;
     }
 
-    /// <summary>A datagram of <see cref="TryTakeOffPath"/> leaves.</summary>
+    /// <summary>Accounts for a sent datagram from <see cref="TryTakeOffPath"/>.</summary>
     public void OnOffPathSent(in PathAddress to, int bytes)
     {
         if (to == Current.Address)
@@ -277,19 +276,19 @@ internal sealed class PathSet(
     private static OffPathPacket Challenge(in PathAddress to, in ConnectionId id, ulong data) =>
         new(to, id, new SentFrame(SentFrameKind.PathChallenge, 0, data), PathState.MinDatagramSize);
 
-    /// <summary>True if the data answers the attempt, and the connection has moved.</summary>
+    /// <summary>Completes the migration and returns true if <paramref name="data"/> answers its challenge.</summary>
     private bool TryFinishMove(TimeSpan now, ulong data)
     {
         if (_trial is not { } trial || !trial.TryAnswer(now, data, out var roundTrip))
             return false;
         var left = Current.Address.Remote;
-        // The peer may have taken the id back meanwhile: the next challenge has another one.
+        // The peer may have retired the id in the meantime. The next challenge then uses another.
         if (!ids.TryMove(left, trial.Address.Remote) && trial.IsChosen)
             return false;
         ids.Remote.LeaveAllBut(left);
         migration.MoveTo(now, trial.Address, roundTrip);
         OnPathChanged(now);
-        // The server follows the first packet that is no probe, and may answer three times its size.
+        // The server migrates on the first non-probing packet and may send three times that packet's size.
         _wantsFullSize = true;
         loss.ProbeNow(now);
         EndTrial();
@@ -298,7 +297,7 @@ internal sealed class PathSet(
 
     private void GiveUp(PathTrial trial)
     {
-        // A peer that is out of reach does not replace what is retired.
+        // Retire the ids only if the peer is reachable and can replace them.
         if (trial.HasAsked && loss.ProbeTimeoutCount == 0)
             ids.Remote.LeaveAllBut(null);
         EndTrial();
@@ -320,5 +319,5 @@ internal sealed class PathSet(
     }
 }
 
-/// <summary>One path frame, alone in a datagram of so many bytes, for a path that is not in use.</summary>
+/// <summary>A path frame to send outside the current path, in its own datagram of the given size.</summary>
 internal readonly record struct OffPathPacket(PathAddress To, ConnectionId Destination, SentFrame Frame, int Size);

@@ -5,11 +5,11 @@ using Mosaik.Quic.Tls;
 namespace Mosaik.Quic.Connection;
 
 /// <summary>
-/// Writes what a connection does as one JSON object per event, as draft-ietf-quic-qlog-quic-events (version 0.3) names them:
-/// for eyes and tools, not for the hot path. Times count from the start of the connection.
+/// Writes each connection event as a qlog JSON object (draft-ietf-quic-qlog-quic-events, version 0.3). Intended for debugging and not
+/// optimized. Times are relative to the start of the connection.
 /// </summary>
-/// <param name="write">Takes one event; called on the loop of the connection.</param>
-/// <param name="end">Called after the last one.</param>
+/// <param name="write">Receives each event; called on the connection's event loop.</param>
+/// <param name="end">Called after the last event.</param>
 internal sealed class QlogTrace(Action<string> write, Action? end = null) : ConnectionTrace
 {
     private TimeSpan _start;

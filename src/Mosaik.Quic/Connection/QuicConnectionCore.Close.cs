@@ -4,21 +4,20 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Connection;
 
-// The ends of a connection (RFC 9000 §10).
+// Connection termination (RFC 9000 §10).
 internal sealed partial class QuicConnectionCore
 {
     private CloseNotice? _closeNotice;      // while closing
     private TimeSpan? _closeDeadline;       // while closing or draining
 
-    /// <summary>How the connection ended; null while it lives.</summary>
+    /// <summary>Why the connection closed; null until then.</summary>
     public QuicCloseInfo? CloseInfo { get; private set; }
 
-    /// <summary>Whether the close packet has still to leave.</summary>
+    /// <summary>Whether CONNECTION_CLOSE is waiting to be sent.</summary>
     public bool IsClosePending => _closeNotice is { IsPending: true };
 
     /// <summary>
-    /// Closes with an application code. Nothing sent before is flushed; data received before stays readable. Without
-    /// effect when the connection has ended already.
+    /// Closes with an application error code. Unsent data is not flushed; received data stays readable. Does nothing if already closed.
     /// </summary>
     public void Close(TimeSpan now, ulong code, string reason)
     {
@@ -28,7 +27,7 @@ internal sealed partial class QuicConnectionCore
         Check();
     }
 
-    /// <summary>Ends the connection without telling the peer; the endpoint forgets it at once.</summary>
+    /// <summary>Closes without notifying the peer. The endpoint removes the connection immediately.</summary>
     public void Abort(TimeSpan now)
     {
         if (State == ConnectionState.Drained)
@@ -38,9 +37,7 @@ internal sealed partial class QuicConnectionCore
         Check();
     }
 
-    /// <summary>
-    /// Takes back a server connection whose first datagram proved to be garbage: no event, no trace of it.
-    /// </summary>
+    /// <summary>Discards a server connection whose first datagram was invalid, without raising events.</summary>
     public void Discard(TimeSpan now)
     {
         _events.Clear();
@@ -48,14 +45,14 @@ internal sealed partial class QuicConnectionCore
         Dispose();
     }
 
-    /// <summary>The endpoint has dropped every trace of the connection.</summary>
+    /// <summary>Called when the endpoint has removed the connection.</summary>
     public void OnForgotten()
     {
         _events.Raise(ConnectionEventKind.Drained);
         Touch();
     }
 
-    /// <summary>Closes with a transport error of ours.</summary>
+    /// <summary>Closes with a locally detected transport error.</summary>
     private void CloseWithError(TimeSpan now, QuicError error, ulong frameType, string reason) =>
         EnterClosing(now, new QuicCloseInfo(QuicCloseKind.Transport, IsRemote: false, (ulong)error, reason), frameType);
 
@@ -67,7 +64,7 @@ internal sealed partial class QuicConnectionCore
         BeginClosePeriod(now, info, ConnectionState.Closing);
     }
 
-    /// <summary>The peer closed, or has forgotten us: nothing is sent any more (RFC 9000 §10.2.2).</summary>
+    /// <summary>Stops sending after the peer has closed or reset the connection (RFC 9000 §10.2.2).</summary>
     private void EnterDraining(TimeSpan now, QuicCloseKind kind, ulong code = 0, string reason = "") =>
         BeginClosePeriod(now, new QuicCloseInfo(kind, IsRemote: true, code, reason), ConnectionState.Draining);
 
@@ -97,7 +94,7 @@ internal sealed partial class QuicConnectionCore
 
     private void OnDatagramWhileClosing(CloseNotice notice, in IncomingPacket packet)
     {
-        // The answer goes where the peer listens.
+        // Respond on the path that the peer is using.
         if (packet.On != _carrier && packet.On is { IsProved: true, CanSend: true })
             Carry(packet.On);
         if (packet.Path == Path)
@@ -105,12 +102,11 @@ internal sealed partial class QuicConnectionCore
         notice.OnDatagram();
     }
 
-    /// <summary>CONNECTION_CLOSE of the peer.</summary>
     private void OnConnectionClose(TimeSpan now, in Frame frame) => EnterDraining(
         now, frame.Type == FrameType.ApplicationClose ? QuicCloseKind.Application : QuicCloseKind.Transport, frame.ErrorCode,
         ForeignText.LineOf(Encoding.UTF8.GetString(frame.Data)));
 
-    /// <summary>One datagram with the close at every level whose keys the peer may have (RFC 9000 §10.2.3).</summary>
+    /// <summary>Builds a datagram with CONNECTION_CLOSE at every level whose keys the peer may have (RFC 9000 §10.2.3).</summary>
     private bool PollClose(TimeSpan now, Span<byte> buffer, out Transmit transmit)
     {
         transmit = default;
@@ -149,7 +145,7 @@ internal sealed partial class QuicConnectionCore
     private void ReleaseAll()
     {
         _levels.Release();
-        // What was received stays readable, and gives its buffers back as it is read.
+        // Received data stays readable; its buffers are released as it is read.
         _streams.ReleaseSending();
         _ids.UnregisterPeerToken();
         foreach (var slot in PathSlots)

@@ -5,15 +5,15 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Connection;
 
-// The frames of one opened packet, each handed to its owner (RFC 9000 §19), and the fate of the frames we sent (§13.3).
+// Dispatches received frames (RFC 9000 §19) and handles the acknowledgement or loss of sent frames (§13.3).
 internal sealed partial class QuicConnectionCore
 {
-    /// <summary>The application code for a peer that churns through streams.</summary>
+    /// <summary>The application error code for a peer that resets streams too fast.</summary>
     private const ulong ChurnCloseCode = 400;
 
     private ResetChurn _resetChurn;
 
-    /// <summary>False when the packet ended the connection.</summary>
+    /// <summary>Returns false if the packet closed the connection.</summary>
     private bool ProcessFrames(ref IncomingPacket packet)
     {
         packet.IsAckEliciting = false;
@@ -80,12 +80,12 @@ internal sealed partial class QuicConnectionCore
                 _paths.OnResponse(packet.Now, frame.PathData);
                 return null;
             case FrameType.ObservedAddress:
-                if (_reports!.TryTake(frame))   // the reader lets through only what was agreed on
+                if (_reports!.TryTake(frame))   // FrameReader accepts only negotiated frame types
                     _events.Raise(ConnectionEventKind.AddressObserved);
                 return null;
             case >= FrameType.PathAbandon:
                 reason = "a path that was never allowed";
-                return _multipath!.OnFrame(packet.Now, frame);  // likewise
+                return _multipath!.OnFrame(packet.Now, frame);  // FrameReader accepts only negotiated frame types
             default:
                 reason = "stream control";
                 return HandleStreamControl(packet.Now, frame);
@@ -116,7 +116,7 @@ internal sealed partial class QuicConnectionCore
             case FrameType.StreamsBlockedBidirectional or FrameType.StreamsBlockedUnidirectional:
                 return _streams.OnStreamsBlocked(frame.Type == FrameType.StreamsBlockedBidirectional, frame.Limit);
             default:
-                // The reader lets only known types through, and all others have their case.
+                // Unreachable: FrameReader rejects unknown types, and every known type has a case.
                 return QuicError.FrameEncodingError;
         }
     }
@@ -187,7 +187,7 @@ internal sealed partial class QuicConnectionCore
                     or SentFrameKind.PathChallenge or SentFrameKind.PathResponse or SentFrameKind.Datagram or SentFrameKind.ObservedAddress:
                     break;
                 case >= SentFrameKind.PathAbandon:
-                    _multipath!.OnAcknowledged(frame);  // it has sent it
+                    _multipath!.OnAcknowledged(frame);  // only _multipath sends these frames
                     break;
                 default:
                     _streams.OnAcknowledged(frame);
@@ -220,14 +220,13 @@ internal sealed partial class QuicConnectionCore
                     break;
                 case SentFrameKind.Ack or SentFrameKind.Ping or SentFrameKind.PathResponse or SentFrameKind.PathChallenge
                     or SentFrameKind.Datagram:
-                    // An ACK is rebuilt from newer state, a challenge is repeated by its own timer, the rest is not
-                    // repeated.
+                    // Not retransmitted: an ACK is rebuilt from newer state, and a challenge has its own timer.
                     break;
                 case SentFrameKind.ObservedAddress:
-                    _reports!.OnLost(frame.Id);     // it has sent it
+                    _reports!.OnLost(frame.Id);     // only _reports sends this frame
                     break;
                 case >= SentFrameKind.PathAbandon:
-                    _multipath!.OnLost(frame);  // it has sent it
+                    _multipath!.OnLost(frame);  // only _multipath sends these frames
                     break;
                 default:
                     _streams.OnLost(frame);

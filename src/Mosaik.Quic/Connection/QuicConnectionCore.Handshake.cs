@@ -3,10 +3,10 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Connection;
 
-// What each step of the handshake means for the other parts of the connection (RFC 9001 §4.1).
+// Applies TLS handshake events to the connection (RFC 9001 §4.1).
 internal sealed partial class QuicConnectionCore
 {
-    /// <summary>CRYPTO data in order is given to TLS at once; what TLS wants done waits until the packet is processed.</summary>
+    /// <summary>Passes contiguous CRYPTO data to TLS immediately. The resulting TLS events are handled after the whole packet.</summary>
     private QuicError? OnCrypto(in IncomingPacket packet, in Frame frame, out string reason)
     {
         reason = "CRYPTO data beyond the buffer";
@@ -14,7 +14,7 @@ internal sealed partial class QuicConnectionCore
         if (crypto.OnCrypto(frame.Offset, frame.Data) is { } error)
             return error;
         var alert = _handshake.Receive(_ids, packet.Level, crypto, out reason);
-        // What TLS has queued before it failed (a key for the peer to read the alert with) is still wanted.
+        // Apply the events that TLS queued before it failed: they may include the key needed to send the alert.
         if (alert is not null)
             DrainTlsEvents(packet.Now);
         return alert;
@@ -31,14 +31,14 @@ internal sealed partial class QuicConnectionCore
                     _levels[e.Level].Crypto.Write(e.Data.Span);
                     break;
                 case TlsEventKind.InstallWriteKeys:
-                    _levels.InstallWrite(now, e.Level, e.Keys!);   // the event of this kind always has keys
+                    _levels.InstallWrite(now, e.Level, e.Keys!);   // key events always have keys
                     break;
                 case TlsEventKind.InstallReadKeys when _levels.HasUnreadBelow(e.Level):
-                    e.Keys!.Dispose();  // the event of this kind always has keys
+                    e.Keys!.Dispose();  // key events always have keys
                     CloseWithError(now, QuicError.ProtocolViolation, (ulong)FrameType.Crypto, "CRYPTO data after the last of its level");
                     break;
                 case TlsEventKind.InstallReadKeys:
-                    _levels.InstallRead(now, e.Level, e.Keys!);    // likewise
+                    _levels.InstallRead(now, e.Level, e.Keys!);    // key events always have keys
                     newReadKeys = true;
                     break;
                 case TlsEventKind.PeerTransportParameters:

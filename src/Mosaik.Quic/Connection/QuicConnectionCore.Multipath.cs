@@ -7,10 +7,10 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Connection;
 
-// Several paths: packets and time for those that stand by. PathManager has the rules.
+// Multipath: packets and timers of standby paths. The policy is in PathManager.
 internal sealed partial class QuicConnectionCore
 {
-    private PathManager? _multipath;    // from the end of the handshake on, if both ends have agreed on it
+    private PathManager? _multipath;    // set when the handshake completes, if multipath was negotiated
 
     /// <summary>The path ids; empty without multipath. For tests.</summary>
     public ReadOnlySpan<PathSlot> PathSlots => _multipath is null ? [] : _multipath.Table.Slots;
@@ -18,7 +18,7 @@ internal sealed partial class QuicConnectionCore
     /// <summary>The path that carries the data.</summary>
     public NumberedPath Carrier => _carrier;
 
-    /// <summary>The endpoint has other <see cref="IConnectionOwner.OwnAddresses"/>.</summary>
+    /// <summary>Called when <see cref="IConnectionOwner.OwnAddresses"/> has changed.</summary>
     public void OnOwnAddressesChanged(TimeSpan now)
     {
         if (_multipath is null || !IsOpen)
@@ -30,7 +30,7 @@ internal sealed partial class QuicConnectionCore
     /// <summary>The path of an id; null if it is not open.</summary>
     public NumberedPath? PathOf(ulong id) => _carrier.Id == id ? _carrier : _multipath?.Table.Find(id)?.Path;
 
-    /// <summary>None of our connection ids leads here any more.</summary>
+    /// <summary>Removes all local connection ids from the endpoint's routing table.</summary>
     public void RetireIds()
     {
         _ids.RetireAll();
@@ -42,11 +42,11 @@ internal sealed partial class QuicConnectionCore
     {
         var search = new PathSearch(new AddressExchange(IsClient, peer.MaxPeerAddresses), new PathProbes(_settings.Random), _settings.PathTo);
         var table = new PathTable(_carrier, peer.InitialMaxPathId.GetValueOrDefault());
-        _multipath = new PathManager(IsClient, table, search, _settings.IsRelayed!, NewPath, _events);  // without it none is offered
+        _multipath = new PathManager(IsClient, table, search, _settings.IsRelayed!, NewPath, _events);  // multipath requires IsRelayed
         _multipath.SetOwnAddresses(now, _owner.OwnAddresses);
         _levels.HasSeveralPaths = true;
         _carrier.QuietSince = now;
-        // A move that was asked for during the handshake opens a path like any other, and leaves the first one at the relay.
+        // Hand a migration requested during the handshake to multipath, so that the first path stays on the relay.
         if (_paths.MoveTo is { } to)
             _multipath.BeginMove(now, to);
         _paths.GiveUpMove();
@@ -65,7 +65,7 @@ internal sealed partial class QuicConnectionCore
         return path;
     }
 
-    /// <summary>Where a datagram belongs; null if its path is not open. Packets of the handshake are on the first one.</summary>
+    /// <summary>Returns a datagram's path, or null if that path is not open. Long-header packets belong to path 0.</summary>
     private NumberedPath? FindPath(PathManager multipath, in PathAddress from, ReadOnlySpan<byte> datagram)
     {
         if ((datagram[0] & PacketHeader.LongHeaderBit) != 0 || datagram.Length <= ConnectionId.LocalLength)
@@ -78,10 +78,10 @@ internal sealed partial class QuicConnectionCore
     private ConnectionIds? IdsOf(ulong path) =>
         _carrier.Id == path ? _ids : _multipath?.Table.Find(path) is { IsAbandoned: false } slot ? slot.Ids : null;
 
-    /// <summary>Frames about a path that was given up come late; one about a path that was never allowed is an error.</summary>
-    private QuicError? OnFrameOfClosedPath(uint path) => _multipath!.Table.IsAllowed(path) ? null : QuicError.ProtocolViolation;   // path 0 alone is open without
+    /// <summary>Ignores a late frame for an abandoned path, and rejects a frame for a path id that was never allowed.</summary>
+    private QuicError? OnFrameOfClosedPath(uint path) => _multipath!.Table.IsAllowed(path) ? null : QuicError.ProtocolViolation;   // only reached with multipath
 
-    /// <summary>Whether a packet only tries a way, so that a client may read it wherever it comes from.</summary>
+    /// <summary>Whether a packet has only probing frames, so that a client may accept it from any address.</summary>
     private bool IsProbe(in IncomingPacket packet)
     {
         var reader = new FrameReader(packet.Payload, packet.Header.Type, receiverIsServer: !IsClient, _handshake.Extensions);
@@ -93,7 +93,7 @@ internal sealed partial class QuicConnectionCore
         return packet.Level == EncryptionLevel.OneRtt;
     }
 
-    /// <summary>Settles which path carries the data, and takes what is due for other addresses than its.</summary>
+    /// <summary>Selects the active path, then builds a datagram that is due for a standby path or a probed address.</summary>
     private bool PollOtherPaths(TimeSpan now, PathManager multipath, Span<byte> buffer, out Transmit transmit)
     {
         transmit = default;
@@ -120,13 +120,13 @@ internal sealed partial class QuicConnectionCore
         }
         if (!multipath.TryTakeProbe(now, out var to, out var data))
             return false;
-        // With the id in use, as iroh does it: there are more addresses than ids.
+        // Like iroh, use the current connection id, because there are more addresses than ids.
         const int Size = PathSet.SmallestUsefulDatagram;
         transmit = new Transmit(to, Size, Size, Ecn.NotEct);
         return _builder.TryBuildProbe(now, buffer[..Size], RemoteIds.Current, new SentFrame(SentFrameKind.PathChallenge, 0, data), isOffPath: true);
     }
 
-    /// <summary>One packet for a path that carries no data: acknowledgements, its own challenges and answers, or a PING.</summary>
+    /// <summary>Builds a packet for a standby path: ACKs, path challenges and responses, or a PING.</summary>
     private static bool PollStandby(TimeSpan now, NumberedPath on, Span<byte> buffer, out Transmit transmit)
     {
         transmit = default;
@@ -161,7 +161,7 @@ internal sealed partial class QuicConnectionCore
         return true;
     }
 
-    /// <summary>Signs of life on one path say nothing of another: with several, each is kept alive by itself.</summary>
+    /// <summary>When a path's keep-alive is due. With several paths each needs its own, because they fail independently.</summary>
     private TimeSpan? PingTime(PathManager multipath, NumberedPath path) =>
         _idle.KeepAliveInterval > TimeSpan.Zero && multipath.OpenCount > 1 ? path.QuietSince + _idle.KeepAliveInterval : null;
 

@@ -3,35 +3,35 @@ using Mosaik.Quic.Paths;
 
 namespace Mosaik.Quic.Connection;
 
-// What the layer above knows and wants of the way to the peer.
+// Path information and migration for the driver layer.
 internal sealed partial class QuicConnectionCore
 {
-    private AddressReports? _reports;   // from the end of the handshake on, if both ends have agreed on them
+    private AddressReports? _reports;   // set when the handshake completes, if address discovery was negotiated
 
-    /// <summary>On a client of address discovery: where its server sees it; null until it has told.</summary>
+    /// <summary>On an address discovery client, the address that the server observed; null until it is reported.</summary>
     public IPEndPoint? ObservedAddress => _reports?.Newest;
 
-    /// <summary>On the same: the certificates of that server, its own first.</summary>
+    /// <summary>On an address discovery client, the server's certificate chain, leaf first.</summary>
     public IReadOnlyList<byte[]> PeerCertificates => _handshake.PeerCertificates;
 
-    /// <summary>Where the peer is now.</summary>
+    /// <summary>The address of the active path.</summary>
     public PathAddress Path => _paths.Current.Address;
 
     /// <summary>The smoothed round-trip time of the path in use.</summary>
     public TimeSpan SmoothedRtt => _loss.Rtt.Smoothed;
 
-    /// <summary>Bytes of the largest datagram that is sent.</summary>
+    /// <summary>The current maximum datagram size, in bytes.</summary>
     public int DatagramSize => _paths.Current.MaxDatagramSize;
 
-    /// <summary>Whether an attempt to move is under way; <see cref="ConnectionEventKind.MoveEnded"/> tells its end.</summary>
+    /// <summary>Whether a migration is in progress. <see cref="ConnectionEventKind.MoveEnded"/> is raised when it ends.</summary>
     public bool IsMoving => _multipath?.IsMoving ?? _paths.IsMoving;
 
-    /// <summary>Probe timeouts in a row without an answer on the path in use.</summary>
+    /// <summary>The number of consecutive probe timeouts on the active path.</summary>
     public int UnansweredProbes => _loss.ProbeTimeoutCount;
 
     /// <summary>
-    /// Looks for the server at another address, and goes on there when it answers; until then everything stays on the path
-    /// in use. An attempt that is under way is given up.
+    /// Probes another server address and migrates if it responds. Until then, data stays on the current path. Cancels any migration in
+    /// progress.
     /// </summary>
     public void TryMove(TimeSpan now, in PathAddress to)
     {
@@ -46,7 +46,6 @@ internal sealed partial class QuicConnectionCore
         Check();
     }
 
-    /// <summary>The attempt is not wanted any more.</summary>
     public void GiveUpMove()
     {
         _multipath?.GiveUpMove();
@@ -54,14 +53,14 @@ internal sealed partial class QuicConnectionCore
     }
 
     /// <summary>
-    /// Our host's addresses have changed, and what we send may come from elsewhere. A peer that only sends has to be told
-    /// where to; and what was under way is probably lost.
+    /// Handles a change of the host's addresses. Probes immediately, because the peer must learn our new source address and packets in
+    /// flight are probably lost.
     /// </summary>
     public void OnNetworkChanged(TimeSpan now)
     {
         if (!IsOpen || !IsHandshakeConfirmed)
             return;
-        // So that observers cannot link the two paths (RFC 9000 §9.5). A server does not move.
+        // A client switches ids so that observers cannot link the two paths (RFC 9000 §9.5). Servers do not migrate.
         if (IsClient)
             _ids.Switch();
         _sizes.OnRouteChanged(now);
@@ -75,6 +74,6 @@ internal sealed partial class QuicConnectionCore
         Check();
     }
 
-    /// <summary>The system has refused a datagram of this size; false if it had the least size there is.</summary>
+    /// <summary>Handles the OS rejecting a datagram as too large. Returns false if it already had the minimum size.</summary>
     public bool OnDatagramRefused(TimeSpan now, int size) => _sizes.OnRefused(now, size);
 }

@@ -4,23 +4,20 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Connection;
 
-// From a datagram to opened packets: coalescing, keys, packet numbers, duplicates (RFC 9000 §12, RFC 9001 §5).
+// The receive path: splits datagrams into packets, decrypts them and drops duplicates (RFC 9000 §12, RFC 9001 §5).
 internal sealed partial class QuicConnectionCore
 {
-    /// <summary>
-    /// Packets of ours that merely acknowledge, and of which the peer has confirmed none. Who hears us confirms one of some
-    /// thirty within a round trip.
-    /// </summary>
+    /// <summary>The limit on unacknowledged ACK-only packets. About one in 30 elicits an ACK, so a working peer stays far below it.</summary>
     private const int MaxUnconfirmedAcks = 32_768;
 
-    private EarlyPackets? _early;       // during the handshake, once one has come
+    private EarlyPackets? _early;       // created on demand during the handshake
 
     /// <summary>Packets that wait for their keys, for tests.</summary>
     public int EarlyPackets => _early?.Count ?? 0;
 
     /// <summary>
-    /// Handles one datagram; its bytes are overwritten. Answers, if any, are produced by the next polls for output, once for
-    /// all datagrams handled before.
+    /// Processes a datagram and overwrites its bytes. <see cref="PollTransmit"/> later produces the responses for all processed datagrams
+    /// together.
     /// </summary>
     public void HandleDatagram(TimeSpan now, in PathAddress path, Ecn ecn, Span<byte> datagram)
     {
@@ -39,7 +36,7 @@ internal sealed partial class QuicConnectionCore
         Check();
     }
 
-    /// <summary>The datagram could not be routed or opened, and may end in the reset token of the peer.</summary>
+    /// <summary>Checks whether a datagram that could not be routed or decrypted is a stateless reset.</summary>
     public void HandleStatelessReset(TimeSpan now, ReadOnlySpan<byte> datagram)
     {
         var isReset = _ids.IsStatelessReset(datagram);
@@ -64,7 +61,7 @@ internal sealed partial class QuicConnectionCore
             }
             if (offset == 0)
                 first = packet.Header.DestinationConnectionId;
-            // RFC 9000 §12.2: a coalesced packet for somebody else is not ours to read.
+            // RFC 9000 §12.2: ignore coalesced packets with a different destination id.
             if (offset == 0 || packet.Header.DestinationConnectionId == first)
                 anyOpened |= HandlePacket(ref packet);
             else
@@ -74,14 +71,14 @@ internal sealed partial class QuicConnectionCore
             HandleStatelessReset(packet.Now, datagram);
     }
 
-    /// <summary>True if it was authentic.</summary>
+    /// <summary>Returns true if the packet was authenticated.</summary>
     private bool HandlePacket(ref IncomingPacket packet)
     {
         switch (packet.Header.Type)
         {
             case PacketType.OneRtt:
                 return HandleProtected(ref packet, EncryptionLevel.OneRtt);
-            // Only clients send tokens (RFC 9000 §17.2.2), and they fill their datagrams (§14.1).
+            // Only clients may send tokens (RFC 9000 §17.2.2), and clients must pad Initial datagrams (§14.1).
             case PacketType.Initial when IsClient
                 ? packet.Header.TokenRange.Length != 0 : packet.DatagramLength < PacketHeader.MinInitialDatagram:
                 Drop(packet, PacketDropReason.HeaderInvalid);
@@ -172,7 +169,7 @@ internal sealed partial class QuicConnectionCore
             DrainTlsEvents(packet.Now);
     }
 
-    /// <summary>What any authentic packet proves (RFC 9000 §7.2, §8.1, §10.1; RFC 9001 §4.9.1).</summary>
+    /// <summary>Updates the idle timer, the peer's id and address validation (RFC 9000 §7.2, §8.1, §10.1; RFC 9001 §4.9.1).</summary>
     private void OnAuthenticated(in IncomingPacket packet)
     {
         _idle.OnReceived(packet.Now);
@@ -194,12 +191,12 @@ internal sealed partial class QuicConnectionCore
             Drop(packet, PacketDropReason.KeysUnavailable);
     }
 
-    /// <summary>Tries the kept packets again after keys were installed.</summary>
+    /// <summary>Retries the buffered packets after keys were installed.</summary>
     private void ReplayEarlyPackets(TimeSpan now)
     {
         foreach (var early in _early?.TakeAll() ?? [])
         {
-            // What may be sent to a new address follows from what came from there, not from the datagram with the keys.
+            // The amplification allowance must come from the packet's own datagram, not from the datagram that delivered the keys.
             var packet = new IncomingPacket(now, _carrier, early.Path, early.Ecn, early.Bytes, early.DatagramLength);
             if (IsAlive && PacketHeader.TryParse(early.Bytes, 0, out packet.Header))
                 HandlePacket(ref packet);

@@ -3,10 +3,10 @@ using Mosaik.Quic.Streams;
 
 namespace Mosaik.Quic.Connection;
 
-// What the handles above do with streams and datagrams. Every call may make output or events due; the owner is told.
+// Stream and datagram operations for the driver layer. Calls that may produce output or events notify the endpoint.
 internal sealed partial class QuicConnectionCore
 {
-    /// <summary>By so much the endpoint may believe that more is unread than is.</summary>
+    /// <summary>The amount by which the endpoint may overestimate this connection's unread bytes.</summary>
     private const int MaxStaleBytes = 1024;
 
     /// <summary>True while streams may be opened and written.</summary>
@@ -18,9 +18,7 @@ internal sealed partial class QuicConnectionCore
     /// <summary>Bytes written and not yet acknowledged.</summary>
     public ulong UnacknowledgedBytes => _streams.UnacknowledgedBytes;
 
-    /// <summary>
-    /// Opens a stream; false when the connection is not open or the peer allows no more of the kind now.
-    /// </summary>
+    /// <summary>Opens a stream. Returns false if the connection is not open or the peer's stream limit is reached.</summary>
     public bool TryOpenStream(bool bidirectional, out StreamId id)
     {
         if (!IsOpen)
@@ -34,7 +32,7 @@ internal sealed partial class QuicConnectionCore
         return opened;
     }
 
-    /// <summary>See <see cref="StreamSet.Write"/>; nothing is taken once the connection has ended.</summary>
+    /// <summary>See <see cref="StreamSet.Write"/>. Accepts no data once the connection has closed.</summary>
     public StreamResult Write(ulong id, ReadOnlySpan<byte> data)
     {
         if (!IsOpen)
@@ -69,7 +67,7 @@ internal sealed partial class QuicConnectionCore
         Check();
     }
 
-    /// <summary>Lets the peer have more streams at a time.</summary>
+    /// <summary>Raises the limit on the peer's concurrent streams.</summary>
     public void AllowStreams(bool bidirectional, ulong count)
     {
         if (!IsOpen)
@@ -88,11 +86,11 @@ internal sealed partial class QuicConnectionCore
         Check();
     }
 
-    /// <summary>See <see cref="StreamSet.Read"/>; what has arrived can be read after the connection has ended, too.</summary>
+    /// <summary>See <see cref="StreamSet.Read"/>. Received data remains readable after the connection has closed.</summary>
     public StreamResult Read(ulong id, Span<byte> destination)
     {
         var result = _streams.Read(id, destination);
-        // A read of little, or of nothing, leaves nothing to do. Saying otherwise would cost a turn for every datum.
+        // A small read leaves no work. Signaling it anyway would cost an event loop turn per message.
         if (IsOpen && (result.Status != StreamStatus.Open || _streams.HasPendingFrames || Hooks.BufferedBytes > MaxStaleBytes))
             Touch();
         Check();
@@ -104,7 +102,6 @@ internal sealed partial class QuicConnectionCore
     /// </summary>
     public bool NotifyWhenAcknowledged(ulong id) => State != ConnectionState.Drained && _streams.NotifyWhenAcknowledged(id);
 
-    /// <summary>The next event, in the order in which things happened.</summary>
     public bool TryPollEvent(out ConnectionEvent e) => _events.TryPoll(out e);
 
     /// <summary>
@@ -116,13 +113,13 @@ internal sealed partial class QuicConnectionCore
     /// <summary>Stops or resumes raising our receive windows.</summary>
     public void SetWindowsFrozen(bool frozen) => _streams.WindowsFrozen = frozen;
 
-    /// <summary>Bytes of the largest datagram that can be sent now; 0 unless both ends want datagrams.</summary>
+    /// <summary>The size of the largest datagram that can be sent now; 0 unless both sides enable datagrams.</summary>
     public int MaxDatagramLength => _datagrams?.MaxLength ?? 0;
 
     /// <summary>See <see cref="DatagramExchange.Dropped"/>.</summary>
     public long DroppedDatagrams => _datagrams?.Dropped ?? 0;
 
-    /// <summary>Queues a datagram; false if it is too long for now, or the connection has ended.</summary>
+    /// <summary>Queues a datagram. Returns false if it exceeds <see cref="MaxDatagramLength"/> or the connection is not open.</summary>
     public bool TrySendDatagram(ReadOnlySpan<byte> datagram)
     {
         if (!IsOpen || _datagrams is null || !_datagrams.TrySend(datagram))
@@ -131,7 +128,7 @@ internal sealed partial class QuicConnectionCore
         return true;
     }
 
-    /// <summary>Takes the oldest datagram received; also after the end.</summary>
+    /// <summary>Dequeues the oldest received datagram, even after the connection has closed.</summary>
     public bool TryReadDatagram([NotNullWhen(true)] out byte[]? datagram)
     {
         datagram = null;

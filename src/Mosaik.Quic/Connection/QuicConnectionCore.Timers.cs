@@ -2,7 +2,7 @@ using Mosaik.Quic.Tls;
 
 namespace Mosaik.Quic.Connection;
 
-// All deadlines of a connection behind one NextTimeout (RFC 9000 §10.1, RFC 9002 §6).
+// Combines all connection timers into NextTimeout (RFC 9000 §10.1, RFC 9002 §6).
 internal sealed partial class QuicConnectionCore
 {
     /// <summary>When <see cref="HandleTimeout"/> must be called; null = nothing is pending.</summary>
@@ -26,7 +26,7 @@ internal sealed partial class QuicConnectionCore
         }
     }
 
-    /// <summary>Does whatever is due; calling it early is harmless.</summary>
+    /// <summary>Handles all expired timers. Calling it early is harmless.</summary>
     public void HandleTimeout(TimeSpan now)
     {
         if (State == ConnectionState.Drained)
@@ -56,7 +56,7 @@ internal sealed partial class QuicConnectionCore
         HandleTimersOfPath(now, _carrier);
         if (_multipath is not null)
             HandleTimersOfPaths(now, _multipath);
-        // A quiet connection gives back the room that its busiest time has needed.
+        // An idle connection releases the memory that it needed at peak load.
         if (_idle.TryKeepAlive(now))
             _levels.Application.Space.Sent.Trim();
     }

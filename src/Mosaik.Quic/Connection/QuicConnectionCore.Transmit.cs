@@ -6,25 +6,22 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Connection;
 
-// From pending frames to sealed datagrams (RFC 9000 §12–14).
-// Acknowledgements are decided here, once for everything that was received since the last poll.
+// The send path: packs pending frames into encrypted datagrams (RFC 9000 §12–14). One ACK covers everything received since the last poll.
 internal sealed partial class QuicConnectionCore
 {
-    /// <summary>
-    /// A datagram at most so many bytes short of the segment size is padded.
-    /// </summary>
+    /// <summary>A datagram that is at most this many bytes short of the segment size is padded.</summary>
     private const int MaxSegmentPadding = 32;
 
     private bool _blockedByPacer;
     private bool _blockedByAmplification;
 
     /// <summary>
-    /// Fills <paramref name="buffer"/> with datagrams to send, many of one size where possible; false when there is
-    /// nothing to send now. To be called until it returns false after datagrams, timeouts and stream operations.
+    /// Fills <paramref name="buffer"/> with datagrams, of equal size where possible. Returns false if there is nothing to send. After
+    /// received datagrams, timeouts and stream operations, call it until it returns false.
     /// </summary>
     /// <param name="now">The time of sending.</param>
-    /// <param name="buffer">At least 1472 bytes; <see cref="Transmit.MaxBytes"/> are never too few.</param>
-    /// <param name="transmit">What was written.</param>
+    /// <param name="buffer">At least 1472 bytes; <see cref="Transmit.MaxBytes"/> is always enough.</param>
+    /// <param name="transmit">Describes the written datagrams.</param>
     public bool PollTransmit(TimeSpan now, Span<byte> buffer, out Transmit transmit)
     {
         var hasOutput = IsAlive ? PollWhileAlive(now, buffer, out transmit) : PollClose(now, buffer, out transmit);
@@ -44,7 +41,7 @@ internal sealed partial class QuicConnectionCore
         return PollClose(now, buffer, out transmit);
     }
 
-    /// <summary>One path frame for another address than the one that a path id has.</summary>
+    /// <summary>Builds a PATH_CHALLENGE or PATH_RESPONSE for an address other than the path's current address.</summary>
     private bool PollOffPath(TimeSpan now, NumberedPath on, Span<byte> buffer, out Transmit transmit)
     {
         transmit = default;
@@ -58,12 +55,12 @@ internal sealed partial class QuicConnectionCore
         return true;
     }
 
-    /// <summary>A PING that fills a datagram larger than the others, if one is due.</summary>
+    /// <summary>Builds an MTU probe (a padded PING) if one is due.</summary>
     private bool PollSizeProbe(TimeSpan now, Span<byte> buffer, out Transmit transmit)
     {
         transmit = default;
         var path = _paths.Current;
-        // A DATAGRAM frame cannot be split: there the size decides what can be sent at all.
+        // DATAGRAM frames cannot be split, so always probe when they are enabled.
         var isWorthIt = path.IsValidated
             && ((Statistics.BytesSent >= DatagramSizes.BytesWorthProbing && _streams.HasPendingFrames) || _datagrams is { MaxLength: > 0 });
         if (!_sizes.TryTakeProbe(now, isWorthIt, out var size, out var frame) || buffer.Length < size
@@ -79,7 +76,7 @@ internal sealed partial class QuicConnectionCore
     private bool PollBatch(TimeSpan now, Span<byte> buffer, out Transmit transmit)
     {
         var path = _paths.Current;
-        // Whoever hears nothing back may be sending more than the path carries.
+        // After a probe timeout, use the minimum size, in case the path MTU has decreased.
         var segment = _loss.ProbeTimeoutCount == 0 ? path.MaxDatagramSize : PathState.MinDatagramSize;
         var limit = Math.Min(buffer.Length, Transmit.MaxBytes);
         var pacing = path.Pacer.Budget(now, _loss.Rtt.Smoothed, _loss.Congestion.Window, segment, _loss.Congestion.PacingRate);
@@ -87,7 +84,7 @@ internal sealed partial class QuicConnectionCore
         _blockedByAmplification = false;
         _loss.IsMarking = pacing >= segment && IsMarkWanted(segment);
         var ecn = _loss.IsMarking ? Ecn.Ect0 : Ecn.NotEct;
-        // What merely acknowledges is not paced, and does not hold up what is (RFC 9002 §7.7).
+        // ACK-only packets are not paced and do not consume the pacing budget (RFC 9002 §7.7).
         var before = _loss.Congestion.BytesSent;
         var length = 0;
         var count = 0;
@@ -118,7 +115,7 @@ internal sealed partial class QuicConnectionCore
                 break;
         }
         _loss.IsMarking = false;
-        // Also when the path was validated meanwhile: the probe timer must run again.
+        // This also rearms the probe timer if the path has been validated in the meantime.
         _loss.SetAmplificationLimited(now, _paths.IsAmplificationLimited);
         transmit = default;
         if (count == 0)
@@ -129,8 +126,8 @@ internal sealed partial class QuicConnectionCore
     }
 
     /// <summary>
-    /// Whether what is sent now is marked as ECN-capable. On a way that drops marked packets nobody would notice the loss of
-    /// mere acknowledgements, and whoever hears nothing back may be on such a way.
+    /// Whether to mark this batch as ECN-capable. Some paths drop marked packets, so ACK-only packets (whose loss goes unnoticed) and
+    /// packets after a probe timeout are never marked.
     /// </summary>
     private bool IsMarkWanted(int segment) =>
         IsHandshakeConfirmed && _loss is { ProbeTimeoutCount: 0, Congestion: { Ecn.IsWanted: true, Rate: null } congestion }
@@ -220,7 +217,7 @@ internal sealed partial class QuicConnectionCore
         if (_levels.Application.Crypto.HasPendingFrames)
             _levels.Application.Crypto.WriteFrames(ref writer, ref frames);
         _datagrams?.WriteFrames(ref writer, ref frames);
-        // Before the handshake is complete the peer is not authenticated: nothing of the application leaves.
+        // Send no stream data until the handshake has authenticated the peer.
         if (IsHandshakeComplete && _streams.HasPendingFrames)
             _streams.WriteFrames(ref writer, ref frames, new PathClock(now, _loss.Rtt.Min));
         if (_idle.IsPingPending)

@@ -10,33 +10,16 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Quic.Connection;
 
-/// <summary>
-/// One QUIC version 1 connection of either role, without input or output of its own.
-/// </summary>
+/// <summary>The sans-I/O state machine of one QUIC version 1 connection, client or server.</summary>
 /// <remarks>
-/// <para>
-/// Algorithm: datagrams go in through <see cref="HandleDatagram"/>, are cut into packets, opened in place and handed
-/// frame by frame to their owners: CRYPTO to TLS, STREAM to the streams, ACK to loss detection. What has to be said in
-/// answer waits in those owners until <see cref="PollTransmit"/> packs it, once for all datagrams of a receive drain,
-/// into as few datagrams as possible. All deadlines hide behind <see cref="NextTimeout"/>. Life: Handshaking → Open →
-/// (Closing or Draining) → Drained; see <see cref="ConnectionState"/>.
-/// </para>
-/// <para>
-/// Method order, per turn of the loop that owns the connection: any number of HandleDatagram,
-/// <see cref="HandleTimeout"/> when NextTimeout has passed, stream operations and <see cref="Close"/> in any order;
-/// then PollTransmit until false, <see cref="TryPollEvent"/> until false, and at last NextTimeout. The endpoint core
-/// does all of this for its connections.
-/// </para>
-/// <para>
-/// Not done: 0-RTT, session resumption, acknowledgement frequency. Not thread-safe.
-/// </para>
-/// <para>
-/// The state lies with its subjects: <see cref="ConnectionHandshake"/>, <see cref="EncryptionLevels"/>,
-/// <see cref="ConnectionIds"/>, <see cref="PathSet"/>, <see cref="DatagramSizes"/>, <see cref="IdleTimer"/>,
-/// <see cref="LossDetector"/>, <see cref="StreamSet"/>, <see cref="DatagramExchange"/>, <see cref="DatagramBuilder"/> and
-/// <see cref="CloseNotice"/>. None of them calls back or ends the connection; this class leads packets and time to them.
-/// What exists once per path id is gathered in a <see cref="NumberedPath"/>.
-/// </para>
+/// <para><see cref="HandleDatagram"/> splits a datagram into packets, decrypts them in place and dispatches their frames: CRYPTO to TLS,
+/// STREAM to the streams, ACK to loss detection. Those components queue their responses until <see cref="PollTransmit"/> packs them into as
+/// few datagrams as possible. <see cref="NextTimeout"/> combines all timers. For the lifecycle, see <see cref="ConnectionState"/>.</para>
+/// <para>In each event loop turn, the endpoint first calls HandleDatagram, <see cref="HandleTimeout"/> (if due), stream operations and
+/// <see cref="Close"/> in any order. It then calls PollTransmit and <see cref="TryPollEvent"/> until they return false, and finally reads
+/// NextTimeout.</para> <para>Not implemented: 0-RTT, session resumption, ACK frequency. Not thread-safe.</para> <para>This class
+/// coordinates components that hold the state, such as <see cref="ConnectionHandshake"/>, <see cref="EncryptionLevels"/>,
+/// <see cref="StreamSet"/> and one <see cref="NumberedPath"/> per path id. Components do not reenter or close the connection.</para>
 /// </remarks>
 internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposable
 {
@@ -50,7 +33,7 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     private readonly IdleTimer _idle;
     private readonly DatagramExchange? _datagrams;
 
-    // The path that carries the data, and its parts, which every packet needs. Carry alone sets them.
+    // The active path and its components, cached because every packet needs them. Only SetActivePath assigns them.
     private NumberedPath _carrier;
     private LossDetector _loss;
     private ConnectionIds _ids;
@@ -86,25 +69,23 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     /// <summary>Unique among the connections of the endpoint; ascending in the order of creation.</summary>
     public ulong Id { get; }
 
-    /// <summary>True when we dialled.</summary>
     public bool IsClient => _handshake.IsClient;
 
-    /// <summary>Where in its life the connection is.</summary>
     public ConnectionState State { get; private set; }
 
-    /// <summary>True once the TLS handshake is complete; stays true after the end.</summary>
+    /// <summary>True once the TLS handshake is complete; stays true after closing.</summary>
     public bool IsHandshakeComplete => _handshake.IsComplete;
 
-    /// <summary>True once the handshake is confirmed (RFC 9001 §4.1.2); stays true after the end.</summary>
+    /// <summary>True once the handshake is confirmed (RFC 9001 §4.1.2); stays true after closing.</summary>
     public bool IsHandshakeConfirmed => _loss.IsHandshakeConfirmed;
 
-    /// <summary>True once any packet was authentic; a server connection without one is forgotten at once.</summary>
+    /// <summary>Whether any packet has been authenticated. The endpoint discards a new server connection without one.</summary>
     public bool HasReceivedAuthenticPacket => _handshake.HasHeardPeer;
 
     /// <summary>The authenticated key of the peer; empty before the handshake is complete.</summary>
     public ReadOnlyMemory<byte> PeerPublicKey => _handshake.PeerPublicKey;
 
-    /// <summary>On a client that was answered by another key than the dialled one: that key.</summary>
+    /// <summary>On a client, the server's key if it differs from the expected key.</summary>
     public ReadOnlyMemory<byte> UnexpectedPeerKey => _handshake.UnexpectedPeerKey;
 
     /// <summary>The application protocol agreed on; empty before the handshake is complete.</summary>
@@ -113,16 +94,14 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     /// <summary>The destination id of the client's very first Initial.</summary>
     public ConnectionId OriginalDestination => _handshake.OriginalDestination;
 
-    /// <summary>Our first id.</summary>
     public ConnectionId LocalInitialId { get; }
 
-    /// <summary>Our ids for the path that carries the data.</summary>
+    /// <summary>The local connection ids of the active path.</summary>
     public LocalConnectionIds LocalIds => _ids.Local;
 
-    /// <summary>The peer's ids for it.</summary>
+    /// <summary>The peer's connection ids of the active path.</summary>
     public RemoteConnectionIds RemoteIds => _ids.Remote;
 
-    /// <summary>Counters.</summary>
     public ConnectionStatistics Statistics { get; } = new();
 
     /// <summary>Recovery state, for tests and traces.</summary>
@@ -134,15 +113,15 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     /// <summary>Keys, CRYPTO data and packet numbers of a level, for tests.</summary>
     public LevelState Level(EncryptionLevel level) => _levels[level];
 
-    /// <summary>Who is to hear of its events; not called from here.</summary>
+    /// <summary>The event handler. This class only stores it.</summary>
     public IConnectionListener? Listener { get; set; }
 
     private bool IsAlive => State is ConnectionState.Handshaking or ConnectionState.Open;
 
-    /// <summary>Place in the endpoint's queues and timer heap; belongs to the endpoint.</summary>
+    /// <summary>The endpoint's bookkeeping for this connection.</summary>
     internal EndpointHooks Hooks;
 
-    /// <summary>Starts a connection to the peer that owns <paramref name="peerKey"/>; without a key, to a server of address discovery.</summary>
+    /// <summary>Connects to the peer that owns <paramref name="peerKey"/>, or to an address discovery server if the key is empty.</summary>
     public static QuicConnectionCore Connect(
         ConnectionSettings settings, IConnectionOwner owner, ulong id, TimeSpan now, in PathAddress path,
         ReadOnlyMemory<byte> peerKey, string? serverName, IReadOnlyList<string> alpn, byte[]? addressToken = null)
@@ -167,20 +146,17 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
         return core;
     }
 
-    /// <summary>Makes the server side for a client's first Initial, which is then handed to HandleDatagram.</summary>
-    /// <param name="settings">What all connections share.</param>
+    /// <summary>Creates a server connection for a client's first Initial, which the caller then passes to HandleDatagram.</summary>
+    /// <param name="settings">The endpoint's connection settings.</param>
     /// <param name="owner">The endpoint.</param>
-    /// <param name="id">Unique number.</param>
-    /// <param name="now">The time.</param>
+    /// <param name="id">A number that is unique within the endpoint.</param>
+    /// <param name="now">The current time.</param>
     /// <param name="path">Where the Initial came from.</param>
-    /// <param name="alpn">Accepted protocols by preference.</param>
-    /// <param name="originalDestination">The destination id of the client's very first Initial, the same without
-    /// Retry.</param>
-    /// <param name="initialKeys">The keys that follow from the destination id of the packet, which the connection
-    /// takes over.</param>
-    /// <param name="retrySource">The source id of our Retry whose token the Initial carries, which validates the
-    /// address.</param>
-    /// <param name="isAddressProved">The Initial carries a token of an earlier connection, which does the same.</param>
+    /// <param name="alpn">The accepted protocols, in order of preference.</param>
+    /// <param name="originalDestination">The destination id of the client's first Initial, before any Retry.</param>
+    /// <param name="initialKeys">The keys derived from the packet's destination id. The connection takes ownership.</param>
+    /// <param name="retrySource">The source id of our Retry, if the Initial carries its token. This validates the address.</param>
+    /// <param name="isAddressProved">Whether a token from an earlier connection has validated the address.</param>
     public static QuicConnectionCore Accept(
         ConnectionSettings settings, IConnectionOwner owner, ulong id, TimeSpan now, in PathAddress path,
         IReadOnlyList<string> alpn, in ConnectionId originalDestination,
@@ -197,8 +173,7 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     }
 
     /// <summary>
-    /// Gives buffers, keys and TLS state back. To be called by the owner of the handle after the Drained event, when
-    /// nothing will be read or exported any more; nothing else may be called afterwards.
+    /// Releases buffers, keys and TLS state. Call it last: after the Drained event, when nothing more will be read or exported.
     /// </summary>
     public void Dispose()
     {
@@ -207,9 +182,7 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
         _handshake.Dispose();
     }
 
-    /// <summary>
-    /// A connection that begins on a direct path has what more paths would bring. One with a socket of its own could not reach them.
-    /// </summary>
+    /// <summary>Multipath only helps a connection that starts on a relay. A connection with a dedicated socket cannot use other paths.</summary>
     private static bool IsWorthMorePaths(ConnectionSettings settings, in PathAddress first) =>
         first.DialSocket == 0 && settings.IsRelayed?.Invoke(first.Remote) == true;
 
@@ -253,40 +226,40 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
         InitialMaxStreamsUni = _settings.MaxUnidirectionalStreams,
     };
 
-    /// <summary>There may be something to send, another deadline or an event.</summary>
+    /// <summary>Notifies the endpoint that there may be data to send, a new deadline or an event.</summary>
     private void Touch() => _owner.OnWork(this);
 
     private void SetState(TimeSpan now, ConnectionState state)
     {
-        Invariant.Holds(state > State, "a connection only moves forward");
+        Invariant.Holds(state > State, "the connection state only advances");
         State = state;
         _trace?.StateChanged(now, state, CloseInfo);
     }
 
-    /// <summary>What holds whenever an entry returns.</summary>
+    /// <summary>Checks the invariants that hold whenever a public method returns.</summary>
     [Conditional("CHECKED")]
     private void Check()
     {
-        Invariant.Holds(IsAlive == (CloseInfo is null), "a connection says why it has ended, and only then");
-        Invariant.Holds(!IsAlive || IsOpen == IsHandshakeComplete, "a connection is open from the end of its handshake on");
-        Invariant.Holds((State == ConnectionState.Closing) == (_closeNotice is not null), "the close is told while closing, and only then");
+        Invariant.Holds(IsAlive == (CloseInfo is null), "CloseInfo is set exactly when the connection has closed");
+        Invariant.Holds(!IsAlive || IsOpen == IsHandshakeComplete, "a live connection is open once its handshake completes");
+        Invariant.Holds((State == ConnectionState.Closing) == (_closeNotice is not null), "a close frame exists exactly while closing");
         Invariant.Holds(
-            (State is ConnectionState.Closing or ConnectionState.Draining) == (_closeDeadline is not null), "the close period has an end");
+            (State is ConnectionState.Closing or ConnectionState.Draining) == (_closeDeadline is not null), "closing has a deadline");
         Invariant.Holds(
             !IsHandshakeConfirmed
                 || (IsHandshakeComplete && _levels[EncryptionLevel.Initial].IsDiscarded && _levels[EncryptionLevel.Handshake].IsDiscarded),
-            "a confirmed handshake is complete, and its keys are gone");
+            "a confirmed handshake is complete, and its keys are discarded");
         Invariant.Holds(State == ConnectionState.Handshaking || EarlyPackets == 0, "packets wait for keys during the handshake only");
         Invariant.Holds(State != ConnectionState.Drained || !(OneRttKeys.CanRead || OneRttKeys.CanWrite), "no key outlives its connection");
         Invariant.Holds(
             ReferenceEquals(_paths.Current.Congestion, _loss.Congestion) && ReferenceEquals(_paths.Current.Rtt, _loss.Rtt),
-            "losses and round trips are counted for the path in use");
-        Invariant.Holds(!IsClient || _paths.Current.IsValidated, "a client sends only where it has chosen to");
+            "loss detection uses the current path's RTT and controller");
+        Invariant.Holds(!IsClient || _paths.Current.IsValidated, "a client's current path is validated");
         Invariant.Holds(
             !IsAlive || (RemoteIds.Count <= RemoteConnectionIds.MaxActive && LocalIds.MissingCount == 0),
-            "neither end has more ids than it stores, and the peer lacks none");
+            "remote ids are within the limit, and all local ids are issued");
         Invariant.Holds(
-            _multipath is null || (_carrier.CanSend && _multipath.Table.Find(_carrier.Id)?.Path == _carrier), "data goes on an open path");
+            _multipath is null || (_carrier.CanSend && _multipath.Table.Find(_carrier.Id)?.Path == _carrier), "the active path is open");
         Invariant.Holds(_builder.Length == 0, "no datagram is left half built");
         _streams.Check();
     }

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Quic.Connection;
 
-/// <summary>At most a number of occurrences per fixed window of time; the rest is refused.</summary>
+/// <summary>A fixed-window rate limiter.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal struct RateWindow(int limit, TimeSpan length)
 {

@@ -5,12 +5,10 @@ using System.Net.Sockets;
 namespace Mosaik.Quic.Connection;
 
 /// <summary>
-/// Whom unfinished handshakes are counted for: an IPv4 address, or an IPv6 /64, the smallest block a single attacker is
-/// usually given.
+/// The key for per-source handshake limits: an IPv4 address, or an IPv6 /64, the smallest block that one attacker usually controls.
 /// </summary>
 internal readonly record struct SourceKey(ulong Value, bool IsIpv6)
 {
-    /// <summary>The source a datagram came from.</summary>
     public static SourceKey From(IPAddress address)
     {
         Span<byte> bytes = stackalloc byte[16];

@@ -1,8 +1,6 @@
 namespace Mosaik.Quic.Crypto;
 
-/// <summary>
-/// The authenticated cipher of one key (RFC 5116): 12 bytes of nonce, 16 bytes of tag, in place.
-/// </summary>
+/// <summary>An in-place AEAD cipher for one key (RFC 5116), with a 12-byte nonce and a 16-byte tag.</summary>
 /// <remarks>
 /// AES-GCM runs on processor instructions where they exist; the base class library has the rest (docs/aes-gcm.md).
 /// </remarks>

@@ -5,8 +5,8 @@ using System.Security.Cryptography;
 namespace Mosaik.Quic.Crypto;
 
 /// <summary>
-/// AES header protection by processor instructions: the round keys are expanded once per key, a mask is one block
-/// encryption of a few nanoseconds.
+/// AES header protection using CPU instructions. The round keys are expanded once, so a mask costs one block encryption (a few
+/// nanoseconds).
 /// </summary>
 internal sealed class AesInstructionsHeaderProtection(ReadOnlySpan<byte> key) : HeaderProtection
 {

@@ -2,15 +2,13 @@ using System.Security.Cryptography;
 
 namespace Mosaik.Quic.Crypto;
 
-/// <summary>
-/// AES header protection by one ECB transform kept for the life of the key, where AES instructions do not exist.
-/// </summary>
+/// <summary>AES header protection for CPUs without AES instructions. Reuses one ECB transform per key.</summary>
 internal sealed class AesTransformHeaderProtection : HeaderProtection
 {
     private readonly Aes _aes;
     private readonly ICryptoTransform _transform;
 
-    // TransformBlock takes arrays only; both are owned by this object, which is used by one loop.
+    // TransformBlock only accepts arrays. Reusing them is safe because only one event loop uses this object.
     private readonly byte[] _input = new byte[SampleLength];
     private readonly byte[] _output = new byte[SampleLength];
 

@@ -15,7 +15,7 @@ internal enum CipherSuite : ushort
     ChaCha20Poly1305Sha256 = 0x1303,
 }
 
-/// <summary>Sizes, hash and packet limits that follow from a cipher suite.</summary>
+/// <summary>The sizes, hash and packet limits of each cipher suite.</summary>
 internal static class CipherSuiteExtensions
 {
     // RFC 9001 §6.6.
@@ -28,7 +28,7 @@ internal static class CipherSuiteExtensions
         /// <summary>Whether the number is one of the three suites.</summary>
         internal bool IsKnown => suite is >= CipherSuite.Aes128GcmSha256 and <= CipherSuite.ChaCha20Poly1305Sha256;
 
-        /// <summary>Whether this system has it. Windows 10 and Server 2019 lack ChaCha20-Poly1305.</summary>
+        /// <summary>Whether the OS supports the suite. Windows 10 and Server 2019 lack ChaCha20-Poly1305.</summary>
         internal bool IsAvailable => suite != CipherSuite.ChaCha20Poly1305Sha256 || ChaCha20Poly1305.IsSupported;
 
         /// <summary>Length of the packet key and of the header-protection key in bytes.</summary>
@@ -41,11 +41,11 @@ internal static class CipherSuiteExtensions
         internal HashAlgorithmName Hash =>
             suite == CipherSuite.Aes256GcmSha384 ? HashAlgorithmName.SHA384 : HashAlgorithmName.SHA256;
 
-        /// <summary>How many packets may be sealed with one key.</summary>
+        /// <summary>How many packets may be encrypted with one key.</summary>
         internal ulong ConfidentialityLimit =>
             suite == CipherSuite.ChaCha20Poly1305Sha256 ? ulong.MaxValue : AesGcmConfidentialityLimit;
 
-        /// <summary>How many packets may fail to open before the connection must end.</summary>
+        /// <summary>How many packets may fail authentication before the connection must close.</summary>
         internal ulong IntegrityLimit =>
             suite == CipherSuite.ChaCha20Poly1305Sha256 ? ChaCha20IntegrityLimit : AesGcmIntegrityLimit;
     }

@@ -1,12 +1,8 @@
 namespace Mosaik.Quic.Crypto;
 
-/// <summary>
-/// A point of Ed25519 that is doubled and added to, in extended coordinates (RFC 8032 §5.1.4) with T = U·V. It starts
-/// as the neutral element.
-/// </summary>
+/// <summary>A mutable Ed25519 point in extended coordinates (RFC 8032 §5.1.4), with T = U·V. It starts as the neutral element.</summary>
 /// <remarks>
-/// The formulas are complete: they hold for every pair of points of the curve, in the same time. X, Y and Z are always
-/// carried (<see cref="Field25519"/>).
+/// The formulas are complete and take constant time. X, Y and Z always have their carries propagated (see <see cref="Field25519"/>).
 /// </remarks>
 internal sealed class Ed25519Accumulator
 {
@@ -25,7 +21,6 @@ internal sealed class Ed25519Accumulator
     /// <summary>Z of (X/Z, Y/Z), never zero.</summary>
     internal ref readonly Field25519 Z => ref _z;
 
-    /// <summary>Becomes the point (x, y).</summary>
     internal void SetAffine(in Field25519 x, in Field25519 y)
     {
         _x = _u = x;
@@ -33,10 +28,9 @@ internal sealed class Ed25519Accumulator
         _z = Field25519.One;
     }
 
-    /// <summary>A copy.</summary>
     internal Ed25519Accumulator Clone() => (Ed25519Accumulator)MemberwiseClone();
 
-    /// <summary>Doubles: four squares and three products.</summary>
+    /// <summary>Doubles the point with four squarings and three multiplications.</summary>
     internal void Double()
     {
         Field25519.Add(_x, _y, out var sum);
@@ -53,7 +47,7 @@ internal sealed class Ed25519Accumulator
         Finish(f, g);
     }
 
-    /// <summary>Adds or subtracts an affine point: seven products.</summary>
+    /// <summary>Adds or subtracts an affine point with seven multiplications.</summary>
     internal void Add(in Ed25519Multiples.Entry point, bool negate)
     {
         Field25519.Add(_y, _x, out var b);

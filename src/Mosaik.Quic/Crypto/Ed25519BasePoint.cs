@@ -4,7 +4,7 @@ using System.Security.Cryptography;
 
 namespace Mosaik.Quic.Crypto;
 
-/// <summary>Secret multiples of the base point of Ed25519: key generation and signatures.</summary>
+/// <summary>Constant-time multiplication of the Ed25519 base point by a secret scalar, for key generation and signing.</summary>
 /// <remarks>
 /// <para>
 /// n·B with n in 64 signed digits of four bits. The table has 1·256ⁱ·B to 8·256ⁱ·B for i below 32: every second digit
@@ -24,14 +24,14 @@ internal static class Ed25519BasePoint
     private const int Digits = 2 * ScalarLength;
     private const int PerWindow = 8;
 
-    // An entry is three numbers of five limbs and one word that fills four vectors.
+    // An entry has three field elements of five limbs, plus one word of padding to fill four vectors.
     private const int EntryVectors = 4;
     private const int EntryWords = 4 * EntryVectors;
 
     private static readonly ulong[] Table = MakeTable();
     private static readonly ulong[] Neutral = MakeNeutral();
 
-    /// <summary>n·B for 32 bytes, little-endian, of a number below 2²⁵⁵.</summary>
+    /// <summary>Computes n·B for a 32-byte little-endian scalar n below 2²⁵⁵.</summary>
     internal static Ed25519Accumulator Multiply(ReadOnlySpan<byte> scalar)
     {
         Span<sbyte> digits = stackalloc sbyte[Digits];
@@ -47,7 +47,7 @@ internal static class Ed25519BasePoint
         return sum;
     }
 
-    // Digits from −8 to 8: what exceeds 7 borrows from the next. The last one takes the carry, hence the limit of 2²⁵⁵.
+    // Signed digits from −8 to 8: a digit above 7 carries into the next. The last digit absorbs its carry, hence the limit of 2²⁵⁵.
     private static void WriteDigits(ReadOnlySpan<byte> scalar, Span<sbyte> digits)
     {
         var carry = 0;

@@ -2,28 +2,21 @@ using Org.BouncyCastle.Math.EC.Rfc7748;
 
 namespace Mosaik.Quic.Crypto;
 
-/// <summary>
-/// What a verification computes on the curve of Ed25519 (RFC 8032 §5.1): points from and to bytes, and S·B − k·A.
-/// </summary>
+/// <summary>Curve operations for Ed25519 verification (RFC 8032 §5.1): point encoding and decoding, and S·B − k·A.</summary>
 /// <remarks>
-/// <para>
-/// R' = S·B + k·(−A) is computed as it stands, without cofactor and without a random or reduced multiple of the
-/// equation: both scalars are cut into four parts of 64 bits, each part is written with signed odd digits, and the
-/// tables of <see cref="Ed25519Multiples"/> let all eight parts share 64 doublings (Straus).
-/// </para>
-/// <para>
-/// The time depends on the digits. Everything here is public: the key, the signature and the message. Nothing of it is
-/// used to sign or to agree on a secret; that is <see cref="Ed25519BasePoint"/>.
-/// </para>
+/// <para>R' = S·B + k·(−A) is computed directly, without multiplying the equation by the cofactor or any other factor. Both scalars are
+/// split into four 64-bit parts with signed odd digits. With the tables of <see cref="Ed25519Multiples"/>, all eight parts share 64
+/// doublings (Straus's method).</para> <para>The multiplication takes variable time, which is safe because the key, signature and message
+/// are public. Secret scalars use <see cref="Ed25519BasePoint"/>.</para>
 /// </remarks>
 internal static class Ed25519Curve
 {
     private const int PointLength = 32;
 
-    // Signed digits of a key's scalar: 4 points per part, 3 KiB per key.
+    // Window width for a key's scalar: 4 points per part, 3 KiB per key.
     private const int KeyWidth = 4;
 
-    // Signed digits of the base point's scalar: 32 points per part, made once per process.
+    // Window width for the base point's scalar: 32 points per part, computed once per process.
     private const int BaseWidth = 7;
 
     // A part of 64 bits has at most 65 digits.
@@ -43,7 +36,7 @@ internal static class Ed25519Curve
         0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x3f,
     ]);
 
-    // d once more, in the form of the library, which takes the square root.
+    // d in the representation of BouncyCastle, which computes the square root.
     private static readonly int[] LibraryD = MakeLibraryD();
 
     /// <summary>The base point B: y = 4/5 and an even x (RFC 8032 §5.1).</summary>
@@ -51,9 +44,7 @@ internal static class Ed25519Curve
 
     private static readonly Ed25519Multiples BasePoint = new(Base.X, Base.Y, BaseWidth);
 
-    /// <summary>
-    /// The point of a y in 32 bytes, whose highest bit is ignored, with either x; false when there is none.
-    /// </summary>
+    /// <summary>Decodes y from 32 bytes, ignoring the sign bit, and recovers either x. Returns false if y is not on the curve.</summary>
     internal static bool TryDecompress(ReadOnlySpan<byte> bytes, out Field25519 x, out Field25519 y)
     {
         // RFC 8032 §5.1.3: x² = (y² − 1) / (d·y² + 1) must have a root; the sign of x can always be chosen.
@@ -76,7 +67,7 @@ internal static class Ed25519Curve
         return exists;
     }
 
-    /// <summary>The multiples of −A for a key that was found to be a canonical point.</summary>
+    /// <summary>Precomputes the multiples of −A for a validated public key.</summary>
     internal static Ed25519Multiples NegatedMultiples(ReadOnlySpan<byte> publicKey)
     {
         if (!TryDecompress(publicKey, out var x, out var y))
@@ -118,7 +109,7 @@ internal static class Ed25519Curve
         Encode(sum, destination);
     }
 
-    // The signed form with odd digits below 2^(width − 1) in size, at most one of them in each `width` bits.
+    // Windowed non-adjacent form: odd digits of magnitude below 2^(width − 1), with at most one nonzero digit per window.
     private static void WriteDigits(ulong part, int width, Span<sbyte> digits)
     {
         UInt128 rest = part;

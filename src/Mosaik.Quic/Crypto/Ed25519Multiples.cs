@@ -7,8 +7,8 @@ namespace Mosaik.Quic.Crypto;
 /// needs 64 doublings instead of 253. Immutable.
 /// </summary>
 /// <remarks>
-/// Each point is kept affine as ((y + x)/2, (y − x)/2, d·x·y), what a mixed addition reads. A table is made with two
-/// inversions: the first makes the four powers and their doubles affine, the second all odd multiples.
+/// Each point is stored in affine form as ((y + x)/2, (y − x)/2, d·x·y), ready for mixed addition. Building a table takes two inversions:
+/// one for the four powers and their doubles, and one for all odd multiples.
 /// </remarks>
 internal sealed class Ed25519Multiples
 {
@@ -62,7 +62,7 @@ internal sealed class Ed25519Multiples
     internal ref readonly Entry this[int part, int oddDigit] =>
         ref _entries[(part * _perPart) + (Math.Abs(oddDigit) >> 1)];
 
-    /// <summary>The points, affine: with one inversion for all denominators (Montgomery's trick).</summary>
+    /// <summary>Converts points to affine form with a single inversion (Montgomery's trick).</summary>
     internal static Entry[] ToEntries(Ed25519Accumulator[] points)
     {
         var before = new Field25519[points.Length];
@@ -83,7 +83,7 @@ internal sealed class Ed25519Multiples
         return entries;
     }
 
-    /// <summary>One affine point in the form of a mixed addition; all three numbers are carried.</summary>
+    /// <summary>An affine point prepared for mixed addition. All three elements have their carries propagated.</summary>
     [StructLayout(LayoutKind.Sequential)]
     internal struct Entry
     {

@@ -6,8 +6,8 @@ namespace Mosaik.Quic.Crypto;
 
 /// <summary>Numbers modulo L = 2²⁵² + c, the order of the base point of Ed25519 (RFC 8032 §5.1).</summary>
 /// <remarks>
-/// A number is four little-endian 64-bit words. Time depends on a value in <see cref="TryRead"/> only, which reads what
-/// peers send; everything else is also used for secrets.
+/// A scalar is four little-endian 64-bit words. All operations take constant time except <see cref="TryRead"/>, which only reads public
+/// input.
 /// </remarks>
 internal static class Ed25519Scalar
 {
@@ -16,10 +16,10 @@ internal static class Ed25519Scalar
 
     private const int WideWords = 8;
 
-    // 512 bits become 260, 133, 6 and none above 2²⁵².
+    // The part above 2²⁵² shrinks with each step: 260, 133, 6 and 0 bits.
     private const int ReductionSteps = 4;
 
-    // Texts up to this length are hashed from the stack; every text of the product is shorter.
+    // Inputs up to this length are hashed from the stack. All inputs in Mosaik are shorter.
     private const int ShortInput = 512;
 
     // The highest word of L is 2⁶⁰: 252 = 3 · 64 + 60.
@@ -72,13 +72,13 @@ internal static class Ed25519Scalar
         SubtractIfAtLeast(sum, twice);
         SubtractIfAtLeast(sum, L);
         sum.CopyTo(destination);
-        // The result may be the nonce of a signature, which gives the key away. A plain Clear of a dead local may be left out.
+        // The result may be a signature nonce, which would reveal the key. The compiler could optimize away a plain Clear.
         CryptographicOperations.ZeroMemory(MemoryMarshal.AsBytes(sum));
         CryptographicOperations.ZeroMemory(MemoryMarshal.AsBytes(high));
         CryptographicOperations.ZeroMemory(MemoryMarshal.AsBytes(wide));
     }
 
-    /// <summary>SHA-512 of three parts, one after the other, modulo L.</summary>
+    /// <summary>Computes SHA-512 of the three concatenated inputs, modulo L.</summary>
     internal static void Hash(
         ReadOnlySpan<byte> first, ReadOnlySpan<byte> second, ReadOnlySpan<byte> third, Span<ulong> destination)
     {
@@ -105,7 +105,7 @@ internal static class Ed25519Scalar
         CryptographicOperations.ZeroMemory(hash);
     }
 
-    /// <summary>a · b + c modulo L for a and c below L and 32 bytes of a number b below 2²⁵⁵.</summary>
+    /// <summary>Computes a · b + c modulo L. Requires a and c below L, and b (32 bytes) below 2²⁵⁵.</summary>
     internal static void MultiplyAdd(ReadOnlySpan<ulong> a, ReadOnlySpan<byte> b, ReadOnlySpan<ulong> c, Span<ulong> destination)
     {
         Span<ulong> wide = stackalloc ulong[WideWords];

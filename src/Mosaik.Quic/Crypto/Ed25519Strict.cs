@@ -35,7 +35,7 @@ public static class Ed25519Strict
     /// <summary>The length of a signature, in bytes.</summary>
     public const int SignatureLength = 64;
 
-    // Two places per key. 2048 entries of 3.5 KiB: enough for every peer of a large network, under eight MiB.
+    // A two-way set-associative cache. 2048 entries of 3.5 KiB (under 8 MiB) cover every peer of a large network.
     private const int CacheSets = 1024;
     private const int CacheWays = 2;
 
@@ -98,8 +98,7 @@ public static class Ed25519Strict
 
     private static CheckedKey? GetCheckedKey(ReadOnlySpan<byte> publicKey)
     {
-        // The position only decides what is evicted, never a result. Key bytes are chosen by peers, who can at worst
-        // make their own keys collide with others: the cost is then that of a first-seen key.
+        // The set index affects only eviction, never a result. A peer that chooses colliding keys can at worst cause cache misses.
         var set = (int)(MemoryMarshal.Read<ulong>(publicKey[8..]) % CacheSets) * CacheWays;
         for (var way = 0; way < CacheWays; way++)
         {
@@ -110,7 +109,7 @@ public static class Ed25519Strict
         if (!Ed25519.ValidatePublicKeyFull(publicKey))
             return null;
         var made = new CheckedKey(publicKey);
-        // The newest key takes the first place and pushes its neighbor to the second.
+        // Insert the new key first in its set and evict the older entry.
         Cache[set + 1] = Cache[set];
         Cache[set] = made;
         return made;

@@ -4,20 +4,14 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Quic.Crypto;
 
-/// <summary>A number modulo p = 2²⁵⁵ − 19: the coordinates of X25519 and Ed25519.</summary>
+/// <summary>An element of the field modulo p = 2²⁵⁵ − 19, used by X25519 and Ed25519.</summary>
 /// <remarks>
-/// <para>
-/// Five limbs of 51 bits. A product is <em>carried</em>: its limbs are at most 2⁵¹ + 1. <see cref="Add"/> and
-/// <see cref="Subtract"/> do not carry; their results may go into one product or one further step, as the limits say:
-/// limbs of factors stay below 2⁵³·1.2, and the subtrahend is carried. <see cref="Carry"/> brings anything below 2⁶³
-/// back.
-/// </para>
-/// <para>
-/// A factor is shifted by ten bits before it is multiplied, so that the two words of a product part at bit 54 and
-/// columns add up without carries between words. Nothing here branches on a value or uses one as an index, so the time
-/// tells nothing about secrets, except in <see cref="IsZero"/> and <see cref="IsOdd"/>, whose answers the caller
-/// chooses to use.
-/// </para>
+/// <para>An element has five 51-bit limbs. It is <em>carried</em> if every limb is at most 2⁵¹ + 1, as in any product. <see cref="Add"/>
+/// and <see cref="Subtract"/> do not propagate carries. Their results may feed one multiplication or one more such operation, provided that
+/// a factor's limbs stay below 2⁵³·1.2 and a subtrahend is carried. <see cref="Carry"/> accepts limbs below 2⁶³.</para> <para>One factor is
+/// shifted left by ten bits, so that each product splits at bit 54 and columns add up without carries between words. No branch or index
+/// depends on a value, so all operations take constant time. Only a caller that branches on <see cref="IsZero"/> or <see cref="IsOdd"/> can
+/// leak timing.</para>
 /// </remarks>
 [StructLayout(LayoutKind.Sequential)]
 internal struct Field25519
@@ -31,10 +25,10 @@ internal struct Field25519
     private const int Bits = 51;
     private const ulong Mask = (1UL << Bits) - 1;
     private const int Shift = 10;                    // 64 − 10 = 54 bits in the low word
-    private const int Excess = 64 - Shift - Bits;    // by which the high word's weight exceeds that of the next limb
+    private const int Excess = 64 - Shift - Bits;    // bits by which the high word's weight exceeds the next limb's
     private const ulong Wrap = 19;
 
-    // 2p, limb by limb at least as large as a carried number.
+    // The limbs of 2p. Each is at least as large as a carried limb, so subtraction cannot underflow.
     private const ulong TwicePFirst = 2 * (Mask - Wrap + 1);
     private const ulong TwicePOther = 2 * Mask;
 
@@ -46,10 +40,8 @@ internal struct Field25519
 
     private Field25519(ulong l0, ulong l1, ulong l2, ulong l3, ulong l4) => (_0, _1, _2, _3, _4) = (l0, l1, l2, l3, l4);
 
-    /// <summary>0.</summary>
     internal static Field25519 Zero => default;
 
-    /// <summary>1.</summary>
     internal static Field25519 One => Small(1);
 
     /// <summary>Whether the number is 0 modulo p.</summary>
@@ -62,13 +54,12 @@ internal struct Field25519
         }
     }
 
-    /// <summary>The lowest bit of the canonical number: the sign of an x.</summary>
+    /// <summary>The lowest bit of the canonical value, which is the sign of an x coordinate.</summary>
     internal readonly bool IsOdd => (Normalized()._0 & 1) != 0;
 
     /// <summary>A number below 2⁵¹.</summary>
     internal static Field25519 Small(ulong number) => new(number, 0, 0, 0, 0);
 
-    /// <summary>The number of its limbs.</summary>
     internal static Field25519 FromLimbs(ReadOnlySpan<ulong> limbs) => new(limbs[0], limbs[1], limbs[2], limbs[3], limbs[4]);
 
     /// <summary>Writes the limbs.</summary>
@@ -81,7 +72,7 @@ internal struct Field25519
         limbs[3] = _3;
     }
 
-    /// <summary>Reads 32 bytes, little-endian; the highest bit is ignored, numbers from p on are reduced.</summary>
+    /// <summary>Reads 32 little-endian bytes and ignores the highest bit. Values of p or more are taken modulo p.</summary>
     internal static Field25519 Decode(ReadOnlySpan<byte> bytes)
     {
         var (a, b, c, d) = (Word(bytes, 0), Word(bytes, 8), Word(bytes, 16), Word(bytes, 24));
@@ -110,7 +101,7 @@ internal struct Field25519
     internal static void Add(in Field25519 a, in Field25519 b, out Field25519 sum) =>
         sum = new Field25519(a._0 + b._0, a._1 + b._1, a._2 + b._2, a._3 + b._3, a._4 + b._4);
 
-    /// <summary>a − b for a carried b, not carried.</summary>
+    /// <summary>a − b, not carried. Requires a carried b.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     internal static void Subtract(in Field25519 a, in Field25519 b, out Field25519 difference) =>
         difference = new Field25519(
@@ -237,7 +228,7 @@ internal struct Field25519
         low += l >> Shift;
     }
 
-    // Column k has the low words of k and the high words of k − 1; columns from 5 on come back nineteenfold.
+    // Column k sums the low words of k and the high words of k − 1. Columns 5 and up wrap around times 19, because 2²⁵⁵ ≡ 19.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static Field25519 Fold(
         ulong h0, ulong l0, ulong h1, ulong l1, ulong h2, ulong l2, ulong h3, ulong l3, ulong h4, ulong l4,
@@ -259,11 +250,11 @@ internal struct Field25519
         return new Field25519(l0 & Mask, (l1 & Mask) + (l0 >> Bits), l2 & Mask, l3 & Mask, l4 & Mask);
     }
 
-    // The one representation below p.
+    // Returns the canonical representation, which is below p.
     private readonly Field25519 Normalized()
     {
         var n = Carried(_0, _1, _2, _3, _4);
-        // The limbs are below 2p now; n ≥ p exactly when n + 19 carries out of bit 255.
+        // The value is below 2p now; n ≥ p exactly when n + 19 carries out of bit 255.
         var carry = (n._0 + Wrap) >> Bits;
         carry = (n._1 + carry) >> Bits;
         carry = (n._2 + carry) >> Bits;

@@ -3,10 +3,7 @@ namespace Mosaik.Quic.Crypto;
 /// <summary>
 /// Header protection of one level and direction (RFC 9001 §5.4): a mask computed from a sample of the ciphertext.
 /// </summary>
-/// <remarks>
-/// Three implementations: AES by processor instructions over round keys expanded once, AES by one reused ECB transform
-/// where the instructions do not exist, and ChaCha20 by one reused block function.
-/// </remarks>
+/// <remarks>There are three implementations: AES with CPU instructions, AES with an ECB transform as the fallback, and ChaCha20.</remarks>
 internal abstract class HeaderProtection : IDisposable
 {
     /// <summary>Bytes of ciphertext that are sampled.</summary>

@@ -24,7 +24,7 @@ internal static class HkdfLabel
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan(label.Length, MaxLabelLength, nameof(label));
         ArgumentOutOfRangeException.ThrowIfGreaterThan(context.Length, byte.MaxValue, nameof(context));
-        // One more for the block counter.
+        // The last byte is for the block counter.
         Span<byte> info = stackalloc byte[2 + 1 + byte.MaxValue + 1 + byte.MaxValue + 1];
         info[0] = (byte)(output.Length >> 8);
         info[1] = (byte)output.Length;
@@ -42,8 +42,8 @@ internal static class HkdfLabel
             HKDF.Expand(hash, secret, output, info[..length]);
             return;
         }
-        // RFC 5869 §2.3 with a single block, which is every use but long exports: T(1) = HMAC(secret, info ‖ 1). In one
-        // call, for the general routine makes an object that it uses once.
+        // Single-block fast path (RFC 5869 §2.3): T(1) = HMAC(secret, info ‖ 1). It covers everything except long exports, and avoids the
+        // allocation in HKDF.Expand.
         info[length++] = 1;
         Span<byte> block = stackalloc byte[HMACSHA384.HashSizeInBytes];
         if (isSha384)

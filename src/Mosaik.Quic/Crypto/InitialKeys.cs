@@ -17,15 +17,15 @@ internal static class InitialKeys
         0x9a, 0xe6, 0xa4, 0xc8, 0x0c, 0xad, 0xcc, 0xbb, 0x7f, 0x0a,
     ];
 
-    /// <summary>Derives what the client seals with and what the server seals with.</summary>
+    /// <summary>Derives the write keys of the client and the server.</summary>
     internal static (PacketKeys Client, PacketKeys Server) Derive(ReadOnlySpan<byte> destinationConnectionId) =>
         (DeriveClient(destinationConnectionId), DeriveServer(destinationConnectionId));
 
-    /// <summary>Derives what the client seals with.</summary>
+    /// <summary>Derives the client's write keys.</summary>
     internal static PacketKeys DeriveClient(ReadOnlySpan<byte> destinationConnectionId) =>
         Derive(destinationConnectionId, "client in"u8);
 
-    /// <summary>Derives what the server seals with.</summary>
+    /// <summary>Derives the server's write keys.</summary>
     internal static PacketKeys DeriveServer(ReadOnlySpan<byte> destinationConnectionId) =>
         Derive(destinationConnectionId, "server in"u8);
 

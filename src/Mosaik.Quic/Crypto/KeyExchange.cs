@@ -5,22 +5,22 @@ namespace Mosaik.Quic.Crypto;
 /// </summary>
 internal abstract class KeyExchange : IDisposable
 {
-    /// <summary>Both groups of the profile agree on 32 bytes.</summary>
+    /// <summary>Both supported groups produce a 32-byte secret.</summary>
     internal const int SharedSecretLength = 32;
 
     /// <summary>The group of the key.</summary>
     internal abstract NamedGroup Group { get; }
 
-    /// <summary>The public key as it stands in a key share.</summary>
+    /// <summary>The public key, encoded as a TLS key share.</summary>
     internal abstract ReadOnlySpan<byte> PublicShare { get; }
 
     /// <summary>
-    /// Agrees with the share of the peer. False when the share is malformed, not on the curve, or leads to a secret
-    /// that the peer alone has chosen; nothing usable is then in <paramref name="secret"/>.
+    /// Computes the shared secret. Returns false, leaving <paramref name="secret"/> unusable, if the peer's share is malformed, is not on
+    /// the curve or forces a predictable secret.
     /// </summary>
     internal abstract bool TryAgree(ReadOnlySpan<byte> peerShare, Span<byte> secret);
 
-    /// <summary>Makes a key from random bytes.</summary>
+    /// <summary>Generates a random key.</summary>
     internal static KeyExchange Create(NamedGroup group, RandomSource random) =>
         group == NamedGroup.X25519 ? X25519Exchange.Create(random) : P256Exchange.Create(random);
 

@@ -61,7 +61,7 @@ internal sealed class P256Exchange : KeyExchange
         throw new CryptographicException("The random source did not produce a valid P-256 key.");
     }
 
-    /// <summary>Takes a given private key: test vectors.</summary>
+    /// <summary>Uses a fixed private key, for test vectors.</summary>
     internal static P256Exchange FromPrivateKey(ReadOnlySpan<byte> privateKey)
     {
         ArgumentOutOfRangeException.ThrowIfNotEqual(privateKey.Length, CoordinateLength, nameof(privateKey));
@@ -77,7 +77,7 @@ internal sealed class P256Exchange : KeyExchange
     /// <inheritdoc/>
     internal override bool TryAgree(ReadOnlySpan<byte> peerShare, Span<byte> secret)
     {
-        // Checked here, so that the base class library never sees a bad point: it would report it by an exception.
+        // Validate the point here, because the base class library would throw for an invalid one.
         if (!IsPoint(peerShare))
             return false;
         using var peer = ECDiffieHellman.Create(new ECParameters
@@ -99,7 +99,7 @@ internal sealed class P256Exchange : KeyExchange
     /// <inheritdoc/>
     public override void Dispose() => _key.Dispose();
 
-    // Uncompressed, coordinates below p, y² = x³ − 3x + b. The order of the curve is prime, so that is all.
+    // Checks for an uncompressed point with coordinates below p and y² = x³ − 3x + b. A prime-order curve needs no subgroup check.
     private static bool IsPoint(ReadOnlySpan<byte> share)
     {
         if (share.Length != ShareLength || share[0] != UncompressedPoint)

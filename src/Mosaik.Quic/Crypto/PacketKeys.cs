@@ -7,11 +7,9 @@ namespace Mosaik.Quic.Crypto;
 /// The packet-protection keys of one direction, one encryption level and one key generation (RFC 9001 §5).
 /// </summary>
 /// <remarks>
-/// The AEAD object is made once and reused for every packet; sealing and opening happen in place, the nonce is on the
-/// stack. Header-protection keys do not change in a key update (RFC 9001 §6), so all
-/// generations share one <see cref="HeaderProtection"/>; it is disposed with the last generation that uses it.
-/// Not thread-safe: the keys belong to the loop of their connection. What it does not do: count packets. The connection
-/// compares its counters with <see cref="ConfidentialityLimit"/> and <see cref="IntegrityLimit"/>.
+/// The AEAD is reused for every packet and works in place. Header protection keys do not change in a key update (RFC 9001 §6), so all
+/// generations share one reference-counted <see cref="HeaderProtection"/>. Not thread-safe. The connection counts packets and enforces
+/// <see cref="ConfidentialityLimit"/> and <see cref="IntegrityLimit"/>.
 /// </remarks>
 internal sealed class PacketKeys : IDisposable
 {
@@ -73,7 +71,7 @@ internal sealed class PacketKeys : IDisposable
     /// <summary>How many packets may be sealed with this key (RFC 9001 §6.6).</summary>
     internal ulong ConfidentialityLimit => _suite.ConfidentialityLimit;
 
-    /// <summary>How many packets may fail to open, over all generations, before the connection ends.</summary>
+    /// <summary>How many packets may fail authentication, over all generations, before the connection must close.</summary>
     internal ulong IntegrityLimit => _suite.IntegrityLimit;
 
     /// <summary>
@@ -90,8 +88,8 @@ internal sealed class PacketKeys : IDisposable
     }
 
     /// <summary>
-    /// Decrypts in place; the plaintext is all but the last 16 bytes. False on a wrong tag or fewer than 16 bytes; the
-    /// buffer is then of no use.
+    /// Decrypts in place; the plaintext is all but the last 16 bytes. Returns false if the tag is wrong or missing, which leaves the buffer
+    /// unusable.
     /// </summary>
     internal bool TryOpen(ulong packetNumber, ReadOnlySpan<byte> header, Span<byte> ciphertextAndTag, uint path = 0)
     {
@@ -117,8 +115,8 @@ internal sealed class PacketKeys : IDisposable
             _shared.Protection.Dispose();
     }
 
-    // RFC 9001 §5.3: the packet number, left-padded to the length of the iv, xor the iv. Each path numbers its packets from 0, so
-    // its id stands in the padding.
+    // RFC 9001 §5.3: the nonce is the IV XOR the left-padded packet number. Each path numbers its packets from 0, so the path id goes into
+    // the padding to keep nonces unique.
     private void WriteNonce(uint path, ulong packetNumber, Span<byte> nonce)
     {
         ReadOnlySpan<byte> iv = _iv;

@@ -12,9 +12,7 @@ internal static class PacketProtection
     /// <summary>The sample starts this far after the start of the packet number, whatever its length.</summary>
     internal const int SampleOffset = 4;
 
-    /// <summary>
-    /// Fewest bytes of packet number and plaintext together, so that a sample exists behind them (RFC 9001 §5.4.2).
-    /// </summary>
+    /// <summary>The minimum combined length of packet number and plaintext that leaves enough bytes to sample (RFC 9001 §5.4.2).</summary>
     internal const int MinPacketNumberAndPayload = SampleOffset + HeaderProtection.SampleLength - TagLength;
 
     private const byte LongHeaderForm = 0x80;
@@ -78,7 +76,7 @@ internal static class PacketProtection
         return true;
     }
 
-    // The form bit is not protected, so the rule is the same before and after.
+    // The header form bit is not protected, so this works on both protected and unprotected bytes.
     private static byte FirstByteMask(byte first) =>
         (first & LongHeaderForm) != 0 ? LongHeaderMask : ShortHeaderMask;
 }

@@ -2,7 +2,7 @@ using System.Security.Cryptography;
 
 namespace Mosaik.Quic.Crypto;
 
-/// <summary>ChaCha20-Poly1305, and AES-GCM where the processor lacks its instructions, from the base class library.</summary>
+/// <summary>AEAD ciphers from the base class library: ChaCha20-Poly1305, and AES-GCM for CPUs without AES instructions.</summary>
 internal sealed class PlatformAead : Aead
 {
     private readonly AesGcm? _aes;
@@ -42,7 +42,7 @@ internal sealed class PlatformAead : Aead
         }
         catch (AuthenticationTagMismatchException)
         {
-            // The one place where the base class library reports a forged packet by an exception; above it is a value.
+            // The base class library throws for a forged packet; callers expect a return value.
             return false;
         }
     }

@@ -5,16 +5,14 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Quic.Crypto;
 
 /// <summary>
-/// SipHash-2-4 of 16 bytes: a hash for tables whose keys come from strangers. Without the secret nobody can tell or choose
-/// where a key lands, and it takes a few nanoseconds, a hundredth of an HMAC.
+/// SipHash-2-4 of a 16-byte input, for hash tables with untrusted keys. Without the secret, an attacker cannot predict or choose a key's
+/// bucket. A hash takes a few nanoseconds, about 1% of the time of an HMAC.
 /// </summary>
-/// <remarks>
-/// Two words of the message are mixed into a state of four by two rounds each, then its length; four more rounds end it.
-/// </remarks>
+/// <remarks>The two input words and the length are each absorbed with two rounds, followed by four finalization rounds.</remarks>
 [StructLayout(LayoutKind.Auto)]
 internal readonly struct SipHash
 {
-    /// <summary>Length of the secret, and of what is hashed.</summary>
+    /// <summary>The length of the secret and of the input, in bytes.</summary>
     internal const int Length = 16;
 
     private readonly ulong _key0;

@@ -2,11 +2,10 @@ using System.Security.Cryptography;
 
 namespace Mosaik.Quic.Crypto;
 
-/// <summary>The function X25519 of RFC 7748 §5, in a time that does not depend on the secret.</summary>
+/// <summary>The X25519 function of RFC 7748 §5, in constant time.</summary>
 /// <remarks>
-/// Any point: the Montgomery ladder, 255 steps of five products and four squares. The base point: a multiple of the
-/// base point of Ed25519, which is the same point on the birationally equivalent curve (RFC 7748 §4.1), a third of the
-/// work.
+/// Arbitrary points use the Montgomery ladder: 255 steps of five multiplications and four squarings. The base point uses fixed-base
+/// multiplication on the birationally equivalent Ed25519 curve (RFC 7748 §4.1), which takes a third of the work.
 /// </remarks>
 internal static class X25519
 {
@@ -34,7 +33,7 @@ internal static class X25519
     }
 
     /// <summary>
-    /// The multiple of a point that is given by its u. False when it is zero, which a peer can force (RFC 7748 §6.1).
+    /// Multiplies a point given by its u coordinate. Returns false if the result is zero, which a peer can force (RFC 7748 §6.1).
     /// </summary>
     internal static bool TryMultiply(ReadOnlySpan<byte> privateKey, ReadOnlySpan<byte> point, Span<byte> result)
     {

@@ -26,7 +26,7 @@ internal sealed class X25519Exchange : KeyExchange
         return exchange;
     }
 
-    /// <summary>Takes a given private key: recorded handshakes and test vectors.</summary>
+    /// <summary>Uses a fixed private key, for recorded handshakes and test vectors.</summary>
     internal static X25519Exchange FromPrivateKey(ReadOnlySpan<byte> privateKey)
     {
         ArgumentOutOfRangeException.ThrowIfNotEqual(privateKey.Length, KeyLength, nameof(privateKey));

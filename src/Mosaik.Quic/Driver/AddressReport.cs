@@ -2,7 +2,7 @@ using System.Net;
 
 namespace Mosaik.Quic.Driver;
 
-/// <summary>What a server of address discovery has said.</summary>
-/// <param name="Seen">Where it sees the endpoint.</param>
-/// <param name="Certificates">Its certificates in DER. It has the key of the first; nothing else about them is checked.</param>
+/// <summary>The response of an address discovery server.</summary>
+/// <param name="Seen">This endpoint's address as observed by the server.</param>
+/// <param name="Certificates">The server's DER certificates. Only its possession of the first certificate's key has been verified.</param>
 internal sealed record AddressReport(IPEndPoint Seen, IReadOnlyList<byte[]> Certificates);

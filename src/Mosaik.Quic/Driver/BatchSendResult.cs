@@ -3,12 +3,12 @@ namespace Mosaik.Quic.Driver;
 /// <summary>Why <see cref="BatchSender"/> has stopped.</summary>
 internal enum BatchSendResult
 {
-    /// <summary>It has sent what it was allowed to.</summary>
+    /// <summary>The batch limit was reached.</summary>
     MayHaveMore,
 
-    /// <summary>All has left.</summary>
+    /// <summary>All pending datagrams were sent.</summary>
     NothingLeft,
 
-    /// <summary>A socket has no room: the same batch is offered again later.</summary>
+    /// <summary>A socket's send buffer is full. The batch is retried later.</summary>
     NoRoom,
 }

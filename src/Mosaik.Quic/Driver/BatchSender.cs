@@ -5,16 +5,16 @@ using Mosaik.Quic.Turns;
 
 namespace Mosaik.Quic.Driver;
 
-/// <summary>Hands what the connections have to say to the sockets. Belongs to the owner of the turn.</summary>
+/// <summary>Polls the connections for datagrams and writes them to the sockets. Requires the driver lock (<see cref="TurnGate"/>).</summary>
 /// <param name="core">The connections.</param>
 /// <param name="sockets">The sockets.</param>
 /// <param name="isWatched">
-/// Whether secrets are logged, to read captures: a segmented send is one giant packet there, which no tool can open.
+/// Disables segmentation offload, because a capture shows a segmented send as one packet that tools cannot decrypt.
 /// </param>
 /// <param name="logger">The log.</param>
 internal sealed class BatchSender(QuicEndpointCore core, EndpointSockets sockets, bool isWatched, ILogger logger)
 {
-    /// <summary>Paths that are too narrow are mentioned this often.</summary>
+    /// <summary>The minimum interval between warnings about a path MTU that is too small.</summary>
     private static readonly TimeSpan TooLargeMessageInterval = TimeSpan.FromSeconds(10);
 
     private readonly byte[] _buffer = GC.AllocateUninitializedArray<byte>(ushort.MaxValue, pinned: true);
@@ -24,10 +24,10 @@ internal sealed class BatchSender(QuicEndpointCore core, EndpointSockets sockets
     private TimeSpan _retryAt;
     private TimeSpan _nextTooLargeMessage;
 
-    /// <summary>When a batch that found no room is offered again; <see cref="TimeSpan.MaxValue"/> if there is none.</summary>
+    /// <summary>When to retry a blocked batch; <see cref="TimeSpan.MaxValue"/> if there is none.</summary>
     public TimeSpan RetryAt => _isBlocked ? _retryAt : TimeSpan.MaxValue;
 
-    /// <summary>Sends at most so many batches.</summary>
+    /// <summary>Sends up to <paramref name="batches"/> batches.</summary>
     public BatchSendResult Send(TimeSpan now, int batches)
     {
         if (_isBlocked)
@@ -50,11 +50,11 @@ internal sealed class BatchSender(QuicEndpointCore core, EndpointSockets sockets
         return BatchSendResult.MayHaveMore;
     }
 
-    /// <summary>Sends one batch in as few calls as the socket allows; false when it has to be offered again.</summary>
+    /// <summary>Sends one batch in as few calls as the socket allows. Returns false if it must be retried.</summary>
     private bool TrySend(TimeSpan now, in Transmit transmit, int offset)
     {
         if (sockets.For(transmit.Path) is not { } socket)
-            return true; // the last words of a connection whose own socket is closed, or a socket is being replaced
+            return true; // drop the batch: the connection's dedicated socket is closed, or the socket is being replaced
         while (offset < transmit.Length)
         {
             var segments = isWatched ? 1 : Math.Max(1, socket.MaxSegments);
@@ -72,7 +72,7 @@ internal sealed class BatchSender(QuicEndpointCore core, EndpointSockets sockets
                     return false;
                 case DatagramSendResult.TooLarge
                     when !core.OnDatagramsRefused(now, transmit.SegmentSize) && now >= _nextTooLargeMessage:
-                    // They have the size every path must carry (RFC 9000 §14): there is no smaller one to fall back to.
+                    // The datagrams already have the minimum size (RFC 9000 §14), so there is no fallback.
                     Log.DatagramTooLarge(logger, transmit.Path.Remote, transmit.SegmentSize);
                     _nextTooLargeMessage = now + TooLargeMessageInterval;
                     break;

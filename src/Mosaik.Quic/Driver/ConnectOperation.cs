@@ -2,7 +2,7 @@ using System.Net;
 
 namespace Mosaik.Quic.Driver;
 
-/// <summary>One dial: a connection attempt to one address.</summary>
+/// <summary>An outgoing connection attempt to one address.</summary>
 internal sealed class ConnectOperation(
     QuicEndpointDriver driver, IPEndPoint remote, ReadOnlyMemory<byte> peerKey, string? serverName, IReadOnlyList<string> alpn)
     : DriverOperation<QuicConnection>(driver)
@@ -30,7 +30,7 @@ internal sealed class ConnectOperation(
         Driver.Turns.Request();
     }
 
-    /// <summary>The attempt was cancelled: the peer, which may have half a connection, is told.</summary>
+    /// <summary>On cancellation, closes the connection so that the peer releases its half-open state.</summary>
     protected override void Withdraw()
     {
         if (_connection is null)

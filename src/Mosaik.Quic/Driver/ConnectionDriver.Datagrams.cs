@@ -1,6 +1,6 @@
 namespace Mosaik.Quic.Driver;
 
-// Data that is sent once and arrives or does not.
+// Unreliable datagrams (RFC 9221).
 internal sealed partial class ConnectionDriver
 {
     private WaitingLine<byte[]>? _readingDatagrams;
@@ -65,6 +65,6 @@ internal sealed partial class ConnectionDriver
                 (connection._readingDatagrams ??= new WaitingLine<byte[]>()).Add(this);
         }
 
-        protected override void Withdraw() => connection._readingDatagrams!.Remove(this);   // it waits there
+        protected override void Withdraw() => connection._readingDatagrams!.Remove(this);   // created when this operation was queued
     }
 }

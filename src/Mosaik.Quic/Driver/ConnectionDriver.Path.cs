@@ -3,7 +3,7 @@ using Mosaik.Quic.Paths;
 
 namespace Mosaik.Quic.Driver;
 
-// Where the connection is: moves to another address, silence on the path in use, and where the peer sees us.
+// Path operations: migration, detection of an unresponsive path, and address discovery.
 internal sealed partial class ConnectionDriver
 {
     private readonly List<SilenceOperation> _waitingForSilence = [];
@@ -30,14 +30,14 @@ internal sealed partial class ConnectionDriver
             : Driver.StartUntyped(new SilenceOperation(this, unansweredProbes), cancellationToken);
     }
 
-    /// <summary>The first report of a server of address discovery; for one caller.</summary>
+    /// <summary>Waits for the first report from an address discovery server. Supports only one caller.</summary>
     public ValueTask<AddressReport> WaitObservedAsync(CancellationToken cancellationToken) =>
         Driver.Start(new ObserveOperation(this), cancellationToken);
 
     private void OnMoveEnded()
     {
         PublishPath();
-        // Another attempt may have taken its place before the event was handled.
+        // A new migration may have started before this event was handled.
         if (!Core.IsMoving)
             _moving?.Conclude();
     }
@@ -77,12 +77,12 @@ internal sealed partial class ConnectionDriver
 
     private sealed class MoveOperation(ConnectionDriver connection, IPEndPoint remote) : DriverOperation<bool>(connection.Driver)
     {
-        // While secrets are logged a connection keeps the socket that was opened for it.
+        // With TLS key logging, a connection keeps its dedicated socket.
         private readonly PathAddress _to = connection.Core.Path.DialSocket is var own and not 0
             ? new PathAddress(remote, null, own)
             : connection.Driver.PathTo(remote);
 
-        /// <summary>The attempt is over, or another one begins.</summary>
+        /// <summary>Completes the operation when the migration has ended or is superseded.</summary>
         public void Conclude()
         {
             connection._moving = null;
@@ -115,7 +115,6 @@ internal sealed partial class ConnectionDriver
 
     private sealed class ObserveOperation(ConnectionDriver connection) : DriverOperation<AddressReport>(connection.Driver)
     {
-        /// <summary>Ends if the report has come.</summary>
         public void Check()
         {
             if (connection.Core.ObservedAddress is not { } seen)
@@ -142,7 +141,6 @@ internal sealed partial class ConnectionDriver
     private sealed class SilenceOperation(ConnectionDriver connection, int unansweredProbes)
         : DriverOperation<bool>(connection.Driver)
     {
-        /// <summary>Ends if it has been silent for long enough.</summary>
         public void Check()
         {
             if (connection.Core.UnansweredProbes < unansweredProbes)

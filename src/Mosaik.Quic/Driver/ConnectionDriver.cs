@@ -6,8 +6,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Quic.Driver;
 
 /// <summary>
-/// One connection as the driver sees it: which handles wait for what. Everything but the published values belongs to
-/// the owner of the turn.
+/// Connects a <see cref="QuicConnection"/> to its protocol core and tracks its pending operations. All state requires the driver lock
+/// (<see cref="TurnGate"/>), except values that are published for lock-free reads.
 /// </summary>
 internal sealed partial class ConnectionDriver : IConnectionListener
 {
@@ -56,16 +56,16 @@ internal sealed partial class ConnectionDriver : IConnectionListener
 
     public QuicCloseInfo? CloseInfo => _closed.TryGetResult(out var info) ? info : null;
 
-    /// <summary>What every operation throws once the connection has ended.</summary>
+    /// <summary>The exception that all operations throw once the connection has closed.</summary>
     public QuicException? ClosedError { get; private set; }
 
-    /// <summary>Its place among the connections of the endpoint.</summary>
+    /// <summary>This connection's node in the endpoint's connection list.</summary>
     public LinkedListNode<ConnectionDriver>? Place { get; set; }
 
-    /// <summary>The dial that waits for the handshake.</summary>
+    /// <summary>The connect operation that is waiting for the handshake.</summary>
     public ConnectOperation? Connecting { get; set; }
 
-    /// <summary>True once the handshake was complete.</summary>
+    /// <summary>True once the handshake has completed.</summary>
     public bool IsConnected { get; private set; }
 
     public ValueTask<QuicCloseInfo> WaitClosedAsync(CancellationToken cancellationToken) =>
@@ -121,7 +121,7 @@ internal sealed partial class ConnectionDriver : IConnectionListener
             throw new ArgumentException("A secret of this length cannot be exported.", nameof(output));
     }
 
-    /// <summary>Ends the operations that waited for what has happened.</summary>
+    /// <summary>Completes the operations that are waiting for the event.</summary>
     public void OnEvent(in ConnectionEvent e)
     {
         switch (e.Kind)
@@ -156,7 +156,7 @@ internal sealed partial class ConnectionDriver : IConnectionListener
         }
     }
 
-    /// <summary>Publishes what handles show without entering a turn.</summary>
+    /// <summary>Publishes the address and the RTT for lock-free reads.</summary>
     public void OnReceived(TimeSpan now)
     {
         PublishPath();
@@ -173,7 +173,7 @@ internal sealed partial class ConnectionDriver : IConnectionListener
             operation.End(true);
     }
 
-    /// <summary>The endpoint has gone: ends without a word.</summary>
+    /// <summary>Fails all operations without notifying the peer, because the endpoint has stopped.</summary>
     public void OnEndpointGone(QuicException error)
     {
         if (ClosedError is null)
@@ -184,7 +184,7 @@ internal sealed partial class ConnectionDriver : IConnectionListener
     private void OnConnected()
     {
         IsConnected = true;
-        // A copy: the core may let go of its own.
+        // Copy the key, because the core may release its buffer.
         PeerKey = Core.PeerPublicKey.ToArray();
         Alpn = Core.Alpn;
         Volatile.Write(ref _smoothedRttTicks, Core.SmoothedRtt.Ticks);
@@ -197,7 +197,7 @@ internal sealed partial class ConnectionDriver : IConnectionListener
 
     private void OnClosed()
     {
-        // The core has it before it raises the event.
+        // The core sets CloseInfo before it raises the event.
         var info = Core.CloseInfo!;
         End(info, new QuicException(QuicErrorKind.ConnectionClosed, $"The connection was {info}.", info));
         Driver.Connections.OnClosed(this, info);
@@ -206,7 +206,7 @@ internal sealed partial class ConnectionDriver : IConnectionListener
     private void End(QuicCloseInfo info, QuicException error)
     {
         ClosedError = error;
-        // First: whoever sees an operation fail also sees why.
+        // Set this first, so that CloseInfo is available to any caller whose operation fails.
         _closed.TrySetResult(info);
         if (Connecting is { } operation)
         {
@@ -290,8 +290,7 @@ internal sealed partial class ConnectionDriver : IConnectionListener
     {
         _streams.Remove(stream.Id);
         _streamsByAge.Remove(stream.PlaceByAge!); // set when it was added
-        // Nobody will see a stream that ended before it was accepted: it has been reset, and holding it would let a
-        // peer pile them up.
+        // A stream that finished before it was accepted has been reset. Drop it, so that a peer cannot accumulate such streams.
         if (!stream.IsLocal)
             LinesOf(stream.IsBidirectional).Ready.Remove(stream);
     }
@@ -305,8 +304,8 @@ internal sealed partial class ConnectionDriver : IConnectionListener
     }
 
     /// <summary>
-    /// Streams of one direction that the peer opened, and who waits for them: one of the two is empty. And who waits until we may
-    /// open one.
+    /// The queues for one stream type: unaccepted incoming streams, pending accepts, and opens blocked by the peer's limit. At least one of
+    /// the first two is always empty.
     /// </summary>
     private sealed class StreamLines
     {

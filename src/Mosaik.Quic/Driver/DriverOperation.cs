@@ -3,14 +3,14 @@ using Mosaik.Waiting;
 namespace Mosaik.Quic.Driver;
 
 /// <summary>
-/// An operation of a handle that has to wait: for the driver, which was busy, or for something to happen. It is at once
-/// the work item, the place in a line, and the source of the caller's task.
+/// An asynchronous operation that waits for the driver lock or for an event. One object serves as the work item, the wait queue entry and
+/// the source of the caller's task.
 /// </summary>
 /// <remarks>
-/// Everything but the token belongs to the owner of the turn. Life: the handle arms it and either posts it or, being
-/// inside already, lines it up; it ends exactly once, by <see cref="End"/> or <see cref="EndWith"/>; fetching the
-/// result frees it for reuse. Cancellation is posted like any other work, so that it never meets a half-done operation:
-/// it withdraws the operation if that is still waiting, and does nothing otherwise.
+/// All state except the token requires the driver lock (<see cref="TurnGate"/>). The caller posts the operation, or marks it as waiting if
+/// it already holds the lock. The operation completes exactly once, through <see cref="End"/> or <see cref="EndWith"/>, and can be reused
+/// after its result is fetched. Cancellation is also posted as work, so it never races with a running operation, and has no effect on a
+/// completed one.
 /// </remarks>
 internal abstract class DriverOperation<T>(QuicEndpointDriver driver) : WaitSource<T>(driver.Scheduler), IWork
 {
@@ -18,31 +18,27 @@ internal abstract class DriverOperation<T>(QuicEndpointDriver driver) : WaitSour
 
     IWork? IWork.Next { get; set; }
 
-    /// <summary>True while it waits in its line.</summary>
     public bool IsWaiting { get; private set; }
 
     protected QuicEndpointDriver Driver => driver;
 
-    /// <summary>Runs the operation inside a turn, when the driver was busy at the time of the call.</summary>
+    /// <summary>Runs the posted operation under the driver lock.</summary>
     void IWork.Run()
     {
         IsWaiting = true;
         Attempt();
     }
 
-    /// <summary>Inside a turn: the operation could not end at once and waits from now on.</summary>
+    /// <summary>Marks the operation as pending because it could not complete immediately.</summary>
     public void BeginWaiting() => IsWaiting = true;
 
-    /// <summary>Inside a turn: ends it with a result.</summary>
     public void End(T result)
     {
         IsWaiting = false;
         Succeed(result);
     }
 
-    /// <summary>
-    /// The same, for what a datagram has brought: where a receive thread is inside, the caller may continue on it.
-    /// </summary>
+    /// <summary>Completes the operation with received data. The continuation may run inline on the receive thread.</summary>
     public void EndReceived(T result)
     {
         IsWaiting = false;
@@ -51,17 +47,16 @@ internal abstract class DriverOperation<T>(QuicEndpointDriver driver) : WaitSour
         SucceedCollected(result);
     }
 
-    /// <summary>Inside a turn: ends it with an exception.</summary>
     public void EndWith(Exception error)
     {
         IsWaiting = false;
         Fail(error);
     }
 
-    /// <summary>Inside a turn: ends the operation if that is possible now, else lines it up.</summary>
+    /// <summary>Completes the operation if possible, and otherwise adds it to its wait queue.</summary>
     protected abstract void Attempt();
 
-    /// <summary>Inside a turn: takes the operation out of its line.</summary>
+    /// <summary>Removes the cancelled operation from its wait queue.</summary>
     protected abstract void Withdraw();
 
     protected override void TryCancel(CancellationToken token) => driver.Turns.Post(new Cancellation(this, token));

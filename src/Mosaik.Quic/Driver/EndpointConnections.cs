@@ -6,8 +6,7 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Quic.Driver;
 
 /// <summary>
-/// The connections of an endpoint: which of them have handles, wait to be accepted, or say goodbye. Belongs to the owner of the
-/// turn.
+/// Tracks an endpoint's connections, its accept queue and its pending closes. Requires the driver lock (<see cref="TurnGate"/>).
 /// </summary>
 internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpointCore core, ILogger logger)
 {
@@ -19,7 +18,7 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
     private readonly List<ConnectionDriver> _sayingGoodbye = [];
     private int _queuedReports;
 
-    /// <summary>Gives a connection its handle.</summary>
+    /// <summary>Creates and registers the driver of a connection.</summary>
     public ConnectionDriver Adopt(QuicConnectionCore connectionCore)
     {
         var connection = new ConnectionDriver(driver, connectionCore);
@@ -29,14 +28,14 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
         return connection;
     }
 
-    /// <summary>Ends the operations that waited for what has happened. True if there were any news.</summary>
+    /// <summary>Dispatches all pending connection events. Returns true if there were any.</summary>
     public bool DispatchEvents()
     {
         var any = false;
         while (core.TryPollEvent(out var connectionCore, out var e))
         {
             any = true;
-            // Incoming connections get their handles when they are worth one.
+            // An incoming connection gets a driver only when its handshake completes.
             if (connectionCore.Listener is null && e.Kind == ConnectionEventKind.Connected)
                 Adopt(connectionCore);
             connectionCore.Listener?.OnEvent(e);
@@ -45,7 +44,7 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
         return any;
     }
 
-    /// <summary>The next incoming connection, when it comes.</summary>
+    /// <summary>Waits for the next incoming connection.</summary>
     public ValueTask<QuicConnection> AcceptAsync(CancellationToken cancellationToken) =>
         driver.Start(new AcceptOperation(this, driver), cancellationToken);
 
@@ -77,14 +76,10 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
         driver.Turns.Run(static state => state.Self.ReportPortClosed(state.Destination), (Self: this, Destination: destination.ToArray()));
     }
 
-    /// <summary>A connection has ended.</summary>
     public void OnClosed(ConnectionDriver connection, QuicCloseInfo info) =>
         Log.Closed(logger, connection.Id, connection.RemoteEndPoint, info);
 
-    /// <summary>
-    /// The core has forgotten a connection. If it was never accepted it never will be, so that nobody can pile up dead
-    /// connections.
-    /// </summary>
+    /// <summary>Removes a drained connection, also from the accept queue, so that dead connections cannot accumulate there.</summary>
     public void OnDrained(ConnectionDriver connection)
     {
         if (connection.Place is { } place)
@@ -94,10 +89,10 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
         driver.Turns.FineTimers.Need(_all.Count > 0);
     }
 
-    /// <summary>A connection was closed, and somebody waits until the close packet has left.</summary>
+    /// <summary>Registers a connection whose caller waits for the close packet to be sent.</summary>
     public void SayGoodbye(ConnectionDriver connection) => _sayingGoodbye.Add(connection);
 
-    /// <summary>All batches so far have left: tells those whose close packet was among them.</summary>
+    /// <summary>Completes the closes whose packet has been sent. Call only when no batch is blocked.</summary>
     public void EndGoodbyes() => _sayingGoodbye.RemoveAll(static connection =>
     {
         if (connection.Core.IsClosePending)
@@ -106,16 +101,15 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
         return true;
     });
 
-    /// <summary>Nobody is accepted any more.</summary>
     public void EndAccepting(QuicException error) => _accepting.EndAllWith(error);
 
-    /// <summary>The endpoint has gone: all end without a word.</summary>
+    /// <summary>Fails all connections without notifying their peers, because the endpoint has stopped.</summary>
     public void End(QuicException error)
     {
         for (var node = _all.First; node is not null; node = node.Next)
         {
             node.Value.OnEndpointGone(error);
-            node.Value.Place = null; // the core may have forgotten it in this same turn, and its event still be on the way
+            node.Value.Place = null; // its Drained event may still be pending
         }
 
         _all.Clear();

@@ -2,11 +2,11 @@ using System.Net;
 
 namespace Mosaik.Quic.Driver;
 
-/// <summary>One socket of an endpoint, and its side of the driver.</summary>
+/// <summary>One socket of an endpoint. Passes its received datagrams to the driver.</summary>
 /// <param name="driver">The driver.</param>
 /// <param name="socket">The socket.</param>
-/// <param name="number">Its place among those of the endpoint, from 1 on; 0 if it serves a single connection.</param>
-/// <param name="dialSocket">0, or the number of the one connection it serves.</param>
+/// <param name="number">The 1-based index among the endpoint's shared sockets; 0 for a socket dedicated to one connection.</param>
+/// <param name="dialSocket">The id of a dedicated socket; 0 for a shared socket.</param>
 internal sealed class EndpointSocket(QuicEndpointDriver driver, IDatagramSocket socket, int number = 0, int dialSocket = 0)
     : IDatagramReceiver
 {
@@ -14,37 +14,34 @@ internal sealed class EndpointSocket(QuicEndpointDriver driver, IDatagramSocket 
 
     public IPEndPoint Local => Socket.LocalEndPoint;
 
-    /// <summary>Its place among those of the endpoint, from 1 on; 0 if it serves a single connection.</summary>
     public int Number => number;
 
-    /// <summary>0, or the number of the one connection it serves.</summary>
     public int DialSocket => dialSocket;
 
-    /// <summary>Whether it is one of <see cref="SideSockets"/>, with the number of the socket that it stands in for.</summary>
+    /// <summary>
+    /// Whether the socket belongs to <see cref="SideSockets"/>. It then has the number of the shared socket that it substitutes for.
+    /// </summary>
     public bool IsSide { get; init; }
 
-    /// <summary>When it last received something.</summary>
     public TimeSpan HeardAt { get; set; }
 
-    /// <summary>Why it has ended; null while it works.</summary>
+    /// <summary>The error that stopped the socket; null while it works.</summary>
     public Exception? Failure { get; set; }
 
-    /// <summary>When it took the place of another one.</summary>
+    /// <summary>When this socket replaced a failed one.</summary>
     public TimeSpan OpenedAt { get; init; }
 
-    /// <summary>When the endpoint ends for want of a successor; null before the first failure.</summary>
+    /// <summary>When the endpoint closes unless the socket has been replaced; null before the first failure.</summary>
     public TimeSpan? GiveUpAt { get; set; }
 
     public void OnReceived(ReceivedDatagrams datagrams) => OnReceivedTogether(new(in datagrams));
 
-    /// <summary>
-    /// Entered once for all of them, so that a read which was posted meanwhile ends once with the bytes of all.
-    /// </summary>
+    /// <summary>Acquires the driver lock once per batch, so that a pending read completes once with all the data.</summary>
     public void OnReceivedTogether(ReadOnlySpan<ReceivedDatagrams> batch)
     {
         if (!driver.Turns.TryEnterToReceive())
         {
-            // Kept with the buffer, which comes back again and again.
+            // The work item is cached on the pooled buffer to avoid allocations.
             foreach (var datagrams in batch)
                 driver.Turns.PostReceived(datagrams.Work ??= new ReceiveWork(driver, datagrams, this));
             return;

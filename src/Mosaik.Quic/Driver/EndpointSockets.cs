@@ -7,27 +7,25 @@ using Mosaik.Quic.Paths;
 
 namespace Mosaik.Quic.Driver;
 
-/// <summary>The sockets of an endpoint: its own, and those of single connections and addresses. Belongs to the owner of the turn.</summary>
+/// <summary>
+/// Manages an endpoint's shared sockets and those dedicated to one connection or remote address. Requires the driver lock
+/// (<see cref="TurnGate"/>).
+/// </summary>
 /// <remarks>
-/// <para>
-/// A socket may end while the program runs: systems end those of an interface that goes, and some end all of them at each change
-/// of network. Another one is opened with the same address and port, so that peers notice nothing but a pause.
-/// </para>
-/// <para>
-/// While secrets are logged, every connection is dialled from a port of its own, so that no two connections share their addresses
-/// and ports: two endpoints that dial each other from their one socket have handshakes that cross on it, and tshark and Wireshark
-/// then give packets to the connection that began last. Such a socket ends with its connection, when that is drained; nobody is
-/// accepted on it, and nobody is told of its address.
-/// </para>
+/// <para>The OS may close a socket when its interface goes down, and some systems close all sockets on any network change. The socket is
+/// then reopened on the same address and port, so peers notice only a pause.</para> <para>With TLS key logging, each outgoing connection
+/// gets a dedicated socket, so that its 4-tuple is unique. Otherwise, when two endpoints connect to each other simultaneously, Wireshark
+/// attributes all packets to the newer connection. A dedicated socket accepts no connections, is not advertised, and closes when its
+/// connection has drained.</para>
 /// </remarks>
 internal sealed class EndpointSockets
 {
-    /// <summary>For so long a socket may be missing: an interface needs its time to come back.</summary>
+    /// <summary>How long to retry reopening a socket while its interface recovers.</summary>
     private static readonly TimeSpan ReopenPatience = TimeSpan.FromSeconds(5);
 
     private static readonly TimeSpan ReopenInterval = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>Sockets of single connections at a time: each has a thread and buffers. More dials share one.</summary>
+    /// <summary>Limits dedicated sockets, which each need a thread and buffers. Further connections use a shared socket.</summary>
     private const int MaxDialSockets = 256;
 
     private readonly QuicEndpointDriver _driver;
@@ -42,10 +40,10 @@ internal sealed class EndpointSockets
 
     /// <summary>Opens the sockets of the endpoint.</summary>
     /// <param name="driver">The driver.</param>
-    /// <param name="options">Where to open them.</param>
-    /// <param name="isWatched">Whether secrets are logged.</param>
+    /// <param name="options">The options with the addresses to bind.</param>
+    /// <param name="isWatched">Whether TLS key logging is enabled.</param>
     /// <param name="logger">The log.</param>
-    /// <exception cref="SocketException">One cannot be bound.</exception>
+    /// <exception cref="SocketException">A socket cannot be bound.</exception>
     public EndpointSockets(QuicEndpointDriver driver, QuicOptions options, bool isWatched, ILogger logger)
     {
         (_driver, _options, _isWatched, _logger) = (driver, options, isWatched, logger);
@@ -68,13 +66,13 @@ internal sealed class EndpointSockets
     /// <summary>Where the endpoint listens.</summary>
     public IPEndPoint[] LocalEndPoints => [.. _shared.Select(static entry => entry.Local)];
 
-    /// <summary>Those for single remote addresses.</summary>
+    /// <summary>The sockets dedicated to individual remote addresses.</summary>
     public SideSockets Side { get; } = new();
 
     /// <summary>When <see cref="Reopen"/> is due; null if no socket is missing.</summary>
     public TimeSpan? ReopenAt => _reopenAt;
 
-    /// <summary>Begins to receive.</summary>
+    /// <summary>Starts receiving.</summary>
     public void Start()
     {
         foreach (var entry in _shared)
@@ -91,8 +89,7 @@ internal sealed class EndpointSockets
     }
 
     /// <summary>
-    /// The way to a peer whom we address first: through the first socket that sends from the address which the system would
-    /// choose.
+    /// Returns the path for initiating traffic to a peer, using the first socket that matches the OS's choice of source address.
     /// </summary>
     public PathAddress PathTo(IPEndPoint remote)
     {
@@ -100,7 +97,7 @@ internal sealed class EndpointSockets
         return path with { SharedSocket = _shared.Length == 1 ? 1 : Choose(path.Remote).Number };
     }
 
-    /// <summary>The path on which a peer is dialled, with a socket of its own where that is wanted.</summary>
+    /// <summary>Returns the path for an outgoing connection. Opens a dedicated socket if TLS key logging is enabled.</summary>
     /// <exception cref="QuicException">The socket cannot be opened.</exception>
     public PathAddress Dial(IPEndPoint remote)
     {
@@ -121,7 +118,7 @@ internal sealed class EndpointSockets
         return new PathAddress(remote, null, _lastDialSocket);
     }
 
-    /// <summary>Opens one of <see cref="Side"/>, or logs why not.</summary>
+    /// <summary>Opens a socket dedicated to <paramref name="remote"/>. Failures are only logged.</summary>
     public void OpenSide(TimeSpan now, IPEndPoint local, IPEndPoint remote)
     {
         if (!Side.HasRoomFor(remote))
@@ -135,7 +132,7 @@ internal sealed class EndpointSockets
         {
             socket = Open(local, NullLogger.Instance);
         }
-        catch (Exception e) // a factory may throw anything, and this peer alone is concerned
+        catch (Exception e) // a socket factory may throw anything; only this peer is affected
         {
             Log.NoSideSocket(_logger, remote, e.Message);
             return;
@@ -144,7 +141,7 @@ internal sealed class EndpointSockets
         Side.Add(now, remote, new EndpointSocket(_driver, socket, PathTo(remote).SharedSocket) { IsSide = true });
     }
 
-    /// <summary>Closes the socket of a single connection; nothing if it has none.</summary>
+    /// <summary>Closes a connection's dedicated socket, if it has one.</summary>
     public void CloseDial(int number)
     {
         if (_dialled.Remove(number, out var entry))
@@ -152,17 +149,17 @@ internal sealed class EndpointSockets
     }
 
     /// <summary>
-    /// One of the endpoint's own has ended. False if it is the last of a row that ended as soon as they were opened, and the
-    /// endpoint must end.
+    /// Schedules the replacement of a failed shared socket. Returns false if replacements kept failing until the deadline, so that the
+    /// endpoint must close.
     /// </summary>
     public bool OnFailed(EndpointSocket entry, Exception exception, TimeSpan now)
     {
         if (entry.Failure is not null)
             return true;
         entry.Failure = exception;
-        // Its port is free only then.
+        // Release the port so that it can be bound again.
         entry.Socket.Dispose();
-        // One that ended soon after it was opened gets no more time than the one before it.
+        // A replacement that fails soon after opening inherits its predecessor's deadline.
         if (entry.GiveUpAt is null || now - entry.OpenedAt >= ReopenPatience)
         {
             entry.GiveUpAt = now + ReopenPatience;
@@ -180,10 +177,10 @@ internal sealed class EndpointSockets
         return true;
     }
 
-    /// <summary>Replaces the sockets that have ended.</summary>
-    /// <param name="now">The time.</param>
-    /// <param name="lost">The first one for which that takes too long, and why; null if there is none.</param>
-    /// <returns>Whether any was replaced.</returns>
+    /// <summary>Replaces the failed sockets.</summary>
+    /// <param name="now">The current time.</param>
+    /// <param name="lost">The first socket that could not be reopened by its deadline, and the reason; otherwise null.</param>
+    /// <returns>Whether any socket was replaced.</returns>
     public bool Reopen(TimeSpan now, out (EndpointSocket Socket, string Why)? lost)
     {
         (_reopenAt, lost) = (null, null);
@@ -219,7 +216,6 @@ internal sealed class EndpointSockets
         return any;
     }
 
-    /// <summary>Closes all.</summary>
     public void Close()
     {
         foreach (var entry in _shared)
@@ -258,10 +254,10 @@ internal sealed class EndpointSockets
         var local = new IPEndPoint(_shared[path.SharedSocket - 1].Local.Address, 0);
         try
         {
-            // What the system lacks was told when the endpoint opened its own sockets.
+            // Missing OS features were already logged for the shared sockets.
             return Open(local, NullLogger.Instance);
         }
-        catch (Exception e) // a factory may throw anything, and this connection alone is concerned
+        catch (Exception e) // a socket factory may throw anything; only this connection is affected
         {
             throw new QuicException(
                 QuicErrorKind.ConnectFailed,

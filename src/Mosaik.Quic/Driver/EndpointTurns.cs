@@ -5,21 +5,15 @@ using Mosaik.Waiting;
 namespace Mosaik.Quic.Driver;
 
 /// <summary>
-/// Lets one thread at a time work on an endpoint, and has it done: by a thread that receives, one of the application, the timer,
-/// or one of the scheduler.
+/// The endpoint's event loop. It has no thread of its own, and runs on a receive, application, timer or scheduler thread, one at a time.
 /// </summary>
 /// <remarks>
-/// <para>
-/// There is no loop and no thread of its own. Whoever has something for the endpoint tries to enter (<see cref="TurnGate"/>).
-/// Inside, it does its work directly on the core. If somebody else is inside, the work is left in a queue, and that somebody does
-/// it. So a received packet is opened, its data copied into the waiting reader's memory, and answered on the thread that received
-/// it, and nobody ever waits for a lock.
-/// </para>
-/// <para>
-/// A full turn is: posted work, due timers, events to the operations that wait for them, transmission, and again until nothing is
-/// left or the time is over; then the timer is armed. Who runs one, and when, is decided by <see cref="TurnPolicy"/>.
-/// </para>
-/// <para>The clock is read once per round of a turn. Inside a turn no user code runs; continuations are posted.</para>
+/// <para>A thread with work tries to acquire the driver lock (<see cref="TurnGate"/>) and then calls the core directly. If the lock is
+/// held, the thread queues its work for the holder instead of blocking. A packet is therefore usually decrypted, delivered and answered on
+/// the thread that received it.</para> <para>A <em>turn</em> is one run of the loop: posted work, expired timers, event dispatch and
+/// transmission, repeated until nothing is left or the time budget is spent. It then arms the timer. <see cref="TurnPolicy"/> decides which
+/// thread runs a turn, and when.</para> <para>The clock is read once per iteration. No user code runs under the lock; continuations are
+/// posted.</para>
 /// </remarks>
 internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
 {
@@ -32,10 +26,10 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
     private int _isScheduled;
     private int _expected;
 
-    /// <summary>Begins without a turn.</summary>
-    /// <param name="work">What turns do.</param>
-    /// <param name="clock">The time.</param>
-    /// <param name="scheduler">Where turns run that no thread at hand can run.</param>
+    /// <summary>Creates an idle event loop.</summary>
+    /// <param name="work">The steps of a turn.</param>
+    /// <param name="clock">The time source.</param>
+    /// <param name="scheduler">Runs the turns that are not run inline.</param>
     public EndpointTurns(ITurnWork work, TimeProvider clock, TaskScheduler scheduler)
     {
         _work = work;
@@ -45,21 +39,21 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
         FineTimers = new FineTimers(clock);
     }
 
-    /// <summary>Inside: whether the timer has to be punctual.</summary>
+    /// <summary>Controls the system timer resolution. Requires the lock.</summary>
     public FineTimers FineTimers { get; }
 
     public TaskScheduler Scheduler { get; }
 
-    /// <summary>Inside a turn: its time, since an arbitrary epoch.</summary>
+    /// <summary>The cached current time, since an arbitrary epoch. Requires the lock.</summary>
     public TimeSpan Now { get; private set; }
 
     /// <summary>
-    /// Inside, before anything is done: whether a turn is on its way already. Whoever made work for one has asked for
-    /// it, or has just received and will when its reader has run.
+    /// Whether a turn is already pending. Valid right after acquiring the lock: a thread that left work has either requested a turn, or is
+    /// a receive thread that will do so after running its reader.
     /// </summary>
     public bool IsTurnComing => _work.HasWork;
 
-    /// <summary>Enters if nobody is inside, for an operation of an application thread.</summary>
+    /// <summary>Acquires the lock if it is free.</summary>
     public bool TryEnter()
     {
         if (!_gate.TryEnter())
@@ -68,9 +62,7 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
         return true;
     }
 
-    /// <summary>
-    /// Enters for a write of so many bytes; for a small one another thread's short turn is waited for.
-    /// </summary>
+    /// <summary>Tries to acquire the lock for a write of <paramref name="length"/> bytes. A small write spins briefly.</summary>
     public bool TryEnterToWrite(int length)
     {
         if (!(TurnPolicy.WaitsToWrite(length) ? _gate.TryEnterSoon() : _gate.TryEnter()))
@@ -79,21 +71,21 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
         return true;
     }
 
-    /// <summary>Enters, spinning while another thread is inside.</summary>
+    /// <summary>Acquires the lock, spinning until it is free.</summary>
     public void Enter()
     {
         _gate.Enter();
         ReadClock();
     }
 
-    /// <summary>Leaves; what the operation produced is transmitted by a turn on the scheduler.</summary>
+    /// <summary>Releases the lock and schedules a turn if there is work.</summary>
     public void Leave() => Leave(TurnPolicy.AfterOther(_work.HasWork));
 
-    /// <summary>Leaves after a read.</summary>
-    /// <param name="wasTurnComing">What <see cref="IsTurnComing"/> said before it.</param>
+    /// <summary>Releases the lock after a read.</summary>
+    /// <param name="wasTurnComing">The value of <see cref="IsTurnComing"/> before the read.</param>
     public void LeaveRead(bool wasTurnComing) => Leave(TurnPolicy.AfterRead(wasTurnComing, _work.HasWork));
 
-    /// <summary>Leaves after a write of so many bytes.</summary>
+    /// <summary>Releases the lock after a write of <paramref name="length"/> bytes.</summary>
     public void LeaveWritten(int length)
     {
         Leave(_policy.AfterWrite(Now, length, Volatile.Read(ref _expected), _work.HasWork));
@@ -101,8 +93,8 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
     }
 
     /// <summary>
-    /// Enters with received datagrams if nobody is inside, and does what was left over. Among it may be older ones, and packets
-    /// that are overtaken seem to be lost.
+    /// Acquires the lock for received datagrams, if it is free. Runs queued work first, because it may contain older datagrams, and
+    /// reordering would look like packet loss.
     /// </summary>
     public bool TryEnterToReceive()
     {
@@ -122,10 +114,7 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
         return true;
     }
 
-    /// <summary>
-    /// Leaves after datagrams were handled: tells who waits what was received, before anything is sent, as a reader may continue
-    /// on the thread that received.
-    /// </summary>
+    /// <summary>Dispatches events and releases the lock after receiving. This precedes sending, so that a reader can run inline first.</summary>
     public void LeaveReceived()
     {
         try
@@ -142,17 +131,17 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
         }
     }
 
-    /// <summary>Inside: somebody has been told of what was received, and is expected to come for it.</summary>
+    /// <summary>Counts a reader whose operation completed but whose continuation has not run yet. Requires the lock.</summary>
     public void Expect()
     {
         _policy.OnTold(Now);
         Interlocked.Increment(ref _expected);
     }
 
-    /// <summary>One who was expected has come.</summary>
+    /// <summary>Called when a notified reader has fetched its result.</summary>
     public void OnCame() => Interlocked.Decrement(ref _expected);
 
-    /// <summary>Runs an action of a handle, now or by whoever is inside.</summary>
+    /// <summary>Runs an action under the lock: immediately if the lock is free, otherwise on the holder's thread.</summary>
     public void Run<TState>(Action<TState> action, TState state)
     {
         if (!TryEnter())
@@ -171,23 +160,23 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
         }
     }
 
-    /// <summary>Leaves work of an application thread to whoever is inside, or does it.</summary>
+    /// <summary>Queues work from an application thread, and runs it if the lock is free.</summary>
     public void Post(IWork work) => _gate.Post(work, TurnShare.OfGuest);
 
-    /// <summary>The same for a thread that receives.</summary>
+    /// <summary>Queues work from a receive thread, and runs it if the lock is free.</summary>
     public void PostReceived(IWork work) => _gate.Post(work, TurnShare.OfHost);
 
-    /// <summary>Asks for a full turn here and now, or by whoever is inside. Inside: this one shall not end without sending.</summary>
+    /// <summary>Runs a turn now if the lock is free. Otherwise the holder, which may be the caller, runs it on release.</summary>
     public void Request() => _gate.RequestTurn();
 
-    /// <summary>The scheduled turn.</summary>
+    /// <summary>Runs the scheduled turn.</summary>
     public void Execute()
     {
         Volatile.Write(ref _isScheduled, 0);
         _gate.RequestTurn();
     }
 
-    /// <summary>Inside: the timer fires no more.</summary>
+    /// <summary>Stops the timer. Requires the lock.</summary>
     public void Dispose() => _timer.Dispose();
 
     private void ReadClock() => Now = _timer.Elapsed;
@@ -207,7 +196,7 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
         _gate.Leave(TurnShare.OfGuest);
     }
 
-    /// <summary>Asks for a full turn on the scheduler.</summary>
+    /// <summary>Queues a turn on the scheduler.</summary>
     private void Schedule()
     {
         if (Interlocked.Exchange(ref _isScheduled, 1) != 0)
@@ -226,7 +215,7 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
         }
     }
 
-    /// <summary>Inside: does what was posted and, if one was asked for, a full turn.</summary>
+    /// <summary>Runs posted work, and a turn if one was requested. Requires the lock.</summary>
     private void RunPosted(TurnShare share)
     {
         try
@@ -245,7 +234,7 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
         }
     }
 
-    /// <summary>A full turn, until nothing is left or the time is over; then the rest is another turn's.</summary>
+    /// <summary>Loops until no work is left. At the time limit, schedules another turn for the remainder.</summary>
     private void RunTurn(TimeSpan limit, int batches)
     {
         while (!_work.IsGone)
@@ -253,7 +242,7 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
             _work.HandleTimeouts();
             _work.DispatchEvents();
             var active = _work.Transmit(batches);
-            // A batch that has left makes room for writers, a reader that took data gives credit: round again.
+            // Sending frees buffer space for writers, and reading grants flow control credit, so either may create more work.
             active |= _work.DispatchEvents();
             active |= RunQueue(limit);
             if (!active)
@@ -277,7 +266,7 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
             return false;
         while (work is not null)
         {
-            // Before it runs: running may put it into the queue again.
+            // Unlink the item first, because running it may queue it again.
             var next = work.Next;
             work.Next = null;
             work.Run();

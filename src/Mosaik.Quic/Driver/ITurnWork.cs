@@ -1,26 +1,25 @@
 namespace Mosaik.Quic.Driver;
 
-/// <summary>What a turn is made of, in the order in which <see cref="EndpointTurns"/> does it.</summary>
+/// <summary>The steps of one event loop iteration (a turn), in the order in which <see cref="EndpointTurns"/> runs them.</summary>
 internal interface ITurnWork
 {
-    /// <summary>Whether it has come to its end: there is nothing more to do.</summary>
+    /// <summary>Whether the endpoint has stopped permanently.</summary>
     bool IsGone { get; }
 
-    /// <summary>Whether there is something to send or to tell.</summary>
+    /// <summary>Whether there are datagrams to send or events to dispatch.</summary>
     bool HasWork { get; }
 
-    /// <summary>When the next turn is due; <see cref="TimeSpan.MaxValue"/> if nothing is.</summary>
+    /// <summary>When the next turn is due; <see cref="TimeSpan.MaxValue"/> if no timer is set.</summary>
     TimeSpan NextDeadline { get; }
 
-    /// <summary>Does what is due.</summary>
     void HandleTimeouts();
 
-    /// <summary>Ends the operations that waited for what has happened. True if there were any news.</summary>
+    /// <summary>Completes the operations that are waiting for pending events. Returns true if there were any events.</summary>
     bool DispatchEvents();
 
-    /// <summary>Sends at most so many batches. True if there may be more.</summary>
+    /// <summary>Sends up to <paramref name="batches"/> batches. Returns true if there may be more.</summary>
     bool Transmit(int batches);
 
-    /// <summary>A bug: the state cannot be trusted any more, but nobody must wait for ever.</summary>
+    /// <summary>Handles an unexpected exception. The state may be corrupt, so all pending operations must fail instead of hanging.</summary>
     void OnTurnFailed(Exception error);
 }

@@ -1,11 +1,11 @@
 namespace Mosaik.Quic.Driver;
 
-/// <summary>Something that has to happen inside a turn of the driver.</summary>
+/// <summary>A work item that runs under the driver lock (<see cref="TurnGate"/>).</summary>
 internal interface IWork
 {
-    /// <summary>Link of <see cref="WorkQueue"/>; belongs to it while the item is queued.</summary>
+    /// <summary>The next item in the <see cref="WorkQueue"/>, which owns this link while the item is queued.</summary>
     IWork? Next { get; set; }
 
-    /// <summary>Does it. Called by the owner of the turn; throws nothing.</summary>
+    /// <summary>Runs on the thread that holds the lock. Must not throw.</summary>
     void Run();
 }

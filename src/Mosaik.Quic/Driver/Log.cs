@@ -4,7 +4,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Mosaik.Quic.Driver;
 
-/// <summary>Log messages of the driver, events 1900–1999 of the transport's thousand.</summary>
+/// <summary>The QUIC driver's log messages, with event ids 1900–1999.</summary>
 internal static partial class Log
 {
     [LoggerMessage(1900, LogLevel.Debug,

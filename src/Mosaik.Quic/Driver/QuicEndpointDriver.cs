@@ -10,14 +10,14 @@ using Mosaik.Quic.Paths;
 namespace Mosaik.Quic.Driver;
 
 /// <summary>
-/// Owns an endpoint: its core, and what the core cannot have. <see cref="EndpointTurns"/> says who works on it and when,
-/// <see cref="EndpointSockets"/> has its sockets, <see cref="BatchSender"/> what leaves through them, and
-/// <see cref="EndpointConnections"/> the handles of its connections.
+/// Connects the sans-I/O endpoint core to threads and sockets. It owns the event loop (<see cref="EndpointTurns"/>), the sockets
+/// (<see cref="EndpointSockets"/>), the send path (<see cref="BatchSender"/>) and the connection drivers
+/// (<see cref="EndpointConnections"/>).
 /// </summary>
-/// <remarks>Public members are for any thread unless they say "inside", which means inside a turn.</remarks>
+/// <remarks>Public members are thread-safe unless they require the driver lock (<see cref="TurnGate"/>).</remarks>
 internal sealed class QuicEndpointDriver : ITurnWork
 {
-    /// <summary>Closing waits at most so long for a socket that has no room for the close packets.</summary>
+    /// <summary>How long closing waits for a blocked socket to accept the close packets.</summary>
     private static readonly TimeSpan CloseTime = TimeSpan.FromSeconds(1);
 
     private readonly QuicOptions _options;
@@ -60,10 +60,10 @@ internal sealed class QuicEndpointDriver : ITurnWork
         Log.Listening(_logger, string.Join(", ", LocalEndPoints), Convert.ToHexStringLower(PublicKey.Span));
     }
 
-    /// <summary>Who works on the endpoint, and when.</summary>
+    /// <summary>The event loop.</summary>
     public EndpointTurns Turns { get; }
 
-    /// <summary>Inside: the connections that have handles.</summary>
+    /// <summary>The connection drivers. Requires the driver lock.</summary>
     public EndpointConnections Connections { get; }
 
     public TaskScheduler Scheduler => _options.Scheduler;
@@ -74,10 +74,10 @@ internal sealed class QuicEndpointDriver : ITurnWork
 
     public IReadOnlyList<IPEndPoint> LocalEndPoints { get; }
 
-    /// <summary>Inside: the time of the turn.</summary>
+    /// <summary>The cached current time. Requires the driver lock.</summary>
     public TimeSpan Now => Turns.Now;
 
-    /// <summary>What every operation throws once the endpoint is closed.</summary>
+    /// <summary>The exception that all operations throw once the endpoint is closed.</summary>
     public QuicException? ClosedError { get; private set; }
 
     bool ITurnWork.IsGone => _isGone;
@@ -109,7 +109,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
         return task;
     }
 
-    /// <summary>The same without a result.</summary>
+    /// <summary>Starts an operation whose result is not needed.</summary>
     public ValueTask StartUntyped<T>(DriverOperation<T> operation, CancellationToken cancellationToken)
     {
         if (cancellationToken.IsCancellationRequested)
@@ -169,7 +169,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
     public void Abort() => Turns.Run(
         static driver => driver.Collapse(new QuicException(QuicErrorKind.EndpointClosed, "The endpoint was aborted.")), this);
 
-    /// <summary>A socket can receive no more.</summary>
+    /// <summary>Handles a socket that can no longer receive.</summary>
     public void OnSocketFailed(EndpointSocket socket, Exception exception)
     {
         Log.ReceiveFailed(_logger, socket.Local, exception);
@@ -178,15 +178,14 @@ internal sealed class QuicEndpointDriver : ITurnWork
             (Driver: this, Socket: socket, Exception: exception));
     }
 
-    /// <summary>Inside: the way to a peer whom we address first.</summary>
+    /// <summary>Returns the path for initiating traffic to a peer. Requires the driver lock.</summary>
     public PathAddress PathTo(IPEndPoint remote) => _sockets.PathTo(remote);
 
-    /// <summary>Inside: begins an attempt.</summary>
-    /// <exception cref="QuicException">The endpoint has as many connections as it may, or a socket is
-    /// missing.</exception>
+    /// <summary>Starts a connection attempt. Requires the driver lock.</summary>
+    /// <exception cref="QuicException">The connection limit is reached, or a socket cannot be opened.</exception>
     public ConnectionDriver Connect(IPEndPoint remote, ReadOnlyMemory<byte> peerKey, string? serverName, IReadOnlyList<string> alpn)
     {
-        // Who asks where it is seen means the endpoint's own socket.
+        // Address discovery (no peer key) must observe the shared socket, never a dedicated one.
         var path = peerKey.IsEmpty ? _sockets.PathTo(remote) : _sockets.Dial(remote);
         if (_core.Connect(Now, path, peerKey, serverName, alpn) is { } core)
             return Connections.Adopt(core);
@@ -197,7 +196,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
             new QuicCloseInfo(QuicCloseKind.Transport, IsRemote: false, (ulong)QuicError.ConnectionRefused, ""));
     }
 
-    /// <summary>Inside: the core has forgotten a connection.</summary>
+    /// <summary>Cleans up after the core has removed a connection. Requires the driver lock.</summary>
     public void OnDrained(ConnectionDriver connection)
     {
         Connections.OnDrained(connection);
@@ -205,7 +204,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
             _sockets.CloseDial(connection.Core.Path.DialSocket);
     }
 
-    /// <summary>Inside: opens what a socket has received.</summary>
+    /// <summary>Processes received datagrams. Requires the driver lock.</summary>
     public void Receive(ReceivedDatagrams datagrams, EndpointSocket socket)
     {
         if (_isGone)
@@ -230,7 +229,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
         }
         catch (Exception e)
         {
-            // A bug that a peer has found. It costs the peer its connection, and nobody else anything.
+            // The peer's input triggered a bug. Abort only that peer's connection.
             Log.DatagramFailed(_logger, datagrams.Remote, e);
             connection?.Abort(Now);
         }
@@ -288,7 +287,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
             core.OnNetworkChanged(Now);
     }
 
-    /// <summary>A socket of a connection takes only that along; one of the endpoint is replaced.</summary>
+    /// <summary>Replaces a failed shared socket. A failed dedicated socket affects only its own connection or peer.</summary>
     private void ReplaceSocket(EndpointSocket socket, Exception exception)
     {
         if (socket.IsSide)
@@ -325,7 +324,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
 
     private void LoseSocket(EndpointSocket socket, string why)
     {
-        var failure = socket.Failure!; // it has failed
+        var failure = socket.Failure!; // only called for failed sockets
         Log.SocketLost(_logger, socket.Local, failure);
         Collapse(new QuicException(
             QuicErrorKind.EndpointClosed,
@@ -333,7 +332,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
             failure));
     }
 
-    /// <summary>Closes all connections politely; what follows happens when their packets have left.</summary>
+    /// <summary>Closes all connections gracefully. <see cref="Finish"/> runs once their close packets are sent.</summary>
     private void BeginClosing()
     {
         ClosedError = new QuicException(QuicErrorKind.EndpointClosed, "The endpoint is closed.");
@@ -345,7 +344,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
         Turns.Request();
     }
 
-    /// <summary>Ends without a word.</summary>
+    /// <summary>Stops the endpoint without notifying peers.</summary>
     private void Collapse(QuicException error)
     {
         if (_isGone)
@@ -355,13 +354,13 @@ internal sealed class QuicEndpointDriver : ITurnWork
         Finish();
     }
 
-    /// <summary>The end: nothing is received or sent any more, and nobody waits any more.</summary>
+    /// <summary>Closes the sockets and completes all pending operations.</summary>
     private void Finish()
     {
         _isGone = true;
         Turns.Dispose();
         _sockets.Close();
-        Connections.End(ClosedError!); // whoever finishes has set it
+        Connections.End(ClosedError!); // set before Finish is called
         foreach (var core in _core.Connections.ToArray())
             core.Abort(Now);
         _identity.Dispose();

@@ -4,12 +4,12 @@ using Mosaik.Quic.Streams;
 namespace Mosaik.Quic.Driver;
 
 /// <summary>
-/// One stream as the driver sees it: the operation that reads, the one that writes, and how each direction ended.
+/// Connects a <see cref="QuicStream"/> to the protocol core. Tracks the pending read and write, and how each direction closed.
 /// </summary>
 /// <remarks>
-/// The handle calls the public methods from any thread; everything else belongs to the owner of the turn. An operation
-/// that can end at once inside the caller's own turn does so without touching its operation object. Bytes go directly
-/// between the caller's memory and the core, also when another thread executes the operation.
+/// <see cref="QuicStream"/> calls its methods from any thread; everything else requires the driver lock (<see cref="TurnGate"/>). An
+/// operation that completes synchronously does not use its operation object. Bytes are copied directly between the caller's memory and the
+/// core, even when another thread runs the operation.
 /// </remarks>
 internal sealed class StreamDriver
 {
@@ -19,7 +19,7 @@ internal sealed class StreamDriver
     private WriteOperation? _write;
     private WaitingLine<bool>? _acknowledgements;
 
-    // The core forgets a stream when both directions are done; its handle still has to say how they ended.
+    // The core removes a stream when both directions have closed, so their final status is kept here.
     private StreamResult _readEnd;
     private QuicException? _writeError;
     private SendStream? _sendingHalf;
@@ -48,10 +48,10 @@ internal sealed class StreamDriver
 
     public QuicStream Stream { get; }
 
-    /// <summary>See <see cref="QuicStream.AcknowledgedBytes"/>. Read outside the turn: a number that only grows may be a moment old.</summary>
+    /// <summary>See <see cref="QuicStream.AcknowledgedBytes"/>. Read without the lock: the value only grows and may be slightly stale.</summary>
     public long AcknowledgedBytes => (long)(_sendingHalf?.AcknowledgedEnd ?? 0);
 
-    /// <summary>Its place among the streams of the connection, oldest first.</summary>
+    /// <summary>This stream's node in the connection's stream list, which is ordered oldest first.</summary>
     public LinkedListNode<StreamDriver>? PlaceByAge { get; set; }
 
     private QuicConnectionCore Core => _connection.Core;
@@ -105,7 +105,7 @@ internal sealed class StreamDriver
             _turns.Post(operation);
         }
 
-        // Made by one of the branches above; the value was fetched before, as the operation may end at any moment.
+        // Both branches above create the operation. Get its task first, because it may complete at any moment.
         var task = operation!.Task;
         operation.WatchToken();
         return task;
@@ -156,7 +156,7 @@ internal sealed class StreamDriver
             _turns.Post(operation);
         }
 
-        // Made by one of the branches above.
+        // Both branches above create the operation.
         var task = operation!.UntypedTask;
         operation.WatchToken();
         return task;
@@ -201,21 +201,21 @@ internal sealed class StreamDriver
         return task;
     }
 
-    /// <summary>Data, the end or a reset can be read.</summary>
+    /// <summary>Resumes a pending read after data, FIN or a reset has arrived.</summary>
     public void OnReadable()
     {
         if (_read is { IsWaiting: true } operation)
             operation.Continue();
     }
 
-    /// <summary>A write can go on.</summary>
+    /// <summary>Resumes a pending write.</summary>
     public void OnWritable()
     {
         if (_write is { IsWaiting: true } operation)
             operation.Continue();
     }
 
-    /// <summary>The peer no longer reads.</summary>
+    /// <summary>Handles the peer's STOP_SENDING.</summary>
     public void OnSendStopped(ulong code)
     {
         _writeError ??= Stopped(code);
@@ -230,7 +230,7 @@ internal sealed class StreamDriver
             operation.End(true);
     }
 
-    /// <summary>Both directions are done: the core no longer knows the stream.</summary>
+    /// <summary>Called when both directions have closed and the core has removed the stream.</summary>
     public void OnFinished()
     {
         _isForgotten = true;
@@ -239,16 +239,16 @@ internal sealed class StreamDriver
         OnAllAcknowledged();
     }
 
-    /// <summary>The connection has ended: whatever waits can wait no longer.</summary>
+    /// <summary>Completes or fails all pending operations.</summary>
     public void OnConnectionClosed()
     {
         OnReadable();
         OnWritable();
-        // Set when this is called.
+        // The connection sets ClosedError before this call.
         _acknowledgements?.EndAllWith(_connection.ClosedError!);
     }
 
-    /// <summary>True when the read has ended, in one way or another.</summary>
+    /// <summary>Returns true if the read completed or failed.</summary>
     private bool TryRead(Span<byte> destination, out int read, out QuicException? error)
     {
         var result = _readEnd.Status == StreamStatus.Open ? Core.Read(Id, destination) : _readEnd;
@@ -269,7 +269,7 @@ internal sealed class StreamDriver
         return true;
     }
 
-    /// <summary>True when the write has ended; otherwise <paramref name="data"/> is what is left.</summary>
+    /// <summary>Returns true if the write completed or failed. Otherwise <paramref name="data"/> holds the unwritten remainder.</summary>
     private bool TryWrite(ref ReadOnlyMemory<byte> data, bool complete, out QuicException? error)
     {
         error = _writeError ?? _connection.ClosedError;
@@ -285,7 +285,7 @@ internal sealed class StreamDriver
                     Core.Finish(Id);
                 return true;
             case StreamStatus.Open or StreamStatus.ConnectionEnded:
-                return false;   // room, or the end of the connection, wakes it
+                return false;   // resumed when buffer space is free or the connection closes
             default:
                 error = result.Status == StreamStatus.Aborted ? Stopped(result.Code) : Ended();
                 return true;
@@ -306,7 +306,7 @@ internal sealed class StreamDriver
     {
         if (_readEnd.Status != StreamStatus.Open || _connection.ClosedError is not null)
             return;
-        // A reset that nobody has read came first, and stays the reason.
+        // An earlier reset that has not been read yet takes precedence.
         _readEnd = Core.Read(Id, []) is { Status: StreamStatus.Aborted } reset ? reset : new StreamResult(StreamStatus.Ended);
         Core.StopSending(Id, code);
         OnReadable();
@@ -326,7 +326,7 @@ internal sealed class StreamDriver
 
     private static void CheckCode(ulong code) => ArgumentOutOfRangeException.ThrowIfGreaterThan(code, (1UL << 62) - 1);
 
-    /// <summary>The one read under way.</summary>
+    /// <summary>The stream's single, reusable read operation.</summary>
     private sealed class ReadOperation(StreamDriver stream) : DriverOperation<int>(stream._connection.Driver)
     {
         private Memory<byte> _destination;
@@ -361,7 +361,7 @@ internal sealed class StreamDriver
         }
     }
 
-    /// <summary>The one write under way.</summary>
+    /// <summary>The stream's single, reusable write operation.</summary>
     private sealed class WriteOperation(StreamDriver stream) : DriverOperation<bool>(stream._connection.Driver)
     {
         private ReadOnlyMemory<byte> _data;
@@ -397,7 +397,7 @@ internal sealed class StreamDriver
         }
     }
 
-    /// <summary>A wait for acknowledgements.</summary>
+    /// <summary>Waits until all written data is acknowledged.</summary>
     private sealed class AcknowledgementOperation(StreamDriver stream) : DriverOperation<bool>(stream._connection.Driver)
     {
         protected override void Attempt()

@@ -3,38 +3,30 @@ using Mosaik.Quic.Turns;
 namespace Mosaik.Quic.Driver;
 
 /// <summary>
-/// Lets one thread at a time into the driver's state, without ever making another one wait: who finds the gate closed
-/// leaves its work in the queue, and whoever is inside does it.
+/// The driver lock: a combining lock that gives one thread at a time access to an endpoint's state. A thread that finds it held queues its
+/// work for the holder instead of blocking.
 /// </summary>
 /// <remarks>
-/// <para>
-/// The protocol of an actor: <see cref="TryEnter"/>; if it succeeds, touch the state and <see cref="Leave"/>; if not,
-/// <see cref="Post"/>. Whoever leaves looks back: what was posted between its last look into the queue and the opening
-/// of the gate is never lost.
-/// </para>
-/// <para>
-/// How much a thread does for others is its <see cref="TurnShare"/>; when that is used up, the rest is handed over to the scheduler.
-/// </para>
-/// <para>No user code runs inside: continuations are posted to the scheduler.</para>
+/// <para>Call <see cref="TryEnter"/>. On success, access the state and call <see cref="Leave"/>; otherwise call <see cref="Post"/>. Leave
+/// checks the queue again after releasing the lock, so posted work is never lost.</para> <para>A <see cref="TurnShare"/> limits how much
+/// posted work a thread runs. The scheduler runs the remainder.</para> <para>No user code runs under the lock: continuations are posted to
+/// the scheduler.</para>
 /// </remarks>
-/// <param name="runPosted">Does what was posted, within a share.</param>
-/// <param name="handOver">Has somebody else enter soon and leave as a host.</param>
+/// <param name="runPosted">Runs posted work within a budget.</param>
+/// <param name="handOver">Schedules another thread to run the remaining work.</param>
 internal sealed class TurnGate(Action<TurnShare> runPosted, Action handOver)
 {
     private readonly WorkQueue _queue = new();
     private int _entered;
     private int _requested;
 
-    /// <summary>True when work or a request waits.</summary>
+    /// <summary>Whether work or a turn request is pending.</summary>
     public bool HasPosted => !_queue.IsEmpty || Volatile.Read(ref _requested) != 0;
 
-    /// <summary>Enters if nobody is inside.</summary>
+    /// <summary>Acquires the lock if it is free.</summary>
     public bool TryEnter() => Volatile.Read(ref _entered) == 0 && Interlocked.CompareExchange(ref _entered, 1, 0) == 0;
 
-    /// <summary>
-    /// Enters, spinning for some microseconds while another thread is inside: less than it takes to wake the caller
-    /// again.
-    /// </summary>
+    /// <summary>Tries to acquire the lock, spinning for a few microseconds, which is cheaper than waking the caller later.</summary>
     public bool TryEnterSoon()
     {
         for (var i = 0; i < TurnPolicy.ShortSpins; i++)
@@ -47,9 +39,7 @@ internal sealed class TurnGate(Action<TurnShare> runPosted, Action handOver)
         return TryEnter();
     }
 
-    /// <summary>
-    /// Enters, spinning while another thread is inside. Only for calls that cannot wait asynchronously.
-    /// </summary>
+    /// <summary>Spins until the lock is acquired. Only for calls that cannot wait asynchronously.</summary>
     public void Enter()
     {
         var spinner = default(SpinWait);
@@ -57,7 +47,7 @@ internal sealed class TurnGate(Action<TurnShare> runPosted, Action handOver)
             spinner.SpinOnce();
     }
 
-    /// <summary>Leaves; runs what was posted meanwhile.</summary>
+    /// <summary>Runs posted work and releases the lock.</summary>
     public void Leave(in TurnShare share)
     {
         for (var pass = 0; pass < share.Passes; pass++)
@@ -73,14 +63,14 @@ internal sealed class TurnGate(Action<TurnShare> runPosted, Action handOver)
         handOver();
     }
 
-    /// <summary>Leaves after a full turn.</summary>
+    /// <summary>Runs a turn (one pass of the event loop) and releases the lock.</summary>
     public void LeaveTurning(in TurnShare share)
     {
         Interlocked.Exchange(ref _requested, 1);
         Leave(share);
     }
 
-    /// <summary>Has the item run: here and now if nobody is inside, else by whoever is.</summary>
+    /// <summary>Queues an item. The caller runs it if the lock is free; otherwise the holder does.</summary>
     public void Post(IWork item, in TurnShare share)
     {
         _queue.Add(item);
@@ -88,21 +78,23 @@ internal sealed class TurnGate(Action<TurnShare> runPosted, Action handOver)
             Leave(share);
     }
 
-    /// <summary>Inside: leaves an item for later.</summary>
+    /// <summary>Queues an item without running it. Requires the lock.</summary>
     public void Add(IWork item) => _queue.Add(item);
 
-    /// <summary>Asks for a full turn, which sends and arms timers: here and now, or by whoever is inside.</summary>
+    /// <summary>
+    /// Requests a turn, which sends packets and arms timers. The caller runs it if the lock is free; otherwise the holder does.
+    /// </summary>
     public void RequestTurn()
     {
-        // A full fence: the request must be seen by whoever leaves, or his leaving by us.
+        // A full fence: either the holder sees the request, or this thread sees the released lock.
         Interlocked.Exchange(ref _requested, 1);
         if (TryEnter())
             Leave(TurnShare.OfHost);
     }
 
-    /// <summary>Inside: takes the request for a full turn.</summary>
+    /// <summary>Returns and clears the turn request. Requires the lock.</summary>
     public bool TakeRequest() => Volatile.Read(ref _requested) != 0 && Interlocked.Exchange(ref _requested, 0) != 0;
 
-    /// <summary>Inside: takes all posted work, oldest first.</summary>
+    /// <summary>Dequeues all posted work, oldest first. Requires the lock.</summary>
     public IWork? TakePosted() => _queue.TakeAll();
 }

@@ -2,13 +2,15 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Quic.Driver;
 
-/// <summary>The clock of an endpoint, and its one timer. Belongs to the owner of the turn, but for the timer's own thread.</summary>
+/// <summary>An endpoint's clock and its single timer. Requires the driver lock (<see cref="TurnGate"/>), except in the timer callback.</summary>
 internal sealed class TurnTimer : IDisposable
 {
-    /// <summary>Timers of the system have a longest time, some seven weeks. One that fires too early is armed again.</summary>
+    /// <summary>Stays below the system timers' limit of about seven weeks. A timer that fires early is rearmed.</summary>
     private static readonly TimeSpan LongestTimer = TimeSpan.FromDays(1);
 
-    /// <summary>An armed timer is moved only by at least this much, as when an idle connection's heartbeat has been acknowledged.</summary>
+    /// <summary>
+    /// An armed timer is postponed only by at least this much, for example after an idle connection's heartbeat is acknowledged.
+    /// </summary>
     private static readonly TimeSpan MinPostponement = TimeSpan.FromMilliseconds(250);
 
     /// <summary>The minimum interval between postponements, which limits wake-ups of the timer thread.</summary>
@@ -23,9 +25,9 @@ internal sealed class TurnTimer : IDisposable
     private TimeSpan _mayPostponeAt;
     private bool _hasFired;
 
-    /// <summary>Makes the timer, which is not armed.</summary>
-    /// <param name="clock">The time.</param>
-    /// <param name="due">Called when it fires, on a thread of the clock.</param>
+    /// <summary>Creates the timer without arming it.</summary>
+    /// <param name="clock">The time source.</param>
+    /// <param name="due">Called on a timer thread when the timer fires.</param>
     public TurnTimer(TimeProvider clock, Action due)
     {
         (_clock, _due) = (clock, due);
@@ -41,7 +43,7 @@ internal sealed class TurnTimer : IDisposable
     /// <summary>Arms the timer if the deadline is earlier, or much later, than its due time. It may fire too early.</summary>
     public void Arm(TimeSpan now, TimeSpan next)
     {
-        // It fires once, and may do so a little before its time.
+        // The timer is one-shot and may fire slightly early.
         if (Volatile.Read(ref _hasFired))
         {
             Volatile.Write(ref _hasFired, false);
@@ -55,11 +57,10 @@ internal sealed class TurnTimer : IDisposable
             due = TimeSpan.Zero;
         else if (due > LongestTimer)
             due = LongestTimer;
-        // The system's timers count whole milliseconds and cut: rounded up, they do not fire in vain.
+        // System timers truncate to milliseconds. Round up so that the timer does not fire before the deadline.
         if (_isRounding)
             due = TimeSpan.FromMilliseconds(Math.Ceiling(due.TotalMilliseconds));
-        // Compared as rounded: a deadline that moves on with every packet would wake the system's timer thread each
-        // time.
+        // Compare rounded values. Otherwise a deadline that changes with every packet would wake the timer thread each time.
         if (_armedFor is { } armed && armed <= now + due)
         {
             if (now + due < armed + MinPostponement || now < _mayPostponeAt)
@@ -71,7 +72,6 @@ internal sealed class TurnTimer : IDisposable
         _timer.Change(due, Timeout.InfiniteTimeSpan);
     }
 
-    /// <summary>It fires no more.</summary>
     public void Dispose() => _timer.Dispose();
 
     private void OnFired()

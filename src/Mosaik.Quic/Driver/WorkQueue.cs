@@ -1,21 +1,18 @@
 namespace Mosaik.Quic.Driver;
 
-/// <summary>
-/// Work for the driver from any thread, first in first out, without allocation: items are their own links.
-/// </summary>
+/// <summary>A lock-free, multi-producer FIFO queue of driver work. It is an intrusive linked list, so it does not allocate.</summary>
 /// <remarks>
-/// Bounded by its sources: a stream has at most one read and one write under way, a socket has a fixed number of
-/// receive buffers, and every other item is an operation its caller waits for.
+/// The producers bound its size: a stream has at most one pending read and one pending write, a socket has a fixed number of receive
+/// buffers, and every other item is an operation that its caller awaits.
 /// </remarks>
 internal sealed class WorkQueue
 {
-    // Newest first; the taker turns the list round.
+    // Linked newest first; TakeAll reverses the list.
     private IWork? _newest;
 
-    /// <summary>True when there is nothing to take.</summary>
     public bool IsEmpty => Volatile.Read(ref _newest) is null;
 
-    /// <summary>Adds an item that is in no queue.</summary>
+    /// <summary>Adds an item, which must not already be queued.</summary>
     public void Add(IWork item)
     {
         IWork? newest;

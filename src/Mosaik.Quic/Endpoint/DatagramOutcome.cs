@@ -1,20 +1,20 @@
 namespace Mosaik.Quic.Endpoint;
 
-/// <summary>What became of a datagram.</summary>
+/// <summary>How the endpoint handled a received datagram.</summary>
 internal enum DatagramOutcome
 {
-    /// <summary>Nobody wanted it.</summary>
+    /// <summary>The datagram was discarded.</summary>
     Dropped,
 
-    /// <summary>It is of another protocol, for whoever knows that.</summary>
+    /// <summary>The datagram belongs to another protocol that shares the socket.</summary>
     Foreign,
 
-    /// <summary>It went to a connection.</summary>
+    /// <summary>The datagram was passed to an existing connection.</summary>
     Routed,
 
-    /// <summary>It began a connection.</summary>
+    /// <summary>The datagram started a new connection.</summary>
     Accepted,
 
-    /// <summary>It is answered without a connection: Version Negotiation, Retry, refusal or stateless reset.</summary>
+    /// <summary>A stateless reply was queued: Version Negotiation, Retry, refusal or stateless reset.</summary>
     Replied,
 }

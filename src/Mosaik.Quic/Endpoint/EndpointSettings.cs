@@ -11,31 +11,31 @@ internal sealed record EndpointSettings
 {
     private const int ResetKeyLength = 32;
 
-    /// <summary>What its connections share.</summary>
+    /// <summary>The settings shared by all connections.</summary>
     public required ConnectionSettings Connection { get; init; }
 
     /// <summary>The key of stateless reset tokens.</summary>
     public required ReadOnlyMemory<byte> StatelessResetKey { get; init; }
 
-    /// <summary>Protocols accepted at first; see <see cref="QuicEndpointCore.AcceptedAlpn"/>.</summary>
+    /// <summary>The initial value of <see cref="QuicEndpointCore.AcceptedAlpn"/>.</summary>
     public IReadOnlyList<string> AcceptedAlpn { get; init; } = [];
 
-    /// <summary>Unfinished incoming handshakes.</summary>
+    /// <summary>The limit on incoming handshakes in progress.</summary>
     public int MaxUnfinishedHandshakes { get; init; } = 1024;
 
-    /// <summary>Above so many of them, clients have to prove their address, and sources are limited.</summary>
+    /// <summary>The number of unfinished handshakes at which address validation and per-source limits are enforced.</summary>
     public int HandshakePressureThreshold { get; init; } = 256;
 
-    /// <summary>Unfinished handshakes of one proved source under pressure.</summary>
+    /// <summary>The limit per validated source address, once <see cref="HandshakePressureThreshold"/> is reached.</summary>
     public int MaxUnfinishedHandshakesPerSource { get; init; } = 64;
 
-    /// <summary>Complete incoming connections that wait to be accepted.</summary>
+    /// <summary>The limit on established connections that wait to be accepted.</summary>
     public int AcceptQueueCapacity { get; init; } = 1024;
 
-    /// <summary>Connections of both directions.</summary>
+    /// <summary>The limit on incoming and outgoing connections combined.</summary>
     public int MaxConnections { get; init; } = 16_384;
 
-    /// <summary>Received, unread bytes of all connections.</summary>
+    /// <summary>The limit on received, unread bytes across all connections.</summary>
     public long ReceiveBudget { get; init; } = 256L * 1024 * 1024;
 
     /// <summary>The part of <paramref name="options"/> that the core needs.</summary>
@@ -53,9 +53,7 @@ internal sealed record EndpointSettings
             ReceiveBudget = options.EndpointReceiveBudget,
         };
 
-    /// <summary>
-    /// A key that a restarted process finds again (RFC 9000 §10.3.2), and that reveals nothing of the seed.
-    /// </summary>
+    /// <summary>Derives a key that is stable across restarts (RFC 9000 §10.3.2) and does not reveal the seed.</summary>
     private static byte[] DeriveResetKey(ReadOnlySpan<byte> identitySeed)
     {
         var key = new byte[ResetKeyLength];

@@ -3,10 +3,9 @@ namespace Mosaik.Quic.Endpoint;
 /// <summary>Counters of an endpoint; plain fields, written by the endpoint core alone.</summary>
 internal sealed class EndpointStatistics
 {
-    /// <summary>Datagrams of no bytes.</summary>
     public ulong EmptyDatagrams;
 
-    /// <summary>Incoming connections begun.</summary>
+    /// <summary>Incoming connections whose handshake was started.</summary>
     public ulong ConnectionsAccepted;
 
     /// <summary>Initials dropped because of a limit on handshakes.</summary>

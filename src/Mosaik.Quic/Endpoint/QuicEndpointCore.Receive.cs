@@ -7,18 +7,18 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Endpoint;
 
-// From a datagram to its connection, or to a new one.
+// Routes received datagrams to existing connections and accepts new connections.
 internal sealed partial class QuicEndpointCore
 {
     /// <summary>The shortest destination id of a client's first Initial (RFC 9000 §7.2).</summary>
     private const int MinFirstDestinationLength = 8;
 
     /// <summary>Handles one datagram; its bytes are overwritten.</summary>
-    /// <param name="now">The time.</param>
-    /// <param name="path">Where it came from and to which of our addresses.</param>
-    /// <param name="ecn">Its mark.</param>
-    /// <param name="datagram">Its bytes.</param>
-    /// <param name="connection">The connection that got it, if any.</param>
+    /// <param name="now">The current time.</param>
+    /// <param name="path">The source and destination addresses.</param>
+    /// <param name="ecn">The ECN mark.</param>
+    /// <param name="datagram">The datagram's bytes.</param>
+    /// <param name="connection">The connection that received the datagram, if any.</param>
     public DatagramOutcome HandleDatagram(
         TimeSpan now, in PathAddress path, Ecn ecn, Span<byte> datagram, out QuicConnectionCore? connection)
     {
@@ -117,13 +117,13 @@ internal sealed partial class QuicEndpointCore
             case RetryTokenVerdict.OtherAddress:
                 return DatagramOutcome.Dropped;
             case RetryTokenVerdict.Stale:
-                // Taken for a first Initial it would end in a handshake whose parameters contradict the Retry.
+                // Treating this as a first Initial would produce transport parameters that contradict the Retry.
                 return TryQueueClose(path, header, QuicError.InvalidToken);
             case RetryTokenVerdict.Unknown when !isProved && UnfinishedHandshakes >= _settings.HandshakePressureThreshold:
                 return TryQueueRetry(now, path, header);
         }
 
-        // Anybody can write another's address on a packet: only what is proved counts against it.
+        // Source addresses can be spoofed, so only validated addresses count toward the per-source limit.
         SourceKey? source = isProved || retrySource is not null ? SourceKey.From(path.Remote.Address) : null;
         if (source is { } proved && IsSourceExhausted(proved))
         {
@@ -136,7 +136,7 @@ internal sealed partial class QuicEndpointCore
         var client = InitialKeys.DeriveClient(id);
         if (!CanOpen(client, datagram[header.Start..header.End], header.PacketNumberOffset - header.Start))
         {
-            // Not even an Initial that anyone could have made: a connection is worth more than it.
+            // Do not allocate a connection for an Initial that cannot be decrypted.
             client.Dispose();
             return DatagramOutcome.Dropped;
         }
@@ -147,7 +147,7 @@ internal sealed partial class QuicEndpointCore
         connection.HandleDatagram(now, path, ecn, datagram);
         if (!connection.HasReceivedAuthenticPacket)
         {
-            // Authentic, but against the rules that come before everything else: no state is kept for it.
+            // The packet decrypted but failed the basic header checks, so keep no state for it.
             connection.Discard(now);
             _byId.Remove(connection.LocalInitialId.AsUInt64);
             connection = null;
@@ -165,7 +165,7 @@ internal sealed partial class QuicEndpointCore
         return DatagramOutcome.Accepted;
     }
 
-    /// <summary>Whether a packet opens with these keys; the packet stays as it is.</summary>
+    /// <summary>Checks whether a packet decrypts with these keys, without modifying it.</summary>
     private static bool CanOpen(PacketKeys keys, ReadOnlySpan<byte> packet, int numberOffset)
     {
         var copy = ArrayPool<byte>.Shared.Rent(packet.Length);

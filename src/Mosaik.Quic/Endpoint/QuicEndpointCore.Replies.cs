@@ -5,21 +5,20 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Endpoint;
 
-// Answers without a connection. Each is smaller than what it answers, and few wait at a time.
+// Stateless replies. Each is smaller than the datagram that triggered it, and the queue is bounded.
 internal sealed partial class QuicEndpointCore
 {
-    /// <summary>A stateless reset is no longer than this, like a small ordinary packet.</summary>
+    /// <summary>The maximum size of a stateless reset, chosen to resemble a small ordinary packet.</summary>
     private const int MaxStatelessReset = 42;
 
-    /// <summary>Replies that wait to be sent; more are not made.</summary>
     private const int MaxQueuedReplies = 256;
 
-    /// <summary>At most one stateless reset in this time.</summary>
+    /// <summary>The minimum interval between stateless resets.</summary>
     private static readonly TimeSpan ResetInterval = TimeSpan.FromMilliseconds(20);
 
     /// <summary>
-    /// At most so many Version Negotiation packets at once, and one more in each <see cref="NegotiationInterval"/>: half of
-    /// all garbage looks like a version that nobody speaks, and sending an answer costs far more than reading it.
+    /// The burst limit for Version Negotiation packets, refilled by one per <see cref="NegotiationInterval"/>. Half of all random datagrams
+    /// look like an unknown version, and replying costs far more than receiving.
     /// </summary>
     private const int NegotiationBurst = 32;
 
@@ -29,7 +28,7 @@ internal sealed partial class QuicEndpointCore
     private TimeSpan? _lastReset;
     private TimeSpan _negotiationsPaid;
 
-    /// <summary>Sends a datagram of another protocol, or loses it if too much waits.</summary>
+    /// <summary>Queues a datagram of another protocol, or drops it if the queue is full.</summary>
     public void SendForeign(in PathAddress path, byte[] datagram)
     {
         if (_replies.Count < MaxQueuedReplies)
@@ -48,7 +47,7 @@ internal sealed partial class QuicEndpointCore
 
     private bool TryQueueStatelessReset(TimeSpan now, in PathAddress path, in ConnectionId id, int triggerLength)
     {
-        // Shorter than its trigger, so that two endpoints cannot reset each other for ever (RFC 9000 §10.3.3).
+        // Shorter than its trigger, so that two endpoints cannot reset each other indefinitely (RFC 9000 §10.3.3).
         var length = Math.Min(triggerLength - 1, MaxStatelessReset);
         if (length < StatelessResetToken.MinDatagramLength || _replies.Count >= MaxQueuedReplies
             || (_lastReset is { } last && now - last < ResetInterval))
@@ -105,7 +104,7 @@ internal sealed partial class QuicEndpointCore
         return DatagramOutcome.Replied;
     }
 
-    /// <summary>CONNECTION_CLOSE in an Initial packet.</summary>
+    /// <summary>Queues an Initial packet with CONNECTION_CLOSE.</summary>
     private DatagramOutcome TryQueueClose(in PathAddress path, in PacketHeader header, QuicError error)
     {
         const int Room = 128;

@@ -4,18 +4,16 @@ using Mosaik.Quic.Paths;
 
 namespace Mosaik.Quic.Endpoint;
 
-// Tokens for later connections: those we gave to clients, and those that servers gave to us (RFC 9000 §8.1.3).
+// Address validation tokens for future connections, both issued and received (RFC 9000 §8.1.3).
 internal sealed partial class QuicEndpointCore
 {
-    /// <summary>Servers whose token is kept, the newest ones.</summary>
+    /// <summary>The number of servers whose token is stored. The oldest is evicted.</summary>
     private const int MaxKeptTokens = 256;
 
-    /// <summary>
-    /// Tokens that are known to be used. Whoever has seen more of ours may use the oldest of them again.
-    /// </summary>
+    /// <summary>The number of redeemed tokens remembered for replay protection. An evicted token could be replayed.</summary>
     private const int MaxUsedTokens = 4096;
 
-    /// <summary>The longest token that is kept: it goes into every first packet.</summary>
+    /// <summary>Longer tokens are not stored, because a token is sent in every Initial packet.</summary>
     private const int MaxTokenLength = 256;
 
     private readonly Dictionary<ulong, byte[]> _keptTokens = [];
@@ -40,20 +38,20 @@ internal sealed partial class QuicEndpointCore
             _keptTokens.Remove(_keptTokenOrder.Dequeue());
     }
 
-    /// <summary>A token serves one connection, so that observers cannot link several.</summary>
+    /// <summary>Each token is used only once, so that observers cannot link connections.</summary>
     private byte[] TakeKeptToken(ReadOnlySpan<byte> server)
     {
         var key = ServerNumber(server);
         if (!_keptTokens.TryGetValue(key, out var token))
             return [];
-        _keptTokens[key] = [];      // its place in the order stays
+        _keptTokens[key] = [];      // keep the key, which is still in the eviction queue
         return token;
     }
 
-    /// <summary>Public keys look random, and no two in use begin alike.</summary>
+    /// <summary>Public keys are effectively random, so their first 8 bytes identify a server.</summary>
     private static ulong ServerNumber(ReadOnlySpan<byte> publicKey) => BinaryPrimitives.ReadUInt64BigEndian(publicKey);
 
-    /// <summary>Whether the token of a first packet proves the client's address. It does so once.</summary>
+    /// <summary>Returns whether an Initial's token validates the client's address. Each token is accepted once.</summary>
     private bool TryRedeem(TimeSpan now, in PathAddress client, ReadOnlySpan<byte> token)
     {
         if (token.IsEmpty || !AddressToken.IsValid(_retryKey, now, client.Remote.Address, token, out var number) || !_usedTokens.Add(number))

@@ -6,30 +6,17 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Endpoint;
 
-/// <summary>
-/// All connections behind one or more sockets, without input or output of its own.
-/// </summary>
+/// <summary>The sans-I/O core of an endpoint: routes datagrams and schedules all connections that share its sockets.</summary>
 /// <remarks>
-/// <para>
-/// Algorithm: a datagram is routed by its destination connection id: one of ours (eight random bytes, a key of a
-/// table), or the random id of a client's first Initial, which stays in a second table for the life of the connection,
-/// because iroh clients send every Initial from and to several addresses. What routes nowhere is a new connection (an
-/// Initial of at least 1200 bytes within the limits), a stateless reset of the peer (its token is the end of the
-/// datagram), or is answered without state: Version Negotiation, Retry under pressure, CONNECTION_REFUSED when the
-/// accept queue is full, a stateless reset.
-/// </para>
-/// <para>
-/// A connection that may have work queues itself. Polling for output serves established connections and handshakes by
-/// turns; when a connection has nothing more to send, its deadline moves in the timer heap. Idle connections therefore
-/// cost nothing.
-/// </para>
-/// <para>
-/// Method order, per turn of the owner's loop: <see cref="HandleDatagram"/> for everything received,
-/// <see cref="HandleTimeouts"/>, operations on connections; then <see cref="PollTransmit"/> until false,
-/// <see cref="TryPollEvent"/> until false (whose handling may make output due again), and wait until
-/// <see cref="NextTimeout"/>. <see cref="OnAccepted"/> when the application takes an incoming connection.
-/// </para>
-/// <para>Not thread-safe.</para>
+/// <para>A datagram is routed by its destination connection id: either a local id (eight random bytes) or the id of a client's first
+/// Initial. The latter stays routable for the connection's lifetime, because iroh clients send every Initial between several address pairs.
+/// An unroutable datagram may start a connection (an Initial of at least 1200 bytes, within the limits), be a peer's stateless reset, or
+/// get a stateless reply: Version Negotiation, Retry under load, CONNECTION_REFUSED when the accept queue is full, or a stateless
+/// reset.</para> <para>A connection queues itself when it may have work. When it has nothing more to send, its deadline is updated in the
+/// timer heap, so idle connections cost no CPU time.</para> <para>In each event loop turn, call <see cref="HandleDatagram"/>,
+/// <see cref="HandleTimeouts"/> and any connection operations. Then call <see cref="PollTransmit"/> and <see cref="TryPollEvent"/> until
+/// both return false (events may produce more output), and wait until <see cref="NextTimeout"/>. Call <see cref="OnAccepted"/> when the
+/// application accepts a connection. Not thread-safe.</para>
 /// </remarks>
 internal sealed partial class QuicEndpointCore : IConnectionOwner
 {
@@ -54,7 +41,6 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     private ulong _lastConnectionNumber;
     private long _bufferedBytes;
 
-    /// <summary>An endpoint without connections.</summary>
     public QuicEndpointCore(EndpointSettings settings)
     {
         _settings = settings;
@@ -66,10 +52,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
         _random.Fill(_retryKey);
     }
 
-    /// <summary>
-    /// Protocols accepted from clients by preference; empty drops every new connection. Takes effect for later
-    /// handshakes.
-    /// </summary>
+    /// <summary>The protocols accepted in future handshakes, in order of preference. If empty, all new connections are dropped.</summary>
     public IReadOnlyList<string> AcceptedAlpn { get; set; }
 
     /// <inheritdoc/>
@@ -84,10 +67,9 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     /// <summary>Complete incoming connections that were not accepted yet.</summary>
     public int AwaitingAccept { get; private set; }
 
-    /// <summary>Received, unread bytes of all connections, as of their last turn.</summary>
+    /// <summary>Received, unread bytes of all connections, as of each connection's last poll.</summary>
     public long BufferedReceiveBytes => _bufferedBytes;
 
-    /// <summary>Counters.</summary>
     public EndpointStatistics Statistics { get; } = new();
 
     /// <summary>True when <see cref="PollTransmit"/> or <see cref="TryPollEvent"/> may have something.</summary>
@@ -101,12 +83,12 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     /// <summary>The live connections in the order of their creation.</summary>
     public IReadOnlyCollection<QuicConnectionCore> Connections => _connections.Values;
 
-    /// <summary>Starts a connection; null when the endpoint has as many as it may.</summary>
-    /// <param name="now">The time.</param>
-    /// <param name="path">The peer's address and, if it matters, ours.</param>
-    /// <param name="peerKey">The 32-byte public key the peer must own; empty for a server of address discovery.</param>
+    /// <summary>Starts a connection. Returns null if the connection limit is reached.</summary>
+    /// <param name="now">The current time.</param>
+    /// <param name="path">The peer's address and, optionally, the local address.</param>
+    /// <param name="peerKey">The 32-byte public key that the peer must own; empty for an address discovery server.</param>
     /// <param name="serverName">SNI, or null.</param>
-    /// <param name="alpn">Offered protocols by preference.</param>
+    /// <param name="alpn">The offered protocols, in order of preference.</param>
     public QuicConnectionCore? Connect(
         TimeSpan now, in PathAddress path, ReadOnlyMemory<byte> peerKey, string? serverName, IReadOnlyList<string> alpn)
     {
@@ -119,7 +101,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
         return connection;
     }
 
-    /// <summary>Peers may reach the endpoint directly at these addresses from now on.</summary>
+    /// <summary>Sets the addresses at which peers may reach this endpoint directly.</summary>
     public void SetOwnAddresses(TimeSpan now, IReadOnlyList<IPEndPoint> addresses)
     {
         if (addresses.SequenceEqual(OwnAddresses))
@@ -129,10 +111,10 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
             connection.OnOwnAddressesChanged(now);
     }
 
-    /// <summary>The application has taken an incoming connection.</summary>
+    /// <summary>Records that the application has accepted an incoming connection.</summary>
     public void OnAccepted(QuicConnectionCore connection)
     {
-        // Who waited for it has it before the turn in which it would be counted as waiting.
+        // A pending accept can receive the connection before its handshake has been counted as complete.
         CountHandshake(connection);
         if (!connection.Hooks.IsAwaitingAccept)
             return;
@@ -153,7 +135,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
         {
             if (connection.PollTransmit(now, buffer, out transmit))
             {
-                // Back to the end of the line: the others get their turn between two batches.
+                // Round robin: other connections send before this connection's next batch.
                 Requeue(connection);
                 _isHandshakesTurn = connection.IsHandshakeComplete;
                 _lastSender = connection;
@@ -168,8 +150,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     }
 
     /// <summary>
-    /// The system has refused the datagrams of the last <see cref="PollTransmit"/> for their size; false if there is nothing
-    /// smaller to fall back to.
+    /// Handles the OS rejecting the last <see cref="PollTransmit"/> batch as too large. Returns false if there is no smaller size.
     /// </summary>
     public bool OnDatagramsRefused(TimeSpan now, int size) => _lastSender?.OnDatagramRefused(now, size) ?? false;
 
@@ -179,8 +160,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
         while (_timers.Next is { } next && next <= now)
         {
             var connection = _timers.First;
-            // It comes back with a new deadline when it has sent what is due, and not before: no deadline is handled
-            // twice.
+            // The connection reenters the heap only after it has sent its output, so no deadline is handled twice.
             _timers.Set(connection, null);
             connection.HandleTimeout(now);
         }
@@ -199,7 +179,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
             _withEvents.Dequeue();
             first.Hooks.IsEventQueued = false;
         }
-        connection = null!;     // never looked at together with false
+        connection = null!;     // only when false is returned
         e = default;
         return false;
     }
@@ -247,8 +227,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     }
 
     /// <summary>
-    /// Tokens are found by a keyed hash, so that the time of a lookup says nothing about the tokens themselves; the
-    /// connection then compares in constant time (RFC 9000 §10.3.1).
+    /// Uses a keyed hash so that lookup timing does not leak tokens. The connection then compares in constant time (RFC 9000 §10.3.1).
     /// </summary>
     private ulong TokenTableKey(in StatelessResetToken token)
     {
@@ -263,10 +242,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
         _connections.Add(connection.Id, connection);
     }
 
-    /// <summary>
-    /// Established connections and handshakes take turns: connections that always have something to send would keep the
-    /// endpoint from accepting and dialling, and a flood of handshakes would keep it from everything else.
-    /// </summary>
+    /// <summary>Alternates between established connections and handshakes, so that neither can starve the other.</summary>
     private bool TryTakeWork([System.Diagnostics.CodeAnalysis.NotNullWhen(true)] out QuicConnectionCore? connection) =>
         _isHandshakesTurn
             ? _handshaking.TryDequeue(out connection) || _established.TryDequeue(out connection)
@@ -278,7 +254,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
         (connection.IsHandshakeComplete ? _established : _handshaking).Enqueue(connection);
     }
 
-    /// <summary>A connection has nothing more to do for now: brings the books up to date.</summary>
+    /// <summary>Updates the counters and the timer of a connection that has no more work.</summary>
     private void Settle(QuicConnectionCore connection)
     {
         if (!connection.Hooks.IsRegistered)
@@ -310,8 +286,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     }
 
     /// <summary>
-    /// Keeps count of what the application has not read. Above the budget those who hold more than their share get no more
-    /// credit; the others are not to blame.
+    /// Tracks unread bytes. While the endpoint exceeds its budget, connections above their fair share get no more flow control credit.
     /// </summary>
     private void CountBufferedBytes(QuicConnectionCore connection)
     {
@@ -336,7 +311,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
             return;
         }
         _frozen.Remove(connection);
-        // Credit that was held back can leave.
+        // Send the credit that was withheld.
         ((IConnectionOwner)this).OnWork(connection);
     }
 

@@ -3,8 +3,8 @@ using Mosaik.Quic.Connection;
 namespace Mosaik.Quic.Endpoint;
 
 /// <summary>
-/// The deadlines of all connections of an endpoint: a binary heap whose entries know their place, so that moving a
-/// deadline costs O(log n) and nothing is allocated. Equal deadlines are ordered by connection number.
+/// An indexed binary min-heap of connection deadlines. Updating a deadline takes O(log n) and does not allocate. Ties are ordered by
+/// connection number.
 /// </summary>
 internal sealed class TimerHeap
 {
@@ -50,7 +50,7 @@ internal sealed class TimerHeap
         var index = connection.Hooks.HeapIndex;
         connection.Hooks.Deadline = null;
         var last = _heap[--_count];
-        _heap[_count] = null!;      // beyond the count nothing is read
+        _heap[_count] = null!;      // unused slots are never read
         if (ReferenceEquals(last, connection))
             return;
         Place(last, index);

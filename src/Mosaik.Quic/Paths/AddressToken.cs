@@ -4,17 +4,14 @@ using System.Security.Cryptography;
 
 namespace Mosaik.Quic.Paths;
 
-/// <summary>
-/// The token of a NEW_TOKEN frame: proves in a later connection that the client receives at its address (RFC 9000 §8.1.3).
-/// </summary>
+/// <summary>The token of a NEW_TOKEN frame, which validates the client's address on a later connection (RFC 9000 §8.1.3).</summary>
 /// <remarks>
-/// Layout: expiry (8 bytes, ticks of the endpoint's monotonic clock, big-endian) ‖ <c>ff</c>, where a <see cref="RetryToken"/>
-/// has a length ‖ 8 random bytes ‖ the first 16 bytes of HMAC-SHA256(token key, all of this ‖ the client's address). The port may
-/// be another one the next time. A token is good for a day, for one connection, and for as long as the endpoint keeps its key.
+/// Layout: expiry (8 bytes, big-endian ticks of the endpoint's monotonic clock) ‖ <c>ff</c> (distinguishes it from a
+/// <see cref="RetryToken"/>) ‖ 8 random bytes ‖ the first 16 bytes of HMAC-SHA256(token key, preceding fields ‖ client IP address). The
+/// port is excluded because it may change. A token is valid for one day and one connection, while the endpoint keeps its key.
 /// </remarks>
 internal static class AddressToken
 {
-    /// <summary>Bytes of a token.</summary>
     public const int Length = ContentLength + MacLength;
 
     /// <summary>How long a token is accepted.</summary>
@@ -25,7 +22,6 @@ internal static class AddressToken
     private const int AddressLength = 16;
     private const byte Marker = 0xff;
 
-    /// <summary>Makes a token.</summary>
     public static byte[] Create(ReadOnlySpan<byte> key, TimeSpan now, IPAddress client, ulong random)
     {
         var token = new byte[Length];
@@ -36,12 +32,12 @@ internal static class AddressToken
         return token;
     }
 
-    /// <summary>Whether the token was made for this address, by this run of the endpoint, and not too long ago.</summary>
+    /// <summary>Whether this endpoint instance issued the token for this address, and the token has not expired.</summary>
     /// <param name="key">The key of the endpoint.</param>
-    /// <param name="now">The time.</param>
-    /// <param name="client">Where the token came from.</param>
-    /// <param name="token">What the client sent.</param>
-    /// <param name="number">Tells tokens apart, so that none is accepted twice.</param>
+    /// <param name="now">The current time.</param>
+    /// <param name="client">The packet's source address.</param>
+    /// <param name="token">The token that the client sent.</param>
+    /// <param name="number">The token's unique id, for replay detection.</param>
     public static bool IsValid(ReadOnlySpan<byte> key, TimeSpan now, IPAddress client, ReadOnlySpan<byte> token, out ulong number)
     {
         number = 0;
@@ -59,7 +55,7 @@ internal static class AddressToken
         Span<byte> input = stackalloc byte[ContentLength + AddressLength];
         input.Clear();
         content.CopyTo(input);
-        client.TryWriteBytes(input[ContentLength..], out _);    // PathAddress has made IPv4 out of IPv4-mapped addresses
+        client.TryWriteBytes(input[ContentLength..], out _);    // PathAddress has normalized IPv4-mapped addresses
         Span<byte> full = stackalloc byte[HMACSHA256.HashSizeInBytes];
         HMACSHA256.HashData(key, input, full);
         full[..MacLength].CopyTo(mac);

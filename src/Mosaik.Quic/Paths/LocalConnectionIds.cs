@@ -4,20 +4,13 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Paths;
 
-/// <summary>The connection ids we gave to the peer (RFC 9000 §5.1.1).</summary>
+/// <summary>The connection ids that this side has issued to the peer (RFC 9000 §5.1.1).</summary>
 /// <remarks>
-/// <para>
-/// Algorithm: the id of the handshake has sequence number 0. After the handshake the peer is given as many more as
-/// bring it to the smaller of its active_connection_id_limit and <see cref="MaxActive"/>, and one for each that it
-/// retires. We never ask the peer to retire any. Ids themselves and their reset tokens come from the endpoint, which
-/// routes by them.
-/// </para>
-/// <para>
-/// Method order: <see cref="SetPeerLimit"/> once the handshake is complete; while <see cref="MissingCount"/> &gt; 0
-/// make an id that routes and <see cref="Add"/> it; <see cref="WriteFrames"/> when a 1-RTT packet is written;
-/// <see cref="OnRetired"/> for each RETIRE_CONNECTION_ID, and stop routing the id it gives back; <see cref="OnLost"/>
-/// (an acknowledgement needs no answer).
-/// </para>
+/// <para>The handshake's id has sequence number 0. After the handshake, ids are issued up to the smaller of the peer's
+/// active_connection_id_limit and <see cref="MaxActive"/>, and each retired id is replaced. We never ask the peer to retire ids. The
+/// endpoint generates the ids and their reset tokens.</para> <para>Call <see cref="SetPeerLimit"/> when the handshake completes, and
+/// <see cref="Add"/> a routable id while <see cref="MissingCount"/> is positive. <see cref="WriteFrames"/> and <see cref="OnLost"/> handle
+/// delivery. Stop routing each id that <see cref="OnRetired"/> returns.</para>
 /// </remarks>
 internal sealed class LocalConnectionIds
 {
@@ -31,7 +24,7 @@ internal sealed class LocalConnectionIds
     private int _pending;
     private ulong _nextSequence;
 
-    /// <summary>Begins with the id of the handshake.</summary>
+    /// <summary>Starts with the handshake's id.</summary>
     public LocalConnectionIds(in ConnectionId initial)
     {
         _active[0] = new Entry { Id = initial };
@@ -39,22 +32,20 @@ internal sealed class LocalConnectionIds
         _nextSequence = 1;
     }
 
-    /// <summary>Begins without any, for a path other than the first.</summary>
+    /// <summary>Starts empty, for an additional path.</summary>
     public LocalConnectionIds(uint path) => (_path, _target) = (path, 0);
 
     /// <summary>Ids the peer holds or is about to receive.</summary>
     public int Count => _count;
 
-    /// <summary>Ids to make now.</summary>
+    /// <summary>The number of ids that need to be issued.</summary>
     public int MissingCount => Math.Max(0, _target - _count);
 
     /// <summary>Whether NEW_CONNECTION_ID frames wait to be written.</summary>
     public bool HasPendingFrames => _pending > 0;
 
-    /// <summary>One of the active ids.</summary>
     public ConnectionId this[int index] => index < _count ? _active[index].Id : throw new ArgumentOutOfRangeException(nameof(index));
 
-    /// <summary>The peer's active_connection_id_limit.</summary>
     public void SetPeerLimit(ulong activeConnectionIdLimit) => _target = (int)Math.Min(activeConnectionIdLimit, MaxActive);
 
     /// <summary>Adds an id that already routes to the connection; its sequence number is returned.</summary>
@@ -67,7 +58,7 @@ internal sealed class LocalConnectionIds
         return _nextSequence++;
     }
 
-    /// <summary>Whether the id is one of the active ones: the destination of a packet for this connection.</summary>
+    /// <summary>Whether the id is active.</summary>
     public bool Contains(in ConnectionId id)
     {
         for (var i = 0; i < _count; i++)
@@ -97,10 +88,9 @@ internal sealed class LocalConnectionIds
     }
 
     /// <summary>A RETIRE_CONNECTION_ID frame arrived.</summary>
-    /// <param name="sequence">The sequence number in it.</param>
-    /// <param name="packetDestination">The destination id of the packet with the frame, which it must not name (RFC
-    /// 9000 §19.16).</param>
-    /// <param name="retired">The id that no longer routes, or null if it was retired before.</param>
+    /// <param name="sequence">The frame's sequence number.</param>
+    /// <param name="packetDestination">The enclosing packet's destination id, which the frame must not retire (RFC 9000 §19.16).</param>
+    /// <param name="retired">The id to stop routing, or null if it was already retired.</param>
     /// <returns>PROTOCOL_VIOLATION, or null.</returns>
     public QuicError? OnRetired(ulong sequence, in ConnectionId packetDestination, out ConnectionId? retired)
     {

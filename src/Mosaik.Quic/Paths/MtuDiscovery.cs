@@ -1,32 +1,25 @@
 namespace Mosaik.Quic.Paths;
 
-/// <summary>Finds out how large the datagrams of a path may be (RFC 8899, RFC 9000 §14.3).</summary>
+/// <summary>The path MTU search algorithm (RFC 8899, RFC 9000 §14.3).</summary>
 /// <remarks>
-/// <para>
-/// Algorithm: every path carries 1200 bytes. A probe of the largest allowed size comes first, since most paths carry it; a
-/// size whose probe is lost <see cref="MaxProbes"/> times is too large, and the next one is halfway between what passes and
-/// what does not, until less than <see cref="Resolution"/> bytes are to be gained. Then the search rests for
-/// <see cref="RestTime"/>, as routes change.
-/// </para>
-/// <para>
-/// Black holes: a route may change to one that carries less, and nobody says so. When large datagrams were lost again and
-/// again and none arrived in between (<see cref="OnBlackHole"/>), the size is 1200 again, and the next search waits for
-/// <see cref="HoleTime"/>.
-/// </para>
-/// <para>Probes are made when something else is sent, so that no timer belongs to this.</para>
+/// <para>Every path supports 1200 bytes. The maximum size is probed first, because most paths support it. A size is too large once
+/// <see cref="MaxProbes"/> probes are lost. A binary search then continues until the range is below <see cref="Resolution"/> bytes, and
+/// restarts after <see cref="RestTime"/> because routes change.</para> <para>A route's MTU can also shrink silently. When large datagrams
+/// are repeatedly lost (<see cref="OnBlackHole"/>), the size returns to 1200 and the next search waits for <see cref="HoleTime"/>.</para>
+/// <para>Probes accompany other traffic, so no timer is needed.</para>
 /// </remarks>
 internal sealed class MtuDiscovery
 {
-    /// <summary>So often a probe is lost before its size counts as too large: others are lost by congestion.</summary>
+    /// <summary>The number of lost probes that mark a size as too large. A single loss may be due to congestion.</summary>
     public const int MaxProbes = 3;
 
-    /// <summary>Bytes that are not worth another probe.</summary>
+    /// <summary>The search stops when it could gain fewer bytes than this.</summary>
     public const int Resolution = 20;
 
-    /// <summary>After this time a larger size is tried again.</summary>
+    /// <summary>The delay before a completed search restarts.</summary>
     public static readonly TimeSpan RestTime = TimeSpan.FromMinutes(10);
 
-    /// <summary>The same after a black hole.</summary>
+    /// <summary>The delay before searching again after a black hole.</summary>
     public static readonly TimeSpan HoleTime = TimeSpan.FromMinutes(1);
 
     private readonly int _largest;
@@ -36,8 +29,8 @@ internal sealed class MtuDiscovery
     private TimeSpan _restsUntil;
 
     /// <summary>Begins a search.</summary>
-    /// <param name="current">The size that is known to pass.</param>
-    /// <param name="largest">The size beyond which nothing is tried.</param>
+    /// <param name="current">A size that is known to work.</param>
+    /// <param name="largest">The largest size to probe.</param>
     public MtuDiscovery(int current, int largest)
     {
         Current = current;
@@ -45,10 +38,10 @@ internal sealed class MtuDiscovery
         _ceiling = _largest;
     }
 
-    /// <summary>The size that passes.</summary>
+    /// <summary>The largest confirmed size.</summary>
     public int Current { get; private set; }
 
-    /// <summary>The size to probe now; false while a probe is under way, and when there is nothing to gain.</summary>
+    /// <summary>Gets the next size to probe. Returns false while a probe is in flight or the search is paused or complete.</summary>
     public bool TryTakeProbe(TimeSpan now, out int size)
     {
         size = 0;
@@ -56,7 +49,7 @@ internal sealed class MtuDiscovery
             return false;
         if (_ceiling - Current < Resolution && _ceiling < _largest)
         {
-            // Nearly found; the next call after the rest starts again from above.
+            // The search has converged. After the pause, it restarts at the maximum size.
             _ceiling = _largest;
             _restsUntil = now + RestTime;
             return false;
@@ -66,11 +59,11 @@ internal sealed class MtuDiscovery
         return true;
     }
 
-    /// <summary>A probe has arrived.</summary>
+    /// <summary>A probe was acknowledged.</summary>
     public void OnAcknowledged(int size)
     {
         if (size != _probe)
-            return; // sent before the route changed, or given up
+            return; // stale: sent before a route change, or already declared lost
         (_probe, _lostProbes) = (0, 0);
         Current = size;
     }
@@ -87,7 +80,7 @@ internal sealed class MtuDiscovery
         _ceiling = size - 1;
     }
 
-    /// <summary>The system has refused a datagram of this size.</summary>
+    /// <summary>Handles the OS rejecting a datagram as too large.</summary>
     public void OnRefused(TimeSpan now, int size)
     {
         if (size <= Current)
@@ -99,7 +92,7 @@ internal sealed class MtuDiscovery
         _ceiling = Math.Min(_ceiling, size - 1);
     }
 
-    /// <summary>Large datagrams no longer pass.</summary>
+    /// <summary>Falls back to the minimum size because large datagrams are being dropped.</summary>
     public void OnBlackHole(TimeSpan now)
     {
         if (Current == PathState.MinDatagramSize)

@@ -3,17 +3,15 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Quic.Paths;
 
-/// <summary>The addresses of a path: where the peer is, and from which of our addresses to answer.</summary>
+/// <summary>The remote address of a path, and the local address and socket to send from.</summary>
 /// <remarks>
-/// Two values are equal when their remote addresses are: that is who may send. Our side may be unknown; where both are known
-/// they tell one path from another (<see cref="IsSamePath"/>), as when a client goes on to a second address of a server.
-/// IPv4-mapped IPv6 addresses become IPv4. Neither construction from a canonical end point nor comparison allocates. An
-/// address may be one that only the socket understands.
+/// Equality compares only the remote address. <see cref="IsSamePath"/> also compares the local side where it is known, which matters when a
+/// client migrates to a server's second address. IPv4-mapped addresses are normalized to IPv4; otherwise neither construction nor
+/// comparison allocates. The remote address may be a virtual address that only the socket understands.
 /// </remarks>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct PathAddress : IEquatable<PathAddress>
 {
-    /// <summary>The addresses of a datagram.</summary>
     public PathAddress(IPEndPoint remote, IPAddress? local = null, int dialSocket = 0)
     {
         ArgumentNullException.ThrowIfNull(remote);
@@ -29,20 +27,18 @@ internal readonly record struct PathAddress : IEquatable<PathAddress>
     public IPAddress? Local { get; }
 
     /// <summary>
-    /// The number of our socket, if it is one that serves a single connection which we dialled; 0 for sockets of the
-    /// endpoint. Nobody is accepted there, since the socket ends with its connection.
+    /// The id of a socket dedicated to one outgoing connection, or 0 for a shared socket. A dedicated socket accepts no connections,
+    /// because it closes with its own.
     /// </summary>
     public int DialSocket { get; }
 
-    /// <summary>The number of our socket, from 1 on, if it is one of the endpoint's; 0 if it is not known.</summary>
+    /// <summary>The 1-based index of the endpoint's shared socket; 0 if unknown.</summary>
     public int SharedSocket { get; init; }
 
-    /// <summary>
-    /// Whether only the port differs: mostly a NAT's doing, so the route is the same (RFC 9000 §9.4).
-    /// </summary>
+    /// <summary>Whether at most the port differs. That usually means NAT rebinding, which keeps the route (RFC 9000 §9.4).</summary>
     public bool HasSameHost(in PathAddress other) => Remote.Address.Equals(other.Remote.Address) && HasSameLocal(other);
 
-    /// <summary>Whether packets with these addresses take the same way, as far as is known.</summary>
+    /// <summary>Whether the remote addresses match, and also the local address and socket where both are known.</summary>
     public bool IsSamePath(in PathAddress other) => Equals(other) && HasSameLocal(other);
 
     /// <inheritdoc/>

@@ -3,39 +3,27 @@ using Mosaik.Quic.Recovery;
 
 namespace Mosaik.Quic.Paths;
 
-/// <summary>
-/// Which path is in use: a server follows a client that appears at another address (RFC 9000 §9.3), a client moves by itself.
-/// </summary>
+/// <summary>Switches the current path: a server follows its client's new address (RFC 9000 §9.3), and a client migrates actively.</summary>
 /// <remarks>
-/// <para>
-/// Algorithm: the newest non-probing packet decides. <see cref="TryMigrate"/> makes the new address current at once,
-/// under the 3 × limit, and asks for a challenge; the old path is kept. When the answer comes, the old path is dropped;
-/// when none comes, or a newer packet arrives from the old address, the old path is current again. A change of the port
-/// alone keeps RTT and congestion state (RFC 9000 §9.4).
-/// </para>
-/// <para>
-/// Whoever moves on before the new address is proved is followed at once; the last proved path stays the one to return to.
-/// At most <see cref="MaxChangesPerSecond"/> changes per second are considered; others are ignored and the path is kept.
-/// </para>
-/// <para>
-/// A client moves to an address that has answered (<see cref="PathTrial"/>), with congestion and RTT state of its own. The
-/// path it left is kept: late packets still come from there, and a return within <see cref="MemoryTime"/> begins with what was
-/// known of it.
-/// </para>
-/// <para>
-/// After each method that returns true the caller gives <see cref="Current"/>'s RTT and controller to
-/// <see cref="LossDetector.OnPathChanged"/>.
-/// </para>
+/// <para>On a server, <see cref="TryMigrate"/> immediately adopts the address of the newest non-probing packet, under the amplification
+/// limit, and starts validating it. The last validated path remains the fallback, even across further changes. It is restored if validation
+/// fails or a newer packet arrives from it. A port-only change keeps the RTT and congestion state (RFC 9000 §9.4). Changes beyond
+/// <see cref="MaxChangesPerSecond"/> are ignored.</para> <para>A client migrates only to a validated address (<see cref="PathTrial"/>),
+/// with new RTT and congestion state. It remembers the previous path, to accept late packets and to reuse that path's state on a return
+/// within <see cref="MemoryTime"/>.</para> <para>After a path change, the caller passes the RTT and controller of <see cref="Current"/> to
+/// <see cref="LossDetector.OnPathChanged"/>.</para>
 /// </remarks>
 internal sealed class PathMigration
 {
-    /// <summary>Address changes that are considered within one second.</summary>
     public const int MaxChangesPerSecond = 4;
 
-    /// <summary>What is known of a path that was left says something for so long.</summary>
+    /// <summary>How long the previous path's RTT and congestion state remain reusable.</summary>
     public static readonly TimeSpan MemoryTime = TimeSpan.FromMinutes(1);
 
-    /// <summary>For so long after a client has moved, what comes on the path before is late. Then its server has returned there.</summary>
+    /// <summary>
+    /// For this long after a client migrates, packets on the previous path count as late. Afterwards they mean that the server has returned
+    /// to that path.
+    /// </summary>
     public static readonly TimeSpan LateTime = TimeSpan.FromSeconds(3);
 
     private readonly RandomSource _random;
@@ -49,8 +37,8 @@ internal sealed class PathMigration
 
     /// <summary>Begins with the path of the handshake.</summary>
     /// <param name="initial">The path in use.</param>
-    /// <param name="random">For challenges.</param>
-    /// <param name="newController">Makes a controller for a datagram size.</param>
+    /// <param name="random">Generates challenge data.</param>
+    /// <param name="newController">Creates a congestion controller for a datagram size.</param>
     public PathMigration(PathState initial, RandomSource random, Func<int, CongestionController> newController)
     {
         Current = initial;
@@ -64,26 +52,24 @@ internal sealed class PathMigration
     /// <summary>The validated path to return to, while the current one is being validated.</summary>
     public PathState? Fallback => _fallback;
 
-    /// <summary>Whether the address is that of a proved path that was left: what comes from there is late, no stranger's.</summary>
+    /// <summary>Whether the address belongs to an earlier path, so that its packets are late rather than from an unknown sender.</summary>
     public bool HasLeft(in PathAddress address) => address == _fallback?.Address || address == _left?.Address;
 
-    /// <summary>Whether a client has moved within <see cref="LateTime"/>.</summary>
+    /// <summary>Whether a client has migrated within the last <see cref="LateTime"/>.</summary>
     public bool HasJustMoved(TimeSpan now) => now - _leftAt < LateTime;
 
-    /// <summary>The way to this address has answered within that time, and we use it from now on.</summary>
+    /// <summary>Migrates a client to a validated address whose challenge took <paramref name="roundTrip"/>.</summary>
     public void MoveTo(TimeSpan now, in PathAddress to, TimeSpan roundTrip)
     {
         var old = Current;
-        // The first round trip is no sample: the answer may have waited (RFC 9002 §6.2.2).
+        // Use the time as the initial RTT but not as a sample, because the response may have been delayed (RFC 9002 §6.2.2).
         Current = _left is not null && to.IsSamePath(_left.Address) && now - _leftAt < MemoryTime
             ? _left
             : new PathState(to, validated: true, _random, new RttEstimator(roundTrip), _newController(PathState.MinDatagramSize));
         (_left, _leftAt) = (old, now);
     }
 
-    /// <summary>
-    /// The newest non-probing packet came from another address than the current one; true if the path changed.
-    /// </summary>
+    /// <summary>Follows the source address of the newest non-probing packet. Returns true if the path changed.</summary>
     public bool TryMigrate(TimeSpan now, in PathAddress to, TimeSpan probeTimeout)
     {
         if (to.IsSamePath(Current.Address))
@@ -99,12 +85,12 @@ internal sealed class PathMigration
         if (!TryCount(now))
             return false;
 
-        // Who moves on before the last address was proved is followed all the same; the one to return to stays.
+        // If the peer migrates again before validation completes, follow it but keep the original fallback.
         var old = _fallback ?? Current;
         var sameHost = to.HasSameHost(old.Address);
         Current = new PathState(
             to,
-            validated: old.IsValidated && to == old.Address,   // the client is where it was, and has asked another address of ours
+            validated: old.IsValidated && to == old.Address,   // only our local address changed
             _random,
             sameHost ? old.Rtt : new RttEstimator(),
             sameHost ? old.Congestion : _newController(PathState.MinDatagramSize));
@@ -115,8 +101,8 @@ internal sealed class PathMigration
     }
 
     /// <summary>
-    /// Takes a challenge for the old path, if that was proved. A peer that is still there answers with a packet that brings the connection back,
-    /// whoever forwarded its packets from elsewhere (RFC 9000 §9.3.3).
+    /// Takes a challenge for the validated fallback path. If an attacker caused the migration by forwarding packets, the real peer's
+    /// response moves the connection back (RFC 9000 §9.3.3).
     /// </summary>
     public bool TryTakeFallbackChallenge(out PathAddress to, out ulong data)
     {
@@ -128,7 +114,7 @@ internal sealed class PathMigration
         return true;
     }
 
-    /// <summary>A PATH_RESPONSE arrived; true if the current path is validated by it.</summary>
+    /// <summary>Handles PATH_RESPONSE. Returns true if it validates the current path.</summary>
     public bool OnPathResponse(ulong data)
     {
         if (!Current.OnPathResponse(data))

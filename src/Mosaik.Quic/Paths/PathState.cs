@@ -3,31 +3,21 @@ using Mosaik.Quic.Recovery;
 
 namespace Mosaik.Quic.Paths;
 
-/// <summary>
-/// One path: its address, what may be sent to it before the peer has proved to be there, and what is known of its
-/// speed.
-/// </summary>
+/// <summary>One network path: its address, validation state, amplification limit, RTT and congestion state.</summary>
 /// <remarks>
-/// <para>
-/// Algorithm (RFC 9000 §8). Until the address is validated at most three times the bytes of accepted datagrams from it
-/// are sent to it. An address becomes valid by a Handshake packet or a token (<see cref="OnPeerAddressValidated"/>), or
-/// by answering a PATH_CHALLENGE: <see cref="BeginValidation"/> asks for one, each probe timeout asks for another with
-/// new data, the answer to any of the last <see cref="MaxOutstandingChallenges"/> counts, and after three timeouts (of
-/// at least 999 ms) the validation has failed.
-/// </para>
-/// <para>
-/// Method order: <see cref="OnDatagramReceived"/> for each accepted datagram; before a datagram leaves
-/// <see cref="SendAllowance"/>, afterwards <see cref="OnDatagramSent"/>; <see cref="TryTakeChallenge"/>
-/// while packets are written; <see cref="OnTimeout"/> at <see cref="NextTimeout"/>. The padding to 1200 bytes is the packet
-/// writer's work.
-/// </para>
+/// <para>Until the address is validated, at most three times the received bytes may be sent to it (RFC 9000 §8). A Handshake packet or a
+/// token validates it (<see cref="OnPeerAddressValidated"/>), as does a response to a PATH_CHALLENGE. <see cref="BeginValidation"/> queues
+/// a challenge, and each probe timeout (at least 999 ms) queues another with new data. Validation fails after three timeouts.</para>
+/// <para>Call <see cref="OnDatagramReceived"/> for each accepted datagram. Check <see cref="SendAllowance"/> before sending, and call
+/// <see cref="OnDatagramSent"/> afterwards. The packet writer calls <see cref="TryTakeChallenge"/> and pads the datagram to 1200
+/// bytes.</para>
 /// </remarks>
 internal sealed class PathState
 {
-    /// <summary>How much more than it received an endpoint sends to an unproved address (RFC 9000 §8.1).</summary>
+    /// <summary>The maximum ratio of sent to received bytes for an unvalidated address (RFC 9000 §8.1).</summary>
     public const int AmplificationFactor = 3;
 
-    /// <summary>Challenges whose answers still count.</summary>
+    /// <summary>The number of recent challenges for which a response is accepted.</summary>
     public const int MaxOutstandingChallenges = 3;
 
     /// <summary>Every path carries datagrams of this size (RFC 9000 §14).</summary>
@@ -55,25 +45,20 @@ internal sealed class PathState
         _random = random;
     }
 
-    /// <summary>Where it leads.</summary>
     public PathAddress Address { get; }
 
-    /// <summary>Its round-trip time.</summary>
     public RttEstimator Rtt { get; }
 
-    /// <summary>Its congestion window.</summary>
     public CongestionController Congestion { get; }
 
-    /// <summary>Its pacer.</summary>
     public Pacer Pacer { get; } = new();
 
-    /// <summary>Bytes of the largest datagram to send.</summary>
     public int MaxDatagramSize => Congestion.MaxDatagramSize;
 
-    /// <summary>Whether the peer has proved to receive at the address.</summary>
+    /// <summary>Whether the peer has proved that it receives at this address.</summary>
     public bool IsValidated { get; private set; }
 
-    /// <summary>Whether a validation by challenge is under way.</summary>
+    /// <summary>Whether validation by challenge is in progress.</summary>
     public bool IsValidating { get; private set; }
 
     /// <summary>Whether the last validation by challenge got no answer in time.</summary>
@@ -82,9 +67,7 @@ internal sealed class PathState
     /// <summary>Bytes that may be sent; <see cref="long.MaxValue"/> when the address is validated.</summary>
     public long SendAllowance => IsValidated ? long.MaxValue : Math.Max(0, _received * AmplificationFactor - _sent);
 
-    /// <summary>
-    /// Whether the limit leaves no room for a full datagram; the probe timer stops then (RFC 9002 §6.2.2.1).
-    /// </summary>
+    /// <summary>Whether the allowance is less than a full datagram, which suspends the probe timer (RFC 9002 §6.2.2.1).</summary>
     public bool IsAmplificationLimited => SendAllowance < MaxDatagramSize;
 
     /// <summary>Whether a PATH_CHALLENGE waits to be written.</summary>
@@ -93,23 +76,21 @@ internal sealed class PathState
     /// <summary>When <see cref="OnTimeout"/> must be called, or null.</summary>
     public TimeSpan? NextTimeout => IsValidating ? (_nextChallenge < _validationEnds ? _nextChallenge : _validationEnds) : null;
 
-    /// <summary>
-    /// A datagram came from the address and at least one packet in it belongs to this connection. All of it counts.
-    /// </summary>
+    /// <summary>Credits a whole datagram that contains at least one packet of this connection.</summary>
     public void OnDatagramReceived(int bytes) => _received += bytes;
 
-    /// <summary>A datagram leaves for the address.</summary>
+    /// <summary>Charges a datagram against the allowance.</summary>
     public void OnDatagramSent(int bytes) => _sent += bytes;
 
-    /// <summary>The peer has proved its address by a Handshake packet or a token.</summary>
+    /// <summary>Marks the address as validated by a Handshake packet or a token.</summary>
     public void OnPeerAddressValidated()
     {
         IsValidated = true;
         EndValidation();
     }
 
-    /// <summary>Starts validation by challenge, unless one is under way.</summary>
-    /// <param name="now">The time.</param>
+    /// <summary>Starts validation by challenge, unless it is already in progress.</summary>
+    /// <param name="now">The current time.</param>
     /// <param name="probeTimeout">The connection's probe timeout.</param>
     public void BeginValidation(TimeSpan now, TimeSpan probeTimeout)
     {
@@ -127,9 +108,11 @@ internal sealed class PathState
     }
 
     /// <summary>Takes the data of a PATH_CHALLENGE to write.</summary>
-    /// <param name="isFullSize">Whether its datagram has <see cref="MinDatagramSize"/>: what proves that the path carries as
-    /// much. Before the address is proved there may be no room for that.</param>
-    /// <param name="data">The data.</param>
+    /// <param name="isFullSize">
+    /// Whether the datagram has <see cref="MinDatagramSize"/> bytes and so also validates the MTU. The amplification limit may prevent
+    /// that.
+    /// </param>
+    /// <param name="data">The challenge data.</param>
     public bool TryTakeChallenge(bool isFullSize, out ulong data)
     {
         data = 0;
@@ -142,8 +125,8 @@ internal sealed class PathState
     }
 
     /// <summary>
-    /// A PATH_RESPONSE arrived, whatever address it came from (RFC 9000 §8.2.3); true if it validates this path. The answer
-    /// to a small datagram proves the address alone, and a full-size one follows (§8.2.1).
+    /// Handles a PATH_RESPONSE from any address (RFC 9000 §8.2.3). Returns true if it validates this path. A small challenge validates only
+    /// the address, so a full-size challenge follows (§8.2.1).
     /// </summary>
     public bool OnPathResponse(ulong data)
     {
@@ -158,7 +141,7 @@ internal sealed class PathState
         return true;
     }
 
-    /// <summary>Asks for another challenge, or gives up.</summary>
+    /// <summary>Queues another challenge, or fails the validation.</summary>
     public void OnTimeout(TimeSpan now)
     {
         if (!IsValidating)

@@ -2,44 +2,36 @@ using Mosaik.Quic.Recovery;
 
 namespace Mosaik.Quic.Paths;
 
-/// <summary>
-/// A client's attempt to reach its server at another address while the connection goes on where it is (RFC 9000 §8.2, §9.1).
-/// </summary>
+/// <summary>A client's validation of another server address, while data stays on the current path (RFC 9000 §8.2, §9.1).</summary>
 /// <remarks>
-/// <para>
-/// Algorithm: a PATH_CHALLENGE leaves at once and, as long as none is answered, again after one and three waiting times; the
-/// answer to any of them proves the way in both directions. After seven the attempt has failed. The waiting time is the probe
-/// timeout, but at least that of a path of which nothing is known: 999 ms.
-/// </para>
-/// <para>
-/// An address that the client has not chosen, but only heard from, is sent at most three times what came from there until it has
-/// answered (RFC 9000 §8). If that challenge was a small one, a full-size one follows.
-/// </para>
+/// <para>Challenges are sent at times 0, T and 3T, and the attempt fails at 7T. T is the probe timeout, but at least its initial value of
+/// 999 ms. A response to any challenge validates both directions.</para> <para>If the address came from a received packet instead of the
+/// application, the amplification limit applies until it responds (RFC 9000 §8). A successful small challenge is followed by a full-size
+/// one.</para>
 /// </remarks>
 internal sealed class PathTrial(PathAddress address, bool isChosen)
 {
-    /// <summary>Challenges of one attempt.</summary>
     public const int MaxChallenges = 3;
 
     private readonly (ulong Data, TimeSpan SentAt, int Size)[] _challenges = new (ulong, TimeSpan, int)[MaxChallenges];
-    private long? _allowance = isChosen ? null : 0;     // null: without limit
+    private long? _allowance = isChosen ? null : 0;     // amplification allowance; null = unlimited
     private int _count;
     private TimeSpan _wait;
     private TimeSpan _next;
 
-    /// <summary>Where the server is looked for.</summary>
+    /// <summary>The candidate server address.</summary>
     public PathAddress Address => address;
 
-    /// <summary>Whether the application has asked for it.</summary>
+    /// <summary>Whether the application requested this address.</summary>
     public bool IsChosen { get; } = isChosen;
 
-    /// <summary>Whether an answer may come from there.</summary>
+    /// <summary>Whether a response from the address is expected.</summary>
     public bool HasAsked { get; private set; } = isChosen;
 
-    /// <summary>When something is due; null before <see cref="Begin"/>.</summary>
+    /// <summary>When the next challenge is due or the attempt fails; null before <see cref="Begin"/>.</summary>
     public TimeSpan? NextTimeout => _wait == TimeSpan.Zero ? null : _next;
 
-    /// <summary>The first challenge may leave at that time.</summary>
+    /// <summary>Schedules the first challenge for <paramref name="start"/>.</summary>
     public void Begin(TimeSpan start, TimeSpan probeTimeout)
     {
         var unknown = RttEstimator.Initial * 3;
@@ -69,7 +61,7 @@ internal sealed class PathTrial(PathAddress address, bool isChosen)
     /// <summary>Whether none of the challenges was answered in time.</summary>
     public bool HasFailed(TimeSpan now) => _count == MaxChallenges && now >= _next;
 
-    /// <summary>A PATH_RESPONSE arrived; true if it proves the path, and then how long the way there and back is.</summary>
+    /// <summary>Handles PATH_RESPONSE. Returns true and the measured RTT if it validates the path.</summary>
     public bool TryAnswer(TimeSpan now, ulong data, out TimeSpan roundTrip)
     {
         for (var i = 0; i < _count; i++)

@@ -5,39 +5,27 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Paths;
 
-/// <summary>
-/// The connection ids the peer gave to us, and those of them we have to retire (RFC 9000 §5.1.1–5.1.2).
-/// </summary>
+/// <summary>The connection ids that the peer has issued, and their pending retirements (RFC 9000 §5.1.1–5.1.2).</summary>
 /// <remarks>
-/// <para>
-/// Algorithm: ids come into use in the order of their sequence numbers; a number below the newest one used is retired when
-/// it turns up. A NEW_CONNECTION_ID first stores its own id, then retires what its retire_prior_to covers; only then the
-/// limits are checked: more than <see cref="MaxActive"/> ids in store, or more than <see cref="MaxRetirements"/>
-/// retirements that the peer has not acknowledged, end the connection with CONNECTION_ID_LIMIT_ERROR (CVE-2024-22189).
-/// </para>
-/// <para>
-/// Each address has an id of its own, so that observers cannot link the paths (RFC 9000 §9.5): what is sent to another
-/// address than the one in use takes the id of <see cref="TryUse"/>, and <see cref="TryMove"/> makes it the current one.
-/// </para>
-/// <para>
-/// Method order: <see cref="SetInitial"/> and <see cref="SetInitialResetToken"/> during the handshake;
-/// <see cref="OnNewConnectionId"/> per frame, after which <see cref="Current"/> may be another id;
-/// <see cref="TrySwitch"/> for another id on the same path; <see cref="LeaveAllBut"/> when paths are given up;
-/// <see cref="WriteFrames"/>, <see cref="OnAcknowledged"/>, <see cref="OnLost"/> for RETIRE_CONNECTION_ID frames.
-/// </para>
+/// <para>Ids are used in sequence number order; an id that arrives after a higher one was used is retired immediately. NEW_CONNECTION_ID
+/// first stores its id, then applies retire_prior_to, and only then checks the limits. More than <see cref="MaxActive"/> stored ids or
+/// <see cref="MaxRetirements"/> unacknowledged retirements cause CONNECTION_ID_LIMIT_ERROR (CVE-2024-22189).</para> <para>Each remote
+/// address uses a different id, so that observers cannot link the paths (RFC 9000 §9.5). <see cref="TryUse"/> reserves an id for an
+/// address, and <see cref="TryMove"/> makes it current.</para> <para>Call <see cref="SetInitial"/> and <see cref="SetInitialResetToken"/>
+/// only during the handshake. <see cref="OnNewConnectionId"/> may change <see cref="Current"/>.</para>
 /// </remarks>
 internal sealed class RemoteConnectionIds
 {
     /// <summary>Our active_connection_id_limit.</summary>
     public const int MaxActive = 5;
 
-    /// <summary>Retirements queued or unacknowledged.</summary>
+    /// <summary>The limit on queued or unacknowledged retirements.</summary>
     public const int MaxRetirements = 2 * MaxActive;
 
-    /// <summary>Those of our own choice stop here, so that the peer can still ask for all ids at once.</summary>
+    /// <summary>The limit on voluntary retirements, which leaves capacity for the peer to retire all ids at once.</summary>
     private const int MaxOwnRetirements = MaxRetirements - MaxActive;
 
-    // All but the current one, ascending by sequence number. One place more for the id whose arrival exceeds the limit.
+    // All ids except the current one, by ascending sequence number. One extra slot holds an id that exceeds the limit.
     private readonly Entry[] _spares = new Entry[MaxActive];
     private readonly Retirement[] _retirements = new Retirement[MaxRetirements + MaxActive + 1];
     private readonly uint _path;
@@ -48,15 +36,13 @@ internal sealed class RemoteConnectionIds
     private int _pending;
     private ulong _retirePriorTo;
 
-    /// <summary>
-    /// Begins with the id of the first packet: a client's random one, or the client's source id at the server.
-    /// </summary>
+    /// <summary>Starts with the first packet's id: a random id on a client, or the client's source id on a server.</summary>
     public RemoteConnectionIds(in ConnectionId initial) => SetInitial(initial);
 
-    /// <summary>Begins without any, for a path other than the first: whichever arrives first is the current one.</summary>
+    /// <summary>Starts empty, for an additional path. The first id to arrive becomes current.</summary>
     public RemoteConnectionIds(uint path) => _path = path;
 
-    /// <summary>The id to send to.</summary>
+    /// <summary>The destination id of outgoing packets.</summary>
     public ConnectionId Current => _current.Id;
 
     /// <summary>The sequence number of <see cref="Current"/>.</summary>
@@ -65,7 +51,7 @@ internal sealed class RemoteConnectionIds
     /// <summary>The reset token that belongs to <see cref="Current"/>, or null if the peer gave none.</summary>
     public StatelessResetToken? CurrentResetToken => _current.Token;
 
-    /// <summary>Ids in store, the current one included.</summary>
+    /// <summary>The number of stored ids, including the current one.</summary>
     public int Count => _spareCount + 1;
 
     /// <summary>RETIRE_CONNECTION_ID frames that are queued or not acknowledged.</summary>
@@ -74,9 +60,7 @@ internal sealed class RemoteConnectionIds
     /// <summary>Whether RETIRE_CONNECTION_ID frames wait to be written.</summary>
     public bool HasPendingFrames => _pending > 0;
 
-    /// <summary>
-    /// Replaces the id of the handshake: after Retry, and by the server's source id of its first packet.
-    /// </summary>
+    /// <summary>Replaces the handshake's id with the source id of a Retry or of the peer's first packet.</summary>
     public void SetInitial(in ConnectionId id)
     {
         if (_spareCount > 0 || _current.Sequence != 0)
@@ -137,15 +121,15 @@ internal sealed class RemoteConnectionIds
     }
 
     /// <summary>
-    /// The id for what is sent to an address other than the one in use: always the same for one address, and another for each.
-    /// False when the peer has given too few; it is asked for one more.
+    /// Gets or reserves a distinct id for an address other than the current one. If none is free, returns false and retires an id so that
+    /// the peer issues another.
     /// </summary>
     public bool TryUse(IPEndPoint address, out ConnectionId id)
     {
         var index = IndexFor(address);
         if (index < 0)
         {
-            // One retirement at a time: a peer that is out of reach would never replace them.
+            // Retire one id at a time, because an unreachable peer would never replace them.
             if (_spareCount > 0 && _retirementCount == 0)
                 Retire(Take(0).Sequence);
             id = default;
@@ -158,7 +142,7 @@ internal sealed class RemoteConnectionIds
         return true;
     }
 
-    /// <summary>The id that is kept for an address, or else the current one.</summary>
+    /// <summary>Returns the id reserved for an address, or the current id.</summary>
     public ConnectionId UsedFor(IPEndPoint address)
     {
         var index = IndexFor(address);
@@ -166,8 +150,8 @@ internal sealed class RemoteConnectionIds
     }
 
     /// <summary>
-    /// Another address is in use from now on, with its own id; the one before keeps its id for a return. False when there is
-    /// no id for the new one, and nothing has changed.
+    /// Switches to the id for <paramref name="to"/> and keeps the old id reserved for <paramref name="from"/>. Returns false, without
+    /// changes, if no id is available.
     /// </summary>
     public bool TryMove(IPEndPoint from, IPEndPoint to)
     {
@@ -181,7 +165,7 @@ internal sealed class RemoteConnectionIds
         return true;
     }
 
-    /// <summary>Retires the ids of all addresses that were left or tried, with one exception.</summary>
+    /// <summary>Retires the ids reserved for all addresses except <paramref name="kept"/>.</summary>
     public void LeaveAllBut(IPEndPoint? kept)
     {
         for (var i = _spareCount - 1; i >= 0 && _retirementCount < MaxOwnRetirements; i--)
@@ -192,8 +176,7 @@ internal sealed class RemoteConnectionIds
     }
 
     /// <summary>
-    /// Whether a datagram ends in the reset token of the id in use (RFC 9000 §10.3.1 forbids matching others). Takes
-    /// the same time for every content.
+    /// Checks in constant time whether a datagram ends in the current id's reset token. RFC 9000 §10.3.1 forbids matching other tokens.
     /// </summary>
     public bool IsStatelessReset(ReadOnlySpan<byte> datagram) =>
         CurrentResetToken is { } token
@@ -216,7 +199,7 @@ internal sealed class RemoteConnectionIds
         }
     }
 
-    /// <summary>The peer has a RETIRE_CONNECTION_ID frame.</summary>
+    /// <summary>A RETIRE_CONNECTION_ID frame was acknowledged.</summary>
     public void OnAcknowledged(ulong sequence)
     {
         var index = IndexOfRetirement(sequence);
@@ -238,7 +221,7 @@ internal sealed class RemoteConnectionIds
         _pending++;
     }
 
-    /// <summary>One number, one id, one token (RFC 9000 §19.15). Number 0 may have come without a token.</summary>
+    /// <summary>A sequence number must map to exactly one id and token (RFC 9000 §19.15). Number 0 may have no token.</summary>
     private static bool Contradict(in Entry known, in Entry added)
     {
         var sameNumber = known.Sequence == added.Sequence;
@@ -255,7 +238,7 @@ internal sealed class RemoteConnectionIds
         _spareCount++;
     }
 
-    /// <summary>Takes a spare out, to use or to retire it.</summary>
+    /// <summary>Removes a spare id in order to use or retire it.</summary>
     private Entry Take(int index)
     {
         var taken = _spares[index];
@@ -265,7 +248,7 @@ internal sealed class RemoteConnectionIds
         return taken with { UsedFor = null };
     }
 
-    /// <summary>The spare that is used for an address, or else the first that was never used; -1 if there is neither.</summary>
+    /// <summary>Finds the spare id reserved for an address, or else the first unreserved one; -1 if there is neither.</summary>
     private int IndexFor(IPEndPoint? address)
     {
         var unused = -1;
@@ -280,8 +263,8 @@ internal sealed class RemoteConnectionIds
     }
 
     /// <summary>
-    /// Retires what the peer wants back. The current id waits for another one if it is the last: some have been retired on
-    /// our own account, and the peer may not know yet.
+    /// Applies retire_prior_to. The current id is kept until a replacement exists, because the peer may not yet know that we retired the
+    /// others voluntarily.
     /// </summary>
     private void RetireOlder()
     {
@@ -296,7 +279,7 @@ internal sealed class RemoteConnectionIds
 
     private void Retire(ulong sequence)
     {
-        // The array has room for one frame's worth beyond the limit, which the caller turns into an error.
+        // The array has capacity for one frame's retirements beyond the limit; the caller reports the excess as an error.
         if (IndexOfRetirement(sequence) >= 0 || _retirementCount == _retirements.Length)
             return;
         _retirements[_retirementCount++] = new Retirement(sequence, MustSend: true);

@@ -6,36 +6,28 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Paths;
 
-/// <summary>What a token of a client says.</summary>
+/// <summary>The result of validating a Retry token.</summary>
 internal enum RetryTokenVerdict
 {
-    /// <summary>The client receives at its address.</summary>
+    /// <summary>The token validates the client's address.</summary>
     Valid,
 
-    /// <summary>Ours, and for another address: a copy of the client's packet, as iroh sends them from all its addresses.</summary>
+    /// <summary>The token was issued for another address. iroh clients send copies of a packet from all their addresses.</summary>
     OtherAddress,
 
-    /// <summary>Not ours: another implementation's, or of nobody.</summary>
+    /// <summary>The token is missing or not in our format.</summary>
     Unknown,
 
-    /// <summary>Laid out like ours, and too old, or of another run of this endpoint.</summary>
+    /// <summary>The token is in our format but has expired or is from another endpoint instance.</summary>
     Stale,
 }
 
-/// <summary>
-/// The token of a Retry packet: proves that the client receives at its address (RFC 9000 §8.1.2–8.1.4).
-/// </summary>
+/// <summary>The token of a Retry packet, which validates the client's address (RFC 9000 §8.1.2–8.1.4).</summary>
 /// <remarks>
-/// <para>
-/// Layout: expiry (8 bytes, ticks of the endpoint's monotonic clock, big-endian) ‖ length and bytes of the original
-/// destination connection id ‖ two tags, the first 16 bytes of HMAC-SHA256(token key, all of this ‖ length and bytes of the
-/// Retry's source connection id), once without and once with the client's address and port behind it. Nothing is kept until
-/// the token returns; a token is good for one address and for one pair of ids, 15 s long, and for as long as the endpoint
-/// keeps its key, that is, its process.
-/// </para>
-/// <para>
-/// The client's Initial with the token has the Retry's source connection id as its destination: the caller passes it.
-/// </para>
+/// <para>Layout: expiry (8 bytes, big-endian ticks of the endpoint's monotonic clock) ‖ length-prefixed original destination id ‖ two tags.
+/// Each tag is the first 16 bytes of HMAC-SHA256(token key, preceding fields ‖ length-prefixed Retry source id); the second also covers the
+/// client's address and port.</para> <para>The server keeps no state. A token is valid for one address and one pair of ids, for 15 s, and
+/// not across restarts. To validate it, pass the destination id of the client's Initial as the Retry source id.</para>
 /// </remarks>
 internal static class RetryToken
 {
@@ -67,7 +59,7 @@ internal static class RetryToken
         return length + (2 * MacLength);
     }
 
-    /// <summary>Judges a token that came with these ids from this address.</summary>
+    /// <summary>Validates a token against the packet's destination id and source address.</summary>
     public static RetryTokenVerdict Check(
         ReadOnlySpan<byte> key,
         TimeSpan now,
@@ -116,7 +108,7 @@ internal static class RetryToken
         full[..MacLength].CopyTo(mac);
     }
 
-    /// <summary>An IPv4 address as IPv4-mapped IPv6, so that both forms give the same token.</summary>
+    /// <summary>Writes IPv4 addresses as IPv4-mapped IPv6, so that both forms produce the same token.</summary>
     private static void WriteAddress(IPEndPoint client, Span<byte> destination)
     {
         if (client.AddressFamily == AddressFamily.InterNetwork)

@@ -5,23 +5,21 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Paths;
 
-/// <summary>The 16 bytes that end a stateless reset for one connection id (RFC 9000 §10.3).</summary>
+/// <summary>The 16-byte token at the end of a stateless reset, specific to one connection id (RFC 9000 §10.3).</summary>
 /// <remarks>
-/// Ours are the first 16 bytes of HMAC-SHA256(reset key, connection id), so that an endpoint that lost its state still
-/// knows them. Compared in constant time only.
+/// Local tokens are the first 16 bytes of HMAC-SHA256(reset key, connection id), so an endpoint can recompute them after losing its state.
+/// Tokens are always compared in constant time.
 /// </remarks>
 [StructLayout(LayoutKind.Auto)]
 internal readonly struct StatelessResetToken : IEquatable<StatelessResetToken>
 {
-    /// <summary>Bytes of a token.</summary>
     public const int Length = 16;
 
-    /// <summary>Bytes of the shortest stateless reset: five stand before the token.</summary>
+    /// <summary>The minimum size of a stateless reset: five bytes followed by the token.</summary>
     public const int MinDatagramLength = 5 + Length;
 
     private readonly UInt128 _value;
 
-    /// <summary>A token of the peer.</summary>
     public StatelessResetToken(ReadOnlySpan<byte> bytes)
     {
         if (bytes.Length != Length)
@@ -38,14 +36,11 @@ internal readonly struct StatelessResetToken : IEquatable<StatelessResetToken>
         return new StatelessResetToken(mac[..Length]);
     }
 
-    /// <summary>The 16 bytes.</summary>
     [UnscopedRef]
     public ReadOnlySpan<byte> Bytes => MemoryMarshal.AsBytes(new ReadOnlySpan<UInt128>(in _value));
 
-    /// <summary>Writes the token.</summary>
     public void CopyTo(Span<byte> destination) => Bytes.CopyTo(destination);
 
-    /// <summary>Whether the bytes are the token, in time that does not depend on where they differ.</summary>
     public bool FixedTimeEquals(ReadOnlySpan<byte> bytes) =>
         CryptographicOperations.FixedTimeEquals(Bytes, bytes);
 

@@ -2,33 +2,22 @@ namespace Mosaik.Quic.Recovery;
 
 /// <summary>Decides when an ACK frame is due in one packet number space.</summary>
 /// <remarks>
-/// <para>
-/// Algorithm (RFC 9000 §13.2): an ACK is due after two ack-eliciting packets that together fill a datagram; at once
-/// when a packet arrives out of order or opens a gap, when it is marked CE, and for every ack-eliciting Initial or
-/// Handshake packet; otherwise <see cref="MaxAckDelay"/> after the first unacknowledged ack-eliciting packet. Packets
-/// that do not elicit an ACK never make one due, so two endpoints cannot acknowledge each other's acknowledgements for
-/// ever.
-/// </para>
-/// <para>
-/// Small packets are counted by their bytes, as TCP does (RFC 5681 §4.2, to which RFC 9000 §13.2.2 refers): senders count
-/// their window in bytes, and where each datum has a packet of its own, an ACK for every second one costs both ends
-/// more than the datums.
-/// </para>
-/// <para>
-/// Method order: <see cref="OnPacketReceived"/> for each new packet of a receive drain; after the whole drain
-/// <see cref="IsDue"/>, once, so that a coalesced batch causes one ACK; <see cref="HasUnreported"/> says whether an ACK
-/// may ride on a packet that leaves anyway; <see cref="OnAckSent"/> when the frame was written. <see cref="Deadline"/>
-/// belongs into the connection's next timeout.
-/// </para>
+/// <para>An ACK is due after two or more ack-eliciting packets that together fill a datagram (RFC 9000 §13.2). It is due immediately for a
+/// packet that is out of order, is marked CE, follows an idle period, or is an Initial or Handshake packet. Otherwise it is due after
+/// <see cref="MaxAckDelay"/>. Only ack-eliciting packets count, which prevents ACK loops.</para> <para>As in TCP (RFC 5681 §4.2, cited by
+/// RFC 9000 §13.2.2), small packets are counted by bytes. Congestion windows are in bytes, and acknowledging every second small message
+/// would cost more than the messages.</para> <para>Call <see cref="OnPacketReceived"/> for each new packet, then <see cref="IsDue"/> once
+/// per batch so that the batch gets one ACK, and <see cref="OnAckSent"/> after writing the frame. Include <see cref="Deadline"/> in the
+/// connection's next timeout.</para>
 /// </remarks>
 internal sealed class AckPolicy
 {
-    /// <summary>Ack-eliciting packets that may wait for an ACK (RFC 9000 §13.2.2).</summary>
+    /// <summary>The number of ack-eliciting packets required to trigger an ACK (RFC 9000 §13.2.2).</summary>
     public const int AckElicitingThreshold = 2;
 
     /// <summary>
-    /// Bytes they have together before an ACK is due: half of the smallest congestion window (RFC 9002 §7.2), so that
-    /// nobody waits for an ACK that is not due yet.
+    /// The bytes required to trigger an ACK: half the minimum congestion window (RFC 9002 §7.2), so that a delayed ACK never blocks the
+    /// sender.
     /// </summary>
     public const int AckElicitingBytes = 1200;
 
@@ -49,16 +38,16 @@ internal sealed class AckPolicy
     /// <summary>A policy for one space; only the application space delays its ACKs.</summary>
     public AckPolicy(PacketSpaceId space) => _delaysAcks = space == PacketSpaceId.Application;
 
-    /// <summary>When an ACK becomes due by time alone, or null while none is owed.</summary>
+    /// <summary>When the delayed ACK is due; null if none is pending.</summary>
     public TimeSpan? Deadline { get; private set; }
 
     /// <summary>Whether packets arrived that no ACK frame has reported yet.</summary>
     public bool HasUnreported { get; private set; }
 
-    /// <summary>Whether an ack-eliciting packet waits for its ACK: worth riding on any packet that leaves.</summary>
+    /// <summary>Whether an ack-eliciting packet is unacknowledged, so that any outgoing packet should include an ACK.</summary>
     public bool IsOwed => _unacknowledgedEliciting > 0;
 
-    /// <summary>Notes a packet of so many bytes that was authenticated and is not a duplicate.</summary>
+    /// <summary>Records an authenticated packet that is not a duplicate.</summary>
     public void OnPacketReceived(
         TimeSpan now, ulong packetNumber, int size, bool ackEliciting, bool congestionExperienced = false)
     {
@@ -80,7 +69,7 @@ internal sealed class AckPolicy
         Deadline ??= now + MaxAckDelay;
     }
 
-    /// <summary>Whether an ACK must be sent now, alone if no other packet leaves.</summary>
+    /// <summary>Whether an ACK must be sent now, even in a packet of its own.</summary>
     public bool IsDue(TimeSpan now) =>
         IsOwed && (_immediate || now >= Deadline
             || (_unacknowledgedEliciting >= AckElicitingThreshold && _unacknowledgedBytes >= AckElicitingBytes));

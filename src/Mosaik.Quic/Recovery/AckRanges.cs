@@ -4,21 +4,14 @@ namespace Mosaik.Quic.Recovery;
 
 /// <summary>The packet numbers received in one space, as ranges from which ACK frames are written.</summary>
 /// <remarks>
-/// <para>
-/// Algorithm: disjoint, non-adjacent ranges, the newest first as ACK frames want them, in a fixed array of
-/// <see cref="MaxRanges"/>. Packets mostly arrive in order, so an insertion usually ends at the first range. When the
-/// array is full the oldest range is given up: the peer then repeats those packets at worst. Duplicates are recognised
-/// by a separate window, so giving up or forgetting a range never lets a packet be processed twice.
-/// </para>
-/// <para>
-/// Method order: <see cref="IsDuplicate"/> before the packet is opened is allowed but not needed; <see cref="TryAdd"/>
-/// after it was authenticated and before its frames are processed; <see cref="NewestFirst"/> when an ACK frame is
-/// written; <see cref="ForgetThrough"/> when the peer has acknowledged a packet with an ACK frame (RFC 9000 §13.2.4).
-/// </para>
+/// <para>A fixed array holds up to <see cref="MaxRanges"/> disjoint, non-adjacent ranges, newest first as in ACK frames. Most packets
+/// arrive in order and extend the first range. A full array drops its oldest range, which at worst causes a retransmission. A separate
+/// window detects duplicates, so dropping a range never lets a packet be processed twice.</para> <para>Call <see cref="TryAdd"/> after
+/// authenticating a packet and before processing its frames. Call <see cref="ForgetThrough"/> when the peer acknowledges one of our ACK
+/// frames (RFC 9000 §13.2.4).</para>
 /// </remarks>
 internal sealed class AckRanges
 {
-    /// <summary>Ranges kept at most.</summary>
     public const int MaxRanges = 64;
 
     private readonly PacketNumberRange[] _ranges = new PacketNumberRange[MaxRanges];
@@ -28,7 +21,7 @@ internal sealed class AckRanges
     /// <summary>The number of ranges.</summary>
     public int Count => _count;
 
-    /// <summary>The largest number ever received, or null. Forgetting ranges does not change it.</summary>
+    /// <summary>The largest number ever received, or null. Removing ranges does not change it.</summary>
     public ulong? Largest { get; private set; }
 
     /// <summary>The ranges, newest first; valid until the next change.</summary>
@@ -48,7 +41,7 @@ internal sealed class AckRanges
         return true;
     }
 
-    /// <summary>Forgets all numbers up to and including the given one.</summary>
+    /// <summary>Removes all numbers up to and including <paramref name="packetNumber"/>.</summary>
     public void ForgetThrough(ulong packetNumber)
     {
         while (_count > 0 && _ranges[_count - 1].Largest <= packetNumber)
@@ -59,7 +52,7 @@ internal sealed class AckRanges
 
     private void Insert(ulong packetNumber)
     {
-        var at = 0;     // the first range that begins at or below the number; those before it lie above
+        var at = 0;     // the first range that starts at or below the number
         while (at < _count && _ranges[at].Smallest > packetNumber)
             at++;
 
@@ -82,7 +75,7 @@ internal sealed class AckRanges
         else
         {
             if (at == MaxRanges)
-                return;     // older than everything kept: it would be the first to go
+                return;     // the array is full, and this would be its oldest range
             var kept = Math.Min(_count, MaxRanges - 1);
             _ranges.AsSpan(at..kept).CopyTo(_ranges.AsSpan(at + 1));
             _ranges[at] = new(packetNumber, packetNumber);

@@ -4,14 +4,13 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Quic.Recovery;
 
 /// <summary>
-/// Remembers which of the newest <see cref="Size"/> packet numbers have been received; everything older counts as
-/// received (RFC 9000 §12.3 allows such a minimum). One thousand numbers cost 128 bytes, and survive the reordering of
-/// several coalesced batches.
+/// A sliding bitmap of the newest <see cref="Size"/> packet numbers. Older numbers count as duplicates (RFC 9000 §12.3). It takes 128 bytes
+/// and tolerates reordering across several coalesced batches.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal struct DuplicateWindow
 {
-    /// <summary>How many numbers, counted back from the largest, are told apart.</summary>
+    /// <summary>The number of packet numbers tracked, counting back from the largest.</summary>
     public const int Size = 1024;
 
     private const int Words = Size / 64;

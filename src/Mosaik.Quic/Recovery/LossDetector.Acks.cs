@@ -13,14 +13,12 @@ internal sealed partial class LossDetector
     private bool _ackedAny;
     private bool _ackedEliciting;
     private ulong _ackedMarked;              // packets that were sent with an ECN mark
-    private bool _ackedOwnMark;              // one of them on the path in use
-    private long _ackedBytes;                // of packets that may open the window
+    private bool _ackedOwnMark;              // whether any of them was sent on the current path
+    private long _ackedBytes;                // bytes that may grow the congestion window
     private TimeSpan? _ackLargestSentAt;     // when the largest acknowledged packet was sent, if it is newly acknowledged
-    private TimeSpan? _ackNewestSentAt;      // the newest packet of this path acknowledged by the frame
+    private TimeSpan? _ackNewestSentAt;      // send time of this path's newest acknowledged packet
 
-    /// <summary>
-    /// Starts an ACK frame. After an error the connection is closed and the detector not used for ACKs again.
-    /// </summary>
+    /// <summary>Starts processing an ACK frame. After an error, the caller must close the connection.</summary>
     public QuicError? BeginAck(PacketSpaceId space, ulong largest, ulong ackDelay)
     {
         var s = this[space];
@@ -40,7 +38,7 @@ internal sealed partial class LossDetector
         return null;
     }
 
-    /// <summary>One range of the frame, the newest first.</summary>
+    /// <summary>Processes one ACK range. Ranges must be passed newest first.</summary>
     public QuicError? AckRange(ulong smallest, ulong largest)
     {
         var s = _ackSpace ?? throw new InvalidOperationException("BeginAck must be called first.");
@@ -65,9 +63,7 @@ internal sealed partial class LossDetector
         return null;
     }
 
-    /// <summary>
-    /// Ends the frame: takes the RTT sample, finds losses, moves the congestion window, resets the probe timer.
-    /// </summary>
+    /// <summary>Finishes the frame: samples the RTT, detects losses, updates the congestion window and resets the probe timer.</summary>
     public void EndAck(TimeSpan now, EcnCounts? ecn = null)
     {
         var s = _ackSpace ?? throw new InvalidOperationException("BeginAck must be called first.");
@@ -91,10 +87,10 @@ internal sealed partial class LossDetector
             BreakRunsOfOtherSpaces(s.Id, newest);
 
         var reduced = DetectLost(now, s);
-        // Older frames may come later, with smaller counts.
+        // Ignore the ECN counts of reordered ACKs, which may be smaller.
         if (isNewest && s.MarkedPackets > 0)
             reduced |= OnEcnCounts(now, s, ecn ?? default);
-        // A window that was just reduced is not opened by packets sent before the reduction (RFC 9002 §7.3.2).
+        // Packets sent before a reduction must not grow the window (RFC 9002 §7.3.2).
         if (_ackedBytes > 0 && !reduced && _ackNewestSentAt is { } newestSentAt)
             Congestion.OnAcknowledged(now, newestSentAt, _ackedBytes, Rtt.Smoothed, sample);
         if (PeerCompletedAddressValidation)
@@ -110,7 +106,7 @@ internal sealed partial class LossDetector
         s.Ecn = counts;
         if (!isCongested || _ackNewestSentAt is not { } sentAt || !Congestion.OnLost(now, sentAt, 0))
             return false;
-        // It answers marks: packets that were lost in the same round and arrive late say nothing against it.
+        // ECN marks caused this reduction, so spurious losses in the same round must not undo it.
         _spurious.Clear();
         Congestion.KeepReduction();
         return true;
@@ -136,7 +132,7 @@ internal sealed partial class LossDetector
                 LargeLossRounds = 0;
         }
         RemoveFromFlight(in packet);
-        // What is older than the oldest outstanding packet is settled already, so no run of losses can span this one.
+        // All older packets are already acknowledged or lost, so this ACK ends the current run of losses.
         if (packetNumber == s.Sent.First)
             s.LossRun.Break();
         _handler.OnFramesAcknowledged(s.Id, packet.Frames.AsSpan());
@@ -147,16 +143,14 @@ internal sealed partial class LossDetector
     {
         if (space != PacketSpaceId.Application)
             return TimeSpan.Zero;
-        // The field may be any varint. An hour is beyond every max_ack_delay (2^14 ms) and far from overflowing.
+        // The field may be any varint. Clamp it to one hour, which exceeds every max_ack_delay (2^14 ms) and cannot overflow.
         var limit = (ulong)TimeSpan.FromHours(1).TotalMicroseconds;
         var microseconds = _ackDelayField > limit >> _ackDelayExponent ? limit : _ackDelayField << _ackDelayExponent;
         var delay = TimeSpan.FromMicroseconds((long)microseconds);
         return IsHandshakeConfirmed && delay > PeerMaxAckDelay ? PeerMaxAckDelay : delay;
     }
 
-    /// <summary>
-    /// Settles lost packets of a space and tells whether the congestion window was reduced (RFC 9002 §A.10, §B.8).
-    /// </summary>
+    /// <summary>Declares packets lost, and returns whether the congestion window was reduced (RFC 9002 §A.10, §B.8).</summary>
     private bool DetectLost(TimeSpan now, PacketSpace s)
     {
         s.LossTime = null;
@@ -169,9 +163,8 @@ internal sealed partial class LossDetector
         var lostLarge = false;
         var wasTesting = Congestion.Ecn.IsTesting;
 
-        // Losses are a prefix of what is outstanding: whatever makes a packet lost holds for all older ones as well.
-        // The first number of the ring is always outstanding, and the one being lost is at most the largest
-        // acknowledged.
+        // If a packet is lost, so are all older outstanding packets. It is therefore enough to test Sent.First, which is always
+        // outstanding, until it reaches the largest acknowledged number.
         while (s.Sent.Count > 0 && s.Sent.First < largestAcknowledged)
         {
             var n = s.Sent.First;
@@ -213,10 +206,10 @@ internal sealed partial class LossDetector
         var reduced = Congestion.OnLost(now, newestLostSentAt, lostBytes);
         _spurious.Conclude(reduced);
         if (s.Id != PacketSpaceId.Application)
-            _spurious.Clear();      // its numbers belong to another space
+            _spurious.Clear();      // only the application space tracks spurious losses
         if (wasTesting && Congestion.Ecn.HasFailed)
         {
-            // They were dropped for their marks, not for want of room.
+            // The path dropped the packets because of their ECN marks, not because of congestion.
             Congestion.UndoReduction();
             return false;
         }

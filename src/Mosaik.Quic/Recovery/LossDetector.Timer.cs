@@ -8,16 +8,14 @@ internal sealed partial class LossDetector
         TimeSpan.FromTicks(period.Ticks << Math.Min(ProbeTimeoutCount, MaxBackoffExponent));
 
     /// <summary>
-    /// Whether the peer has surely validated our address: always for a server, whose peer validates nothing; for a
-    /// client when a Handshake packet was acknowledged or the handshake is confirmed (RFC 9002 §A.8).
+    /// Whether the peer has validated our address. Always true on a server. True on a client once a Handshake packet is acknowledged or the
+    /// handshake is confirmed (RFC 9002 §A.8).
     /// </summary>
     private bool PeerCompletedAddressValidation => _isServer || _handshakeAckReceived || IsHandshakeConfirmed;
 
     /// <summary>
-    /// The timer has expired: declares packets lost by time, or asks for probes through
-    /// <see cref="PacketSpace.ProbesPending"/>
-    /// after reporting the oldest unacknowledged frames as to be sent again. Does nothing before
-    /// <see cref="NextTimeout"/>.
+    /// Handles the loss timer. Either declares packets lost by the time threshold, or requeues the oldest unacknowledged frames and sets
+    /// <see cref="PacketSpace.ProbesPending"/>. Does nothing before <see cref="NextTimeout"/>.
     /// </summary>
     public void OnTimeout(TimeSpan now)
     {
@@ -45,7 +43,7 @@ internal sealed partial class LossDetector
         }
         else
         {
-            // The server may wait for our bytes before it is allowed to send more.
+            // Anti-deadlock probe: the server may be blocked by its amplification limit.
             Probe(AntiDeadlockSpace, 1);
         }
         ProbeTimeoutCount++;
@@ -53,8 +51,8 @@ internal sealed partial class LossDetector
     }
 
     /// <summary>
-    /// The way to the peer may be another one from now on: one packet leaves at once, whatever the window, and the waiting
-    /// times of the old way are forgotten. Once the handshake is confirmed.
+    /// Sends a probe regardless of the congestion window and resets the backoff, because the route may have changed. Requires a confirmed
+    /// handshake.
     /// </summary>
     public void ProbeNow(TimeSpan now)
     {
@@ -64,8 +62,7 @@ internal sealed partial class LossDetector
     }
 
     /// <summary>
-    /// This path may not deliver any more: the frames of all 1-RTT packets under way are to be sent again, on another one. The
-    /// packets themselves still wait for their verdict.
+    /// Requeues the frames of all outstanding 1-RTT packets so that another path can send them. The packets remain outstanding.
     /// </summary>
     public void RepeatAll() => Repeat(_spaces[(int)PacketSpaceId.Application], int.MaxValue);
 
@@ -85,8 +82,7 @@ internal sealed partial class LossDetector
 
     private void Repeat(PacketSpace s, int packets)
     {
-        // The frames move out of the old packets, so that their owners hear of them once more only if they are still
-        // current and a later timeout repeats the next ones.
+        // Remove the frames from the old packets, so that each is reported only once and the next timeout requeues later packets.
         for (var n = s.Sent.First; n < s.Sent.End && packets > 0; n++)
         {
             if (!s.Sent.IsOutstanding(n))

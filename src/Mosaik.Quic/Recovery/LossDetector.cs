@@ -3,33 +3,20 @@ using Mosaik.Quic.Congestion;
 namespace Mosaik.Quic.Recovery;
 
 /// <summary>
-/// Loss detection and probe timeouts of one connection over its three packet number spaces (RFC 9002 §6, appendix A).
-/// With multipath each path has a detector of its own, of which it uses the application space.
+/// Loss detection and probe timeouts for a connection's three packet number spaces (RFC 9002 §6, appendix A). With multipath, each
+/// additional path has its own detector and uses only the application space.
 /// </summary>
 /// <remarks>
-/// <para>
-/// Algorithm. A packet is lost when a packet sent three numbers later, or one sent 9/8 of a round trip later, is
-/// acknowledged before it. When nothing is acknowledged for a probe timeout (smoothed RTT + 4 deviations + the peer's
-/// max_ack_delay, doubled with each repetition), two ack-eliciting packets are sent to provoke an ACK; they repeat the
-/// oldest unacknowledged frames. A client with nothing in flight keeps that timer running until the server has
-/// validated its address, since the server may be silenced by the amplification limit. Bytes sent, acknowledged and
-/// lost are reported to the <see cref="CongestionController"/>; the fate of frames to the
-/// <see cref="ISentFrameHandler"/>.
-/// </para>
-/// <para>
-/// The rules that are easily missed: an ACK of a number never sent is a PROTOCOL_VIOLATION; the ACK delay is scaled
-/// with the peer's exponent, ignored outside the application space and capped by the peer's max_ack_delay once the
-/// handshake is confirmed; the probe timeout's back-off is not reset by an ACK while the server may still be validating
-/// our address; discarding a space resets it.
-/// </para>
-/// <para>
-/// Method order. <see cref="OnPacketSent"/> for each packet; for each ACK frame <see cref="BeginAck"/>,
-/// <see cref="AckRange"/> per range, <see cref="EndAck"/>, where any
-/// error closes the connection; <see cref="OnTimeout"/> when <see cref="NextTimeout"/> has passed.
-/// <see cref="DiscardSpace"/>, <see cref="OnHandshakeConfirmed"/>, <see cref="SetAmplificationLimited"/>,
-/// <see cref="SetPeerAckDelay"/> and <see cref="OnPathChanged"/> as these things happen.
-/// </para>
-/// <para>Not done: reordering thresholds that adapt.</para>
+/// <para>A packet is lost once a later packet is acknowledged and it is either three numbers behind or older than 9/8 of the RTT. If
+/// nothing is acknowledged for a probe timeout (smoothed RTT + 4 deviations + the peer's max_ack_delay, doubled each time), two probes
+/// retransmit the oldest unacknowledged frames. A client keeps this timer running until the server has validated its address, because the
+/// amplification limit may block the server. Results go to the <see cref="CongestionController"/> and the
+/// <see cref="ISentFrameHandler"/>.</para> <para>Acknowledging an unsent number is a PROTOCOL_VIOLATION. The ACK delay is scaled by the
+/// peer's exponent, ignored outside the application space, and capped at max_ack_delay once the handshake is confirmed. An ACK does not
+/// reset the backoff while the server may still be validating our address; discarding a space does.</para> <para>Call
+/// <see cref="OnPacketSent"/> for each packet. For each ACK frame, call <see cref="BeginAck"/>, <see cref="AckRange"/> per range, then
+/// <see cref="EndAck"/>; any error closes the connection. Call <see cref="OnTimeout"/> at <see cref="NextTimeout"/>.</para> <para>Adaptive
+/// reordering thresholds are not implemented.</para>
 /// </remarks>
 internal sealed partial class LossDetector
 {
@@ -42,7 +29,7 @@ internal sealed partial class LossDetector
     /// <summary>Packets a probe timeout sends (RFC 9002 §6.2.4).</summary>
     public const int ProbesPerTimeout = 2;
 
-    /// <summary>2^20 times the base is more than a day; beyond it only overflow is left to gain.</summary>
+    /// <summary>Caps the backoff at 2^20 times the base timeout, to avoid overflow.</summary>
     private const int MaxBackoffExponent = 20;
 
     private static readonly TimeSpan DefaultMaxAckDelay = TimeSpan.FromMilliseconds(25);
@@ -61,12 +48,11 @@ internal sealed partial class LossDetector
     private bool _timerIsStale;
 
     /// <summary>Loss detection for a new connection.</summary>
-    /// <param name="isServer">Our role; it decides who waits for address validation.</param>
+    /// <param name="isServer">Whether this side is the server.</param>
     /// <param name="rtt">Round-trip estimate of the path in use.</param>
     /// <param name="congestion">Congestion controller of the path in use.</param>
-    /// <param name="handler">Learns what became of frames.</param>
-    /// <param name="skipPacketNumbersWith">Randomness for the skipping rule in the application space, or null to switch
-    /// it off.</param>
+    /// <param name="handler">Is notified of acknowledged and lost frames.</param>
+    /// <param name="skipPacketNumbersWith">Randomness for skipping application packet numbers; null disables skipping.</param>
     public LossDetector(
         bool isServer,
         RttEstimator rtt,
@@ -92,9 +78,7 @@ internal sealed partial class LossDetector
     /// <summary>The congestion controller of the path in use.</summary>
     public CongestionController Congestion { get; private set; }
 
-    /// <summary>
-    /// When <see cref="OnTimeout"/> must be called, or null. Computed when it is read: a batch of packets sets it once.
-    /// </summary>
+    /// <summary>When <see cref="OnTimeout"/> must be called, or null. Computed lazily, so only once per batch of packets.</summary>
     public TimeSpan? NextTimeout
     {
         get
@@ -108,12 +92,10 @@ internal sealed partial class LossDetector
         }
     }
 
-    /// <summary>
-    /// How often, a round trip apart, datagrams of more than 1200 bytes were lost since one of them arrived.
-    /// </summary>
+    /// <summary>The number of round trips that lost datagrams above 1200 bytes since such a datagram was last acknowledged.</summary>
     public int LargeLossRounds { get; private set; }
 
-    /// <summary>Probe timeouts in a row without an answer.</summary>
+    /// <summary>The number of consecutive probe timeouts.</summary>
     public int ProbeTimeoutCount { get; private set; }
 
     /// <summary>Whether the handshake is confirmed (RFC 9001 §4.1.2).</summary>
@@ -122,7 +104,7 @@ internal sealed partial class LossDetector
     /// <summary>Whether the packets that are sent now are marked as ECN-capable.</summary>
     public bool IsMarking { get; set; }
 
-    /// <summary>Whether Handshake keys are available: where a client's anti-deadlock probe goes.</summary>
+    /// <summary>Whether Handshake keys are available, which selects the space of a client's anti-deadlock probe.</summary>
     public bool HasHandshakeKeys { get; set; }
 
     /// <summary>The peer's max_ack_delay.</summary>
@@ -137,17 +119,16 @@ internal sealed partial class LossDetector
     /// <summary>How long a connection waits for late packets (RFC 9000 §10.1, §10.2; RFC 9001 §6.5).</summary>
     public TimeSpan ThreeProbeTimeouts => TimeSpan.FromTicks(ProbeTimeout.Ticks * 3);
 
-    /// <summary>Ack-eliciting packets whose fate is open, over all spaces.</summary>
+    /// <summary>Whether any space has outstanding ack-eliciting packets.</summary>
     public bool HasAckElicitingInFlight =>
         _spaces[0].Sent.AckElicitingCount + _spaces[1].Sent.AckElicitingCount + _spaces[2].Sent.AckElicitingCount > 0;
 
     /// <summary>Packets declared lost so far.</summary>
     public ulong LostPackets { get; private set; }
 
-    /// <summary>A space.</summary>
     public PacketSpace this[PacketSpaceId space] => _spaces[(int)space];
 
-    /// <summary>The peer's transport parameters are known.</summary>
+    /// <summary>Applies the peer's ACK delay transport parameters.</summary>
     public void SetPeerAckDelay(int ackDelayExponent, TimeSpan maxAckDelay)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan((uint)ackDelayExponent, 20u, nameof(ackDelayExponent));
@@ -155,17 +136,14 @@ internal sealed partial class LossDetector
         PeerMaxAckDelay = maxAckDelay;
     }
 
-    /// <summary>
-    /// Records the packet built with the space's <see cref="PacketSpace.NextPacketNumber"/>. The list of frames moves
-    /// in and is empty afterwards.
-    /// </summary>
+    /// <summary>Records the packet built with the space's <see cref="PacketSpace.NextPacketNumber"/>.</summary>
     /// <param name="now">The time of sending.</param>
     /// <param name="space">The packet's space.</param>
     /// <param name="size">Bytes of the whole packet.</param>
     /// <param name="ackEliciting">Whether it has a frame other than ACK, PADDING and CONNECTION_CLOSE.</param>
     /// <param name="inFlight">Whether it is ack-eliciting or padded.</param>
-    /// <param name="frames">Its frames.</param>
-    /// <returns>The packet number taken.</returns>
+    /// <param name="frames">The packet's frames. They are moved out of the list, which is left empty.</param>
+    /// <returns>The packet number.</returns>
     public ulong OnPacketSent(
         TimeSpan now, PacketSpaceId space, int size, bool ackEliciting, bool inFlight, ref SentFrameList frames)
     {
@@ -195,8 +173,7 @@ internal sealed partial class LossDetector
     }
 
     /// <summary>
-    /// Records a 1-RTT packet that took another path than the one in use. Whether it arrives changes neither the window nor the
-    /// timer of that one (RFC 9000 §9.4).
+    /// Records a 1-RTT packet sent outside the current path. It affects neither the congestion window nor the timer (RFC 9000 §9.4).
     /// </summary>
     public void OnOffPathPacketSent(TimeSpan now, int size, ref SentFrameList frames)
     {
@@ -204,14 +181,14 @@ internal sealed partial class LossDetector
         s.Sent.Add(s.TakePacketNumber(ackEliciting: true), now, size, ackEliciting: false, inFlight: false, congestion: null, ref frames);
     }
 
-    /// <summary>The handshake is confirmed: the application space is probed from now on.</summary>
+    /// <summary>Enables probe timeouts for the application space.</summary>
     public void OnHandshakeConfirmed(TimeSpan now)
     {
         IsHandshakeConfirmed = true;
         SetTimer(now);
     }
 
-    /// <summary>The server may (not) send more to an address that is not validated (RFC 9002 §6.2.2.1).</summary>
+    /// <summary>Suspends the probe timer while the amplification limit blocks sending (RFC 9002 §6.2.2.1).</summary>
     public void SetAmplificationLimited(TimeSpan now, bool limited)
     {
         if (_amplificationLimited == limited)
@@ -220,7 +197,7 @@ internal sealed partial class LossDetector
         SetTimer(now);
     }
 
-    /// <summary>Keys of a space are gone: its packets are forgotten without a verdict (RFC 9002 §6.4).</summary>
+    /// <summary>Drops a space's packets, without declaring them lost, when its keys are discarded (RFC 9002 §6.4).</summary>
     public void DiscardSpace(TimeSpan now, PacketSpaceId space)
     {
         var s = this[space];
@@ -237,8 +214,8 @@ internal sealed partial class LossDetector
     }
 
     /// <summary>
-    /// A client was told to start over by a Retry packet: everything in the Initial space is sent again, without
-    /// counting as a loss; packet numbers go on (RFC 9002 §6.3, RFC 9000 §17.2.5.3).
+    /// After a Retry, requeues all Initial frames without counting them as lost. Packet numbers are not reset (RFC 9002 §6.3, RFC 9000
+    /// §17.2.5.3).
     /// </summary>
     public void OnRetry(TimeSpan now)
     {
@@ -257,9 +234,8 @@ internal sealed partial class LossDetector
     }
 
     /// <summary>
-    /// The peer moved to another address, or back to the one before: RTT and congestion are those given now, and
-    /// packets sent on the other path feed neither of them (RFC 9000 §9.4). With the estimator and controller already
-    /// in use nothing changes.
+    /// Switches to another path's RTT estimator and congestion controller, which packets sent on the old path do not affect (RFC 9000
+    /// §9.4). Does nothing if the controller is unchanged.
     /// </summary>
     public void OnPathChanged(TimeSpan now, RttEstimator rtt, CongestionController congestion)
     {
@@ -277,8 +253,7 @@ internal sealed partial class LossDetector
     }
 
     /// <summary>
-    /// The peer answered from its new address: what was sent to the old one is probed for now, not after a back-off
-    /// that grew while nobody was there.
+    /// Resets the backoff that built up while the old address was unreachable, so that its packets are retransmitted promptly.
     /// </summary>
     public void OnPathValidated(TimeSpan now)
     {
@@ -295,7 +270,7 @@ internal sealed partial class LossDetector
         }
     }
 
-    /// <summary>Each packet is settled with the controller of its own path, to which the peer may come back.</summary>
+    /// <summary>Updates the controller of the packet's own path, because the peer may return to that path.</summary>
     private static void RemoveFromFlight(in SentPacket packet)
     {
         if (packet.InFlight)

@@ -1,12 +1,9 @@
 namespace Mosaik.Quic.Recovery;
 
-/// <summary>
-/// A run of lost packets of one space between which nothing was acknowledged: the measure of persistent congestion
-/// (RFC 9002 §7.6.2).
-/// </summary>
+/// <summary>A run of consecutive lost packets in one space, used to detect persistent congestion (RFC 9002 §7.6.2).</summary>
 /// <remarks>
-/// Within a space the run is exact: an acknowledged packet between two lost ones ends it. An acknowledgement in another
-/// space for a packet sent since the run began ends it, too; that can only make the verdict rarer than the RFC allows.
+/// An acknowledged packet between two lost packets ends the run. So does an ACK in another space for any packet sent since the run began,
+/// which makes detection slightly more conservative than the RFC.
 /// </remarks>
 internal struct LossRun
 {
@@ -32,10 +29,10 @@ internal struct LossRun
         End = timeSent;
     }
 
-    /// <summary>A packet of this space was acknowledged after the lost ones.</summary>
+    /// <summary>Ends the run because a later packet in this space was acknowledged.</summary>
     public void Break() => _active = false;
 
-    /// <summary>A packet of another space, sent at that time, was acknowledged.</summary>
+    /// <summary>Ends the run if a packet acknowledged in another space was sent at or after the run's start.</summary>
     public void BreakIfStartedBy(TimeSpan timeSent)
     {
         if (_active && timeSent >= Start)

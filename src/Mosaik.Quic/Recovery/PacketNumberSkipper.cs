@@ -1,12 +1,9 @@
 namespace Mosaik.Quic.Recovery;
 
-/// <summary>
-/// Leaves out packet numbers so that a peer that acknowledges what it never received is found out (RFC 9000 §21.4).
-/// </summary>
+/// <summary>Skips packet numbers to detect optimistic ACK attacks (RFC 9000 §21.4).</summary>
 /// <remarks>
-/// Algorithm: exactly one number is left out in each of the intervals [0, 64), [64, 128), [128, 256), [256, 512) …, at
-/// a uniformly random place; number 0 may be the one. The numbers left out so far, at most 57 in the life of a
-/// connection, are kept in ascending order, so that an acknowledged range is checked against the newest few of them.
+/// One uniformly random number (possibly 0) is skipped in each of the intervals [0, 64), [64, 128), [128, 256), and so on. The skipped
+/// numbers, at most 57 per connection, are kept in ascending order, so an ACK range is checked against only the newest few.
 /// </remarks>
 internal sealed class PacketNumberSkipper
 {
@@ -18,19 +15,17 @@ internal sealed class PacketNumberSkipper
     private ulong _intervalEnd = FirstInterval;
     private ulong _next;
 
-    /// <summary>Chooses the first number to leave out.</summary>
+    /// <summary>Chooses the first number to skip.</summary>
     public PacketNumberSkipper(RandomSource random)
     {
         _random = random;
         _next = random.NextBelow(FirstInterval);
     }
 
-    /// <summary>The numbers left out so far, ascending.</summary>
+    /// <summary>The numbers skipped so far, ascending.</summary>
     public ReadOnlySpan<ulong> Skipped => _skipped.AsSpan(0, _count);
 
-    /// <summary>
-    /// The first number at or above <paramref name="packetNumber"/> that is not left out; notes what is.
-    /// </summary>
+    /// <summary>Returns the first usable number at or above <paramref name="packetNumber"/>, and records any skipped numbers.</summary>
     public ulong Resolve(ulong packetNumber)
     {
         while (packetNumber == _next)
@@ -45,7 +40,7 @@ internal sealed class PacketNumberSkipper
         return packetNumber;
     }
 
-    /// <summary>Whether a range covers a number that was left out.</summary>
+    /// <summary>Whether a range contains a skipped number.</summary>
     public bool Covers(ulong smallest, ulong largest)
     {
         for (var i = _count - 1; i >= 0 && _skipped[i] >= smallest; i--)

@@ -2,26 +2,20 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Recovery;
 
-/// <summary>Everything about one packet number space: what was sent, what was received, what is owed.</summary>
+/// <summary>The state of one packet number space: sent packets, received packets and pending ACKs.</summary>
 /// <remarks>
-/// A packet is built with <see cref="NextPacketNumber"/>, which does not change until the packet is handed to
-/// <see cref="LossDetector.OnPacketSent"/>; a packet that came out empty is simply not sent. Received packets go
-/// through
-/// <see cref="OnPacketReceived"/>. The fields of loss detection are written by the <see cref="LossDetector"/> alone.
+/// <see cref="NextPacketNumber"/> does not advance until <see cref="LossDetector.OnPacketSent"/>, so an empty packet can simply be
+/// discarded. Only the <see cref="LossDetector"/> writes the loss detection fields.
 /// </remarks>
 internal sealed class PacketSpace
 {
-    /// <summary>
-    /// Packets in a row that elicit no ACK before one should carry a PING, so that the peer confirms our ACKs.
-    /// </summary>
+    /// <summary>After this many consecutive ACK-only packets, a PING is added so that the peer acknowledges our ACKs.</summary>
     public const int AckOnlyPacketsBeforePing = 32;
 
     private readonly PacketNumberSkipper? _skipper;
     private int _ackOnlyInARow;
 
-    /// <summary>
-    /// A space that is in use. Numbers are left out if <paramref name="skipWith"/> is given (1-RTT only).
-    /// </summary>
+    /// <summary>Creates a space. It skips packet numbers if <paramref name="skipWith"/> is given (1-RTT only).</summary>
     public PacketSpace(PacketSpaceId id, RandomSource? skipWith = null)
     {
         Id = id;
@@ -33,13 +27,11 @@ internal sealed class PacketSpace
         }
     }
 
-    /// <summary>Which space.</summary>
     public PacketSpaceId Id { get; }
 
-    /// <summary>The number of the next packet.</summary>
     public ulong NextPacketNumber { get; private set; }
 
-    /// <summary>Packets sent and not settled.</summary>
+    /// <summary>The sent packets that are neither acknowledged nor lost.</summary>
     public SentPackets Sent { get; } = new();
 
     /// <summary>Packet numbers received.</summary>
@@ -48,25 +40,25 @@ internal sealed class PacketSpace
     /// <summary>When to acknowledge.</summary>
     public AckPolicy Acks { get; }
 
-    /// <summary>The largest number the peer has acknowledged: what packet numbers are encoded against.</summary>
+    /// <summary>The largest number that the peer has acknowledged, which is the base for packet number encoding.</summary>
     public ulong? LargestAcknowledged { get; internal set; }
 
     /// <summary>The newest counters of the peer's ACK_ECN frames.</summary>
     public EcnCounts Ecn { get; internal set; }
 
-    /// <summary>How many packets came with each mark: what our ACK frames tell the peer.</summary>
+    /// <summary>The ECN counts of received packets, reported in our ACK frames.</summary>
     public EcnCounts ReceivedMarks { get; private set; }
 
-    /// <summary>Packets sent with a mark.</summary>
+    /// <summary>The number of packets sent with an ECN mark.</summary>
     internal ulong MarkedPackets { get; set; }
 
     /// <summary>Ack-eliciting packets to send now regardless of the congestion window (RFC 9002 §6.2.4).</summary>
     public int ProbesPending { get; internal set; }
 
-    /// <summary>Whether keys and state are gone; such a space neither sends nor receives.</summary>
+    /// <summary>Whether the keys and state were discarded, so that the space no longer sends or receives.</summary>
     public bool IsDiscarded { get; internal set; }
 
-    /// <summary>When the next outstanding packet is lost by time, or null.</summary>
+    /// <summary>When the next outstanding packet reaches the time threshold for loss, or null.</summary>
     internal TimeSpan? LossTime { get; set; }
 
     /// <summary>When the newest ack-eliciting packet was sent.</summary>
@@ -76,15 +68,14 @@ internal sealed class PacketSpace
     internal LossRun LossRun;
 
     /// <summary>
-    /// Whether a packet that elicits no ACK should get a PING: the peer acknowledges nothing otherwise, and the ranges
-    /// it has confirmed could never be forgotten (RFC 9000 §13.2.4).
+    /// Whether to add a PING to an ACK-only packet. Otherwise the peer never acknowledges our ACKs, and their ranges could never be removed
+    /// (RFC 9000 §13.2.4).
     /// </summary>
     public bool ShouldElicitAck => _ackOnlyInARow >= AckOnlyPacketsBeforePing;
 
-    /// <summary>Numbers left out so far.</summary>
     internal ReadOnlySpan<ulong> SkippedNumbers => _skipper is null ? [] : _skipper.Skipped;
 
-    /// <summary>The frames of an accepted packet are processed: decides whether an ACK is owed.</summary>
+    /// <summary>Updates the ECN counts and the ACK policy after a packet's frames have been processed.</summary>
     public void OnPacketReceived(
         TimeSpan now, ulong packetNumber, int size, bool ackEliciting, Ecn ecn = Quic.Ecn.NotEct)
     {
@@ -99,7 +90,7 @@ internal sealed class PacketSpace
         Acks.OnPacketReceived(now, packetNumber, size, ackEliciting, ecn == Quic.Ecn.Ce);
     }
 
-    /// <summary>Takes the number <see cref="NextPacketNumber"/>.</summary>
+    /// <summary>Returns <see cref="NextPacketNumber"/> and advances it.</summary>
     internal ulong TakePacketNumber(bool ackEliciting)
     {
         var taken = NextPacketNumber;

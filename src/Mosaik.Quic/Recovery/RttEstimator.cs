@@ -2,10 +2,9 @@ namespace Mosaik.Quic.Recovery;
 
 /// <summary>Round-trip time of one path (RFC 9002 §5).</summary>
 /// <remarks>
-/// Exponentially weighted mean (1/8) and mean deviation (1/4) of samples from which the peer's acknowledgement delay is
-/// taken off, but never below the smallest round trip seen. Before the first sample the estimate is 333 ms ± 166.5 ms.
-/// The caller passes a zero delay for Initial and Handshake packets and caps it by the peer's max_ack_delay after the
-/// handshake is confirmed.
+/// Tracks the exponentially weighted mean (1/8) and mean deviation (1/4). The peer's ACK delay is subtracted from a sample unless the
+/// result would be below the minimum RTT. The initial estimate is 333 ms ± 166.5 ms. The caller passes a zero delay for Initial and
+/// Handshake packets, and caps it at max_ack_delay once the handshake is confirmed.
 /// </remarks>
 internal sealed class RttEstimator
 {
@@ -56,7 +55,7 @@ internal sealed class RttEstimator
         }
     }
 
-    /// <summary>Takes a sample. A negative one (a clock that stood still) counts as zero.</summary>
+    /// <summary>Adds a sample. A negative sample counts as zero.</summary>
     public void Update(TimeSpan sample, TimeSpan ackDelay)
     {
         Latest = Max(sample, TimeSpan.Zero);
@@ -76,9 +75,7 @@ internal sealed class RttEstimator
         Smoothed = TimeSpan.FromTicks((Smoothed.Ticks * 7 + adjusted.Ticks) / 8);
     }
 
-    /// <summary>
-    /// After persistent congestion the old minimum says nothing about the path any more (RFC 9002 §5.2).
-    /// </summary>
+    /// <summary>Resets the minimum, which may be outdated after persistent congestion (RFC 9002 §5.2).</summary>
     public void RestartMinimum() => Min = Latest;
 
     private static TimeSpan Max(TimeSpan a, TimeSpan b) => a > b ? a : b;

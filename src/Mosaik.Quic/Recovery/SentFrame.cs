@@ -3,7 +3,7 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Quic.Recovery;
 
 /// <summary>
-/// What kind of information a sent packet carried (RFC 9000 §13.3 decides what happens when it is lost).
+/// The kinds of sent frames. RFC 9000 §13.3 defines how the loss of each is handled.
 /// </summary>
 /// <remarks>
 /// The fields of <see cref="SentFrame"/> mean, by kind (fields not named are zero):
@@ -29,8 +29,8 @@ namespace Mosaik.Quic.Recovery;
 /// size.</description></item>
 /// <item><term><see cref="PathAbandon"/>, <see cref="PathStatus"/>, <see cref="MaxPathId"/></term><description>Id = path, Offset = the
 /// sequence number of a status.</description></item>
-/// <item><term><see cref="AddAddress"/>, <see cref="RemoveAddress"/>, <see cref="ReachOut"/></term><description>Id = the number
-/// under which the address is kept.</description></item>
+/// <item><term><see cref="AddAddress"/>, <see cref="RemoveAddress"/>, <see cref="ReachOut"/></term><description>Id = the
+/// sequence number of the address.</description></item>
 /// <item><term><see cref="HandshakeDone"/>, <see cref="NewToken"/>, <see cref="Datagram"/>,
 /// <see cref="Ping"/></term><description>nothing.</description></item>
 /// </list>
@@ -68,12 +68,12 @@ internal enum SentFrameKind : byte
 }
 
 /// <summary>
-/// One frame of a sent packet, reduced to what its owner needs when the packet is acknowledged or lost. The bytes
-/// themselves stay with the owner (send buffers, connection id tables); a record never owns memory.
+/// The metadata needed to handle a sent frame's acknowledgement or loss. The payload stays in the component that sent it (such as a send
+/// buffer), so a record never owns memory.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]   // 24 bytes instead of 32
 internal readonly record struct SentFrame(SentFrameKind Kind, ulong Id, ulong Offset, int Length, bool Fin)
 {
-    /// <summary>A record of a frame with one number.</summary>
+    /// <summary>Creates a record without a length or FIN flag.</summary>
     public SentFrame(SentFrameKind kind, ulong id = 0, ulong offset = 0) : this(kind, id, offset, 0, false) { }
 }

@@ -8,9 +8,8 @@ namespace Mosaik.Quic.Recovery;
 /// array rented from a pool, so recording a packet allocates nothing in steady state.
 /// </summary>
 /// <remarks>
-/// The list is a mutable struct with one owner: pass it by <c>ref</c> while a packet is written, then
-/// <see cref="MoveTo"/> the record of sent packets. Whoever holds it last calls <see cref="Release"/> exactly once; the
-/// list is then empty and can be used again. Method order: Add…, read with <see cref="AsSpan"/>, Release.
+/// This mutable struct has a single owner. Pass it by <c>ref</c> while writing a packet, then transfer it to the sent packet record with
+/// <see cref="MoveTo"/>. The final owner calls <see cref="Release"/> exactly once, after which the list is empty and reusable.
 /// </remarks>
 internal struct SentFrameList
 {
@@ -45,19 +44,14 @@ internal struct SentFrameList
     public readonly ReadOnlySpan<SentFrame> AsSpan() =>
         _overflow is null ? ((ReadOnlySpan<SentFrame>)_inline)[.._count] : _overflow.AsSpan(0, _count);
 
-    /// <summary>
-    /// Takes back frames written after the list had <paramref name="count"/> of them (a packet that did not fit).
-    /// </summary>
+    /// <summary>Keeps only the first <paramref name="count"/> frames, to roll back a packet that did not fit.</summary>
     public void Truncate(int count)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan(count, _count);
         _count = count;
     }
 
-    /// <summary>
-    /// Hands the frames over to a list that holds none, and is empty afterwards. Copies what is there, not the
-    /// capacity.
-    /// </summary>
+    /// <summary>Moves the frames to an empty list and leaves this list empty. Copies only the used slots.</summary>
     public void MoveTo(ref SentFrameList other)
     {
         if (_overflow is null)
@@ -68,7 +62,7 @@ internal struct SentFrameList
         _count = 0;
     }
 
-    /// <summary>Empties the list and gives a rented array back.</summary>
+    /// <summary>Empties the list and returns any rented array to the pool.</summary>
     public void Release()
     {
         if (_overflow is not null)

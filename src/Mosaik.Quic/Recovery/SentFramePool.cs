@@ -3,17 +3,16 @@ using System.Buffers;
 namespace Mosaik.Quic.Recovery;
 
 /// <summary>
-/// Arrays for packets with more frames than <see cref="SentFrameList"/> holds inline. A window of small messages has
-/// such an array per packet in flight, far more than the shared pool keeps, so arrays of the common size stay on a
-/// stack of this thread; what it cannot hold goes to the garbage collector. Longer arrays are rare and come from the
-/// shared pool.
+/// Pools the overflow arrays of <see cref="SentFrameList"/>. With small messages, every packet in flight needs one, far more than the
+/// shared pool retains. Arrays of the common size therefore use a bounded per-thread stack, and only the rare longer arrays use the shared
+/// pool.
 /// </summary>
 internal static class SentFramePool
 {
-    /// <summary>Frames of a pooled array; a 1200-byte packet of 30-byte messages has about as many.</summary>
+    /// <summary>The length of a pooled array: roughly the number of 30-byte messages in a 1200-byte packet.</summary>
     public const int ArrayLength = 32;
 
-    /// <summary>Arrays a thread keeps: a megabyte and a half at most.</summary>
+    /// <summary>Limits each thread's pool to 1.5 MiB.</summary>
     private const int MaxArrays = 2048;
 
     [ThreadStatic]
@@ -22,15 +21,15 @@ internal static class SentFramePool
     [ThreadStatic]
     private static int Count;
 
-    /// <summary>An array with at least that many places.</summary>
+    /// <summary>Rents an array of at least <paramref name="length"/> elements.</summary>
     public static SentFrame[] Rent(int length)
     {
         if (length > ArrayLength)
             return ArrayPool<SentFrame>.Shared.Rent(length);
-        return Count > 0 ? Arrays![--Count] : new SentFrame[ArrayLength];   // set by the Return that counted
+        return Count > 0 ? Arrays![--Count] : new SentFrame[ArrayLength];   // Arrays is set whenever Count > 0
     }
 
-    /// <summary>Gives an array back, once.</summary>
+    /// <summary>Returns an array to the pool. Must be called only once per rental.</summary>
     public static void Return(SentFrame[] array)
     {
         if (array.Length != ArrayLength)

@@ -2,53 +2,45 @@ using Mosaik.Quic.Congestion;
 
 namespace Mosaik.Quic.Recovery;
 
-/// <summary>What became of a packet number.</summary>
+/// <summary>The state of a packet number in loss recovery.</summary>
 internal enum SentPacketState : byte
 {
     /// <summary>The number was skipped or the slot was never used.</summary>
     NotSent,
 
-    /// <summary>Sent, fate unknown.</summary>
+    /// <summary>Sent, but neither acknowledged nor lost yet.</summary>
     Outstanding,
 
-    /// <summary>Acknowledged.</summary>
     Acknowledged,
 
     /// <summary>Declared lost.</summary>
     Lost,
 }
 
-/// <summary>
-/// The record of one sent packet (RFC 9002 §A.1.1); its number is its place in <see cref="SentPackets"/>.
-/// </summary>
+/// <summary>The record of one sent packet (RFC 9002 §A.1.1). <see cref="SentPackets"/> indexes it by packet number.</summary>
 internal struct SentPacket
 {
-    /// <summary>When it was sent.</summary>
     public TimeSpan TimeSent;
 
-    /// <summary>Its frames, released by <see cref="SentPackets"/>.</summary>
+    /// <summary>The packet's frames, released by <see cref="SentPackets"/>.</summary>
     public SentFrameList Frames;
 
-    /// <summary>Bytes of the packet, header and tag included, UDP and IP headers not.</summary>
+    /// <summary>The size in bytes, including the QUIC header and tag but not the UDP and IP headers.</summary>
     public int Size;
 
-    /// <summary>
-    /// The controller of the path it was sent on, which it counts for; only the current path feeds the RTT.
-    /// </summary>
+    /// <summary>The controller of the path on which the packet was sent. Only packets of the current path produce RTT samples.</summary>
     public CongestionController? Congestion;
 
-    /// <summary>Its fate.</summary>
     public SentPacketState State;
 
-    /// <summary>Whether it makes the peer send an ACK.</summary>
     public bool AckEliciting;
 
-    /// <summary>Whether its loss says more of its size than of the path's load (RFC 9000 §14.4).</summary>
+    /// <summary>Whether the packet is an MTU probe, whose loss does not indicate congestion (RFC 9000 §14.4).</summary>
     public readonly bool IsMtuProbe => Frames.Count == 1 && Frames[0].Kind == SentFrameKind.MtuProbe;
 
-    /// <summary>Whether it was marked as ECN-capable.</summary>
+    /// <summary>Whether the packet was marked as ECN-capable.</summary>
     public bool IsMarked;
 
-    /// <summary>Whether it counts towards bytes in flight: ack-eliciting or padded.</summary>
+    /// <summary>Whether the packet counts toward bytes in flight: it is ack-eliciting or padded.</summary>
     public bool InFlight;
 }

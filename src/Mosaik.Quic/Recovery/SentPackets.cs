@@ -5,21 +5,12 @@ namespace Mosaik.Quic.Recovery;
 
 /// <summary>The sent packets of one space that are neither acknowledged nor lost.</summary>
 /// <remarks>
-/// <para>
-/// Algorithm: a ring of structs indexed by packet number, from the oldest outstanding packet (<see cref="First"/>) to
-/// the next number (<see cref="End"/>). Packets that were settled out of order stay as tombstones until everything
-/// before them is settled, too. Since loss detection settles every packet more than three numbers behind the largest
-/// acknowledged one or older than the time threshold, the tombstones below that number are few, and walking an
-/// acknowledged range costs what it newly acknowledges. The ring doubles when it is full and is given up by
-/// <see cref="Trim"/>; records allocate nothing else.
-/// </para>
-/// <para>
-/// A full ring whose oldest packet elicits no ACK drops that record instead of growing: the peer owes no answer to it,
-/// so such records could otherwise pile up for ever. Behind one that does, they are the owner's to limit
-/// (<see cref="AckOnlyCount"/>).
-/// </para>
-/// <para>Method order: <see cref="Add"/>, then for each number at most once <see cref="Settle"/>; <see cref="Clear"/>
-/// at the end.</para>
+/// <para>A ring buffer indexed by packet number spans from the oldest outstanding packet (<see cref="First"/>) to <see cref="End"/>.
+/// Packets resolved (acknowledged or lost) out of order remain as tombstones until all earlier packets are resolved. Loss detection keeps
+/// tombstones few, so an ACK range costs time proportional to the newly acknowledged packets. The ring doubles when full, and
+/// <see cref="Trim"/> releases it.</para> <para>If the oldest packet of a full ring is ACK-only, it is dropped instead, because the peer
+/// need never acknowledge it. The caller must limit ACK-only packets that accumulate behind an ack-eliciting packet
+/// (<see cref="AckOnlyCount"/>).</para> <para>After <see cref="Add"/>, call <see cref="Settle"/> at most once per packet.</para>
 /// </remarks>
 internal sealed class SentPackets
 {
@@ -36,13 +27,12 @@ internal sealed class SentPackets
     /// <summary>Outstanding packets.</summary>
     public int Count { get; private set; }
 
-    /// <summary>Records there is room for.</summary>
     public int Capacity => _ring.Length;
 
     /// <summary>Outstanding packets that elicit an ACK.</summary>
     public int AckElicitingCount { get; private set; }
 
-    /// <summary>Outstanding packets that merely acknowledge.</summary>
+    /// <summary>Outstanding packets that do not elicit an ACK.</summary>
     public int AckOnlyCount => Count - AckElicitingCount;
 
     /// <summary>
@@ -62,13 +52,11 @@ internal sealed class SentPackets
         }
     }
 
-    /// <summary>Whether the number was sent and its fate is open.</summary>
+    /// <summary>Whether the packet was sent and is neither acknowledged nor lost.</summary>
     public bool IsOutstanding(ulong packetNumber) =>
         packetNumber >= First && packetNumber < End && Slot(packetNumber).State == SentPacketState.Outstanding;
 
-    /// <summary>
-    /// Records a packet; the list of frames moves in and is empty afterwards. Numbers left out count as not sent.
-    /// </summary>
+    /// <summary>Records a packet and moves <paramref name="frames"/> into the record. Skipped numbers are marked as not sent.</summary>
     public void Add(
         ulong packetNumber,
         TimeSpan timeSent,
@@ -106,7 +94,7 @@ internal sealed class SentPackets
             AckElicitingCount++;
     }
 
-    /// <summary>Closes the record of an outstanding packet and releases its frames.</summary>
+    /// <summary>Marks an outstanding packet as acknowledged or lost, and releases its frames.</summary>
     public void Settle(ulong packetNumber, SentPacketState fate)
     {
         ref var slot = ref this[packetNumber];
@@ -137,7 +125,7 @@ internal sealed class SentPackets
         _ring = [];
     }
 
-    /// <summary>Gives up a ring that has grown, if nothing is in it: the connection is idle.</summary>
+    /// <summary>Releases an enlarged ring if it is empty. Called when the connection is idle.</summary>
     public void Trim()
     {
         if (Count == 0 && _ring.Length > InitialCapacity)

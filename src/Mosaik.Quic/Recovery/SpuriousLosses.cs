@@ -1,24 +1,23 @@
 namespace Mosaik.Quic.Recovery;
 
 /// <summary>
-/// The packets whose loss has reduced the congestion window. When all of them turn out to be late and not lost, the reduction
-/// was for nothing (RFC 9438 §4.9).
+/// Tracks the packets whose loss reduced the congestion window. If all of them are later acknowledged, the loss was spurious and the
+/// reduction can be undone (RFC 9438 §4.9).
 /// </summary>
 /// <remarks>
-/// Method order: <see cref="Add"/> for each packet that counts as lost, then <see cref="Conclude"/>; <see cref="Remove"/> for
-/// each acknowledged range.
+/// Call <see cref="Add"/> for each lost packet, then <see cref="Conclude"/>. Call <see cref="Remove"/> for each acknowledged range.
 /// </remarks>
 internal sealed class SpuriousLosses
 {
-    /// <summary>Who loses more at a time has congestion, whatever arrives later.</summary>
+    /// <summary>A reduction with more losses than this is never undone.</summary>
     public const int Capacity = 32;
 
-    private readonly ulong[] _lost = new ulong[2 * Capacity];   // those of the reduction, and behind them the newest
+    private readonly ulong[] _lost = new ulong[2 * Capacity];   // the current reduction's packets, then the batch being added
     private int _count;
     private int _added;
     private bool _isReal;
 
-    /// <summary>A packet counts as lost.</summary>
+    /// <summary>Records a lost packet.</summary>
     public void Add(ulong packetNumber)
     {
         if (_added < Capacity)
@@ -26,7 +25,9 @@ internal sealed class SpuriousLosses
         _added++;
     }
 
-    /// <summary>The packets just added have reduced the window, or belong to the reduction before.</summary>
+    /// <summary>
+    /// Assigns the added packets to a new reduction if <paramref name="isReduction"/> is true, and otherwise to the previous one.
+    /// </summary>
     public void Conclude(bool isReduction)
     {
         if (isReduction)
@@ -40,10 +41,10 @@ internal sealed class SpuriousLosses
         _added = 0;
     }
 
-    /// <summary>There is no reduction that could be taken back.</summary>
+    /// <summary>Stops tracking, so that the current reduction is not undone.</summary>
     public void Clear() => (_count, _added) = (0, 0);
 
-    /// <summary>The peer has these packets; true if the last of the lost ones is among them.</summary>
+    /// <summary>Removes acknowledged packets. Returns true if this removed the last lost packet.</summary>
     public bool Remove(ulong smallest, ulong largest)
     {
         if (_count == 0 || _isReal)

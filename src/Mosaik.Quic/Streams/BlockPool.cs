@@ -3,29 +3,25 @@ using System.Numerics;
 namespace Mosaik.Quic.Streams;
 
 /// <summary>
-/// Byte arrays of 16 bytes to 32 KiB, by powers of two, for the buffers of streams. One pool serves all connections of
-/// an endpoint, whose cores run on one loop: it has no locks.
+/// A pool of stream buffers in power-of-two sizes from 16 bytes to 32 KiB. All connections of an endpoint share one pool and one event
+/// loop, so it needs no locks.
 /// </summary>
 /// <remarks>
-/// The shared array pool is not used here because it keeps only a few dozen arrays per size: a hundred busy streams
-/// would allocate per packet. Up to <see cref="KeptBytes"/> are kept for reuse, what is returned beyond is left to the
-/// collector. <see cref="Outstanding"/> tells tests whether every array came back exactly once.
+/// The shared array pool retains only a few dozen arrays per size, so a hundred busy streams would allocate for every packet. This pool
+/// retains up to <see cref="KeptBytes"/> and leaves the rest to the GC. Tests use <see cref="Outstanding"/> to detect leaks and double
+/// returns.
 /// </remarks>
 internal sealed class BlockPool
 {
-    /// <summary>The smallest array.</summary>
     public const int Smallest = 16;
 
-    /// <summary>The largest array.</summary>
     public const int Largest = 32 * 1024;
 
-    /// <summary>How much is kept for reuse.</summary>
     public const int KeptBytes = 16 * 1024 * 1024;
 
     private readonly Stack<byte[]>[] _kept;
     private int _keptBytes;
 
-    /// <summary>An empty pool.</summary>
     public BlockPool()
     {
         _kept = new Stack<byte[]>[BitOperations.Log2(Largest) - BitOperations.Log2(Smallest) + 1];
@@ -36,7 +32,7 @@ internal sealed class BlockPool
     /// <summary>Arrays that were rented and not returned.</summary>
     public int Outstanding { get; private set; }
 
-    /// <summary>True: returned arrays are overwritten, so that a use after return shows (simulations).</summary>
+    /// <summary>Whether to overwrite returned arrays, so that simulations detect use after return.</summary>
     public bool Poison { get; init; }
 
     /// <summary>An array of the smallest size that holds <paramref name="length"/> (at most 32 KiB) bytes.</summary>
@@ -51,7 +47,7 @@ internal sealed class BlockPool
         return block;
     }
 
-    /// <summary>Takes an array back; its owner must not touch it again.</summary>
+    /// <summary>Returns an array to the pool. The caller must not use it again.</summary>
     public void Return(byte[] block)
     {
         Outstanding--;

@@ -3,22 +3,18 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Quic.Streams;
 
 /// <summary>
-/// Bytes of a stream between two offsets, kept in pooled blocks: appended at the back, dropped from the
-/// front, copied from anywhere between. Both the sender (written, not yet acknowledged) and the receiver (received in
-/// order, not yet read) are built on it.
+/// A FIFO of stream bytes in pooled blocks, with random access by stream offset. It holds a sender's unacknowledged data or a receiver's
+/// unread, in-order data.
 /// </summary>
 /// <remarks>
-/// A block is never moved: appending costs one copy, and dropping gives a block back once all of it is behind
-/// <see cref="Start"/>. Block sizes follow the amount held (1 to 32 KiB), so that a stream with a few bytes holds
-/// little and a bulk stream pays for the pool once per 27 packets. All blocks but the last are full. An empty queue
-/// holds no block. The ring of blocks grows and stays; with the pool warm nothing is allocated.
+/// Blocks never move: appending costs one copy, and a block returns to the pool once <see cref="Start"/> has passed it. Block sizes grow
+/// with the queue (1 to 32 KiB), so a small stream uses little memory and a bulk stream rents once per 27 packets. All blocks except the
+/// last are full, and an empty queue holds none. The ring of blocks never shrinks, so a warm pool means no allocations.
 /// </remarks>
 internal sealed class ByteQueue(BlockPool pool)
 {
-    /// <summary>The smallest block.</summary>
     public const int SmallestBlock = 1024;
 
-    /// <summary>The largest block.</summary>
     public const int LargestBlock = BlockPool.Largest;
 
     private Block[] _blocks = [];
@@ -28,7 +24,7 @@ internal sealed class ByteQueue(BlockPool pool)
     /// <summary>The offset of the first byte held.</summary>
     public ulong Start { get; private set; }
 
-    /// <summary>The offset behind the last byte held.</summary>
+    /// <summary>The offset just past the last byte.</summary>
     public ulong End { get; private set; }
 
     /// <summary>The number of bytes held.</summary>
@@ -66,7 +62,7 @@ internal sealed class ByteQueue(BlockPool pool)
         }
     }
 
-    /// <summary>Copies bytes from <paramref name="offset"/> on, all of which are held.</summary>
+    /// <summary>Copies bytes starting at <paramref name="offset"/>. The queue must contain the whole range.</summary>
     public void CopyTo(ulong offset, Span<byte> destination)
     {
         for (var index = IndexOf(offset); !destination.IsEmpty; index++)
@@ -102,13 +98,13 @@ internal sealed class ByteQueue(BlockPool pool)
                 break;
             MemoryHeld -= block.Buffer.Length;
             pool.Return(block.Buffer);
-            block.Buffer = null!;   // the slot is outside the ring from here on
+            block.Buffer = null!;   // the slot is now unused
             _head = (_head + 1) & (_blocks.Length - 1);
             _count--;
         }
     }
 
-    /// <summary>Drops everything that is held; the offsets go on from the end.</summary>
+    /// <summary>Drops all bytes. Offsets continue from <see cref="End"/>.</summary>
     public void Clear() => DropTo(End);
 
     private void AddBlock(int size, ulong offset) =>
@@ -131,7 +127,7 @@ internal sealed class ByteQueue(BlockPool pool)
     private ref Block BlockAt(int index) => ref _blocks[(_head + index) & (_blocks.Length - 1)];
 
     /// <summary>
-    /// The block that holds an offset: nearly always one of the last two (new data) or the first, else by bisection.
+    /// Finds the block that contains an offset. Checks the first and last blocks, which are the common cases, before a binary search.
     /// </summary>
     private int IndexOf(ulong offset)
     {

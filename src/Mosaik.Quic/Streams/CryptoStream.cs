@@ -3,21 +3,18 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Streams;
 
-/// <summary>
-/// The CRYPTO bytes of one encryption level, both directions: a stream without flow control, end or id (RFC 9000 §7.5).
-/// </summary>
+/// <summary>The CRYPTO data of one encryption level in both directions: a stream without flow control, FIN or id (RFC 9000 §7.5).</summary>
 /// <remarks>
-/// Sending works as in a stream: <see cref="Write"/>, <see cref="WriteFrames"/> while <see cref="HasPendingFrames"/>,
-/// then <see cref="OnAcknowledged"/> or <see cref="OnLost"/> per recorded frame. Receiving: <see cref="OnCrypto"/>,
-/// then take <see cref="Readable"/> and <see cref="Advance"/> until it is empty. At most 64 KiB beyond the bytes read
-/// are taken, in at most 1,024 disjoint ranges.
+/// To send, call <see cref="Write"/> and <see cref="WriteFrames"/>, then <see cref="OnAcknowledged"/> or <see cref="OnLost"/> for each
+/// frame. To receive, call <see cref="OnCrypto"/>, then consume <see cref="Readable"/> with <see cref="Advance"/> until it is empty. At
+/// most 64 KiB beyond the read offset are buffered, in at most 1,024 disjoint ranges.
 /// </remarks>
 internal sealed class CryptoStream : IDisposable
 {
     private readonly SendBuffer _send;
     private readonly Reassembler _receive;
 
-    /// <summary>An empty stream whose buffers come from <paramref name="pool"/> (null: one of its own).</summary>
+    /// <summary>Creates a stream that uses <paramref name="pool"/>, or a private pool if it is null.</summary>
     public CryptoStream(BlockPool? pool = null)
     {
         pool ??= new BlockPool();
@@ -28,9 +25,7 @@ internal sealed class CryptoStream : IDisposable
     /// <summary>The next in-order bytes (not necessarily all of them); empty when there are none.</summary>
     public ReadOnlySpan<byte> Readable => _receive.First;
 
-    /// <summary>
-    /// True when received bytes are not yet read, or wait for a gap to be filled: the level must not change then.
-    /// </summary>
+    /// <summary>Whether any received bytes are unread, including out-of-order bytes. The level must not change while this is true.</summary>
     public bool HasUnread => _receive.Readable > 0 || _receive.Ranges > 0;
 
     /// <summary>True when there are bytes to send or to send again.</summary>
@@ -39,16 +34,16 @@ internal sealed class CryptoStream : IDisposable
     /// <summary>True when everything written is acknowledged.</summary>
     public bool IsAllAcknowledged => _send.Unacknowledged == 0;
 
-    /// <summary>All memory held.</summary>
+    /// <summary>The size of all buffers, in bytes.</summary>
     public int MemoryHeld => _send.MemoryHeld + _receive.MemoryHeld;
 
-    /// <summary>Takes over a copy of handshake bytes to send.</summary>
+    /// <summary>Queues a copy of handshake bytes for sending.</summary>
     public void Write(ReadOnlySpan<byte> data) => _send.Write(data);
 
-    /// <summary>CRYPTO frame.</summary>
+    /// <summary>Handles a received CRYPTO frame.</summary>
     public QuicError? OnCrypto(ulong offset, ReadOnlySpan<byte> data)
     {
-        // Compared by subtraction: offset + length cannot overflow after the frame reader, the limit must not either.
+        // Compare by subtraction to avoid overflow.
         var limit = _receive.ReadOffset + StreamLimits.CryptoBuffer;
         if (offset > limit || (ulong)data.Length > limit - offset)
             return QuicError.CryptoBufferExceeded;
@@ -79,7 +74,7 @@ internal sealed class CryptoStream : IDisposable
     /// <summary>A CRYPTO frame was lost, or is to be sent again by a probe.</summary>
     public void OnLost(in SentFrame frame) => _send.OnLost(frame.Offset, frame.Length);
 
-    /// <summary>Gives every pooled buffer back (the keys of the level are discarded).</summary>
+    /// <summary>Returns all buffers to the pool when the level's keys are discarded.</summary>
     public void Dispose()
     {
         _send.Clear();

@@ -3,8 +3,8 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Quic.Streams;
 
 /// <summary>
-/// Credit for sending (RFC 9000 §4.1), of the connection or of one stream: the peer raises <see cref="Limit"/>, sending
-/// new bytes raises <see cref="Used"/>. Sending bytes again costs nothing.
+/// Send-side flow control for a connection or a stream (RFC 9000 §4.1). The peer raises <see cref="Limit"/>, and new data raises
+/// <see cref="Used"/>. Retransmissions use no credit.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal struct SendCredit
@@ -12,13 +12,11 @@ internal struct SendCredit
     private ulong _reportedBlocked;
     private bool _reported;
 
-    /// <summary>The offset (or sum of offsets) up to which may be sent.</summary>
+    /// <summary>The peer's limit: a stream offset, or for a connection the sum of all stream offsets.</summary>
     public ulong Limit { get; private set; }
 
-    /// <summary>How much of it is used.</summary>
     public ulong Used { get; private set; }
 
-    /// <summary>What is left.</summary>
     public readonly ulong Available => Limit - Used;
 
     /// <summary>Raises the limit; false when it is not higher than before (frames may arrive late).</summary>
@@ -30,7 +28,6 @@ internal struct SendCredit
         return true;
     }
 
-    /// <summary>Uses credit.</summary>
     public void Use(int count) => Used += (ulong)count;
 
     /// <summary>True once for each limit at which sending is blocked: a *_BLOCKED frame is due.</summary>
@@ -44,13 +41,13 @@ internal struct SendCredit
     }
 }
 
-/// <summary>The time, and the shortest round trip of the path: zero while it is not known.</summary>
+/// <summary>The current time and the path's minimum RTT, which is zero until measured.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct PathClock(TimeSpan Now, TimeSpan RoundTrip);
 
 /// <summary>
-/// Credit granted to the peer, of the connection or of one stream. The window slides with what the application has consumed; a new
-/// limit is announced for each eighth of it, so that seven eighths can be under way, and small reads do not cause a frame each.
+/// Receive-side flow control for a connection or a stream. The window slides as the application reads. A new limit is announced after each
+/// eighth of the window, so seven eighths can stay in flight and small reads do not each cause a frame.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal struct ReceiveCredit
@@ -58,22 +55,20 @@ internal struct ReceiveCredit
     private const ulong UpdateFraction = 8;
 
     /// <summary>
-    /// A window is to last so many round trips: one for the way, one for its queue, and both again while a lost packet keeps what
-    /// came after it from being read.
+    /// The window should cover this many round trips: one for the path and one for queuing, doubled for head-of-line blocking after a loss.
     /// </summary>
     private const double RoundTripsPerWindow = 4;
 
     private TimeSpan? _measuredSince;
     private ulong _consumedBefore;
 
-    /// <summary>Credit with a window of this size, announced as the first limit.</summary>
+    /// <summary>Creates the credit with <paramref name="window"/> as the initial limit.</summary>
     public ReceiveCredit(ulong window)
     {
         Window = window;
         Limit = window;
     }
 
-    /// <summary>The size of the window.</summary>
     public ulong Window { get; set; }
 
     /// <summary>The limit last announced to the peer.</summary>
@@ -82,10 +77,10 @@ internal struct ReceiveCredit
     /// <summary>The highest offset received (or the sum of those of all streams).</summary>
     public ulong Received { get; private set; }
 
-    /// <summary>What the application has consumed, or what was dropped for it.</summary>
+    /// <summary>The bytes that were read by the application or discarded.</summary>
     public ulong Consumed { get; private set; }
 
-    /// <summary>Notes received bytes; false when they exceed the limit (FLOW_CONTROL_ERROR).</summary>
+    /// <summary>Records received bytes. Returns false if they exceed the limit (FLOW_CONTROL_ERROR).</summary>
     public bool TryReceive(ulong count)
     {
         if (count > Limit - Received)
@@ -94,19 +89,20 @@ internal struct ReceiveCredit
         return true;
     }
 
-    /// <summary>Notes consumed bytes.</summary>
     public void Consume(ulong count) => Consumed += count;
 
-    /// <summary>True when a new limit is worth a frame.</summary>
+    /// <summary>Whether the limit can advance enough to justify a frame.</summary>
     public readonly bool IsUpdateDue => Limit < Wire.VarInt.MaxValue && NextLimit - Limit >= Math.Max(1, Window / UpdateFraction);
 
     /// <summary>The limit that an update announces.</summary>
     public readonly ulong NextLimit => Math.Max(Limit, Math.Min(Consumed + Window, Wire.VarInt.MaxValue));
 
-    /// <summary>Notes that <see cref="NextLimit"/> is announced, and returns it.</summary>
+    /// <summary>Advances the limit to <see cref="NextLimit"/> and returns it.</summary>
     public ulong Announce() => Limit = NextLimit;
 
-    /// <summary>Asked before a limit is announced: whether the window was too small for the pace of the last round trip or more.</summary>
+    /// <summary>
+    /// Whether the window is too small for the read rate, measured over at least one round trip. Call before announcing a limit.
+    /// </summary>
     public bool IsOutgrown(in PathClock clock)
     {
         var elapsed = clock.Now - _measuredSince;

@@ -11,8 +11,8 @@ internal readonly record struct ByteRange(ulong Start, ulong End)
 }
 
 /// <summary>
-/// A set of offsets as ascending disjoint ranges that never touch each other. Taking from the front is O(1), everything
-/// else a bisection and a move of the ranges behind; sets stay small (one range per hole that loss has torn).
+/// A set of offsets, stored as ascending, non-adjacent ranges. Removing the first range is O(1); other changes take a binary search and
+/// shift the later ranges. Sets stay small: one range per gap caused by packet loss.
 /// </summary>
 internal sealed class RangeSet
 {
@@ -108,7 +108,7 @@ internal sealed class RangeSet
             _head = 0;
     }
 
-    /// <summary>Puts one range in the place of <paramref name="removed"/> (possibly none).</summary>
+    /// <summary>Replaces <paramref name="removed"/> ranges (possibly zero) with one range.</summary>
     private void Replace(int index, int removed, ByteRange range)
     {
         if (removed == 0)

@@ -2,41 +2,32 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Quic.Streams;
 
-/// <summary>
-/// Puts the bytes of one direction of a stream (or of CRYPTO data) into order.
-/// </summary>
+/// <summary>Reassembles received stream or CRYPTO data in order.</summary>
 /// <remarks>
-/// <para>
-/// Bytes that arrive in order go, with one copy, to the end of a queue of pooled blocks from which the application
-/// reads. Bytes beyond a gap become <em>pieces</em>: disjoint, ascending, each in a pooled array of its own that
-/// doubles while data is appended to it, so that memory held stays within twice the payload. When a gap is filled the
-/// pieces behind it are copied to the queue. Bytes that are already present are ignored, whatever the duplicate says,
-/// so that nothing changes under a reader.
-/// </para>
-/// <para>
-/// Limits: more than <see cref="MaxRanges"/> disjoint ranges (more in large windows), counted after joining neighbors, is an error.
-/// Neighboring pieces stay separate until there are <see cref="CopyTogetherAt"/> more of them than ranges, or until
-/// pieces hold more than twice their payload (plus a small constant), and are then copied together: contiguous data in
-/// tiny pieces is never an error, costs at most one copy per 512 pieces, and holds no more memory than it is worth.
-/// </para>
-/// <para>Method order: <see cref="TryInsert"/> per frame, <see cref="Read"/> whenever the application asks.</para>
+/// <para>In-order bytes are copied once, to the queue that the application reads. Out-of-order bytes are stored as sorted, disjoint
+/// <em>fragments</em>. Each fragment has a pooled array that doubles as it grows, which keeps memory within twice the payload. When a gap
+/// is filled, the following fragments move to the queue. Duplicate bytes are ignored even if they differ, so data never changes during a
+/// read.</para> <para>Adjacent fragments form one range, and more than <see cref="MaxRanges"/> ranges (more for large windows) is an error.
+/// Adjacent fragments are merged when they outnumber the ranges by <see cref="CopyTogetherAt"/>, or when their memory exceeds twice the
+/// payload plus a small constant. Contiguous data in tiny frames is therefore never an error, costs at most one copy per 512 fragments, and
+/// uses bounded memory.</para>
 /// </remarks>
 internal sealed class Reassembler(BlockPool pool, ulong window = 0)
 {
-    /// <summary>The most disjoint ranges beyond the readable bytes, in a window of up to 1.25 MiB.</summary>
+    /// <summary>The limit on out-of-order ranges for windows up to 1.25 MiB.</summary>
     public const int MaxRanges = 1024;
 
-    /// <summary>Neighboring pieces are copied together at this number.</summary>
+    /// <summary>The number of excess adjacent fragments that triggers a merge.</summary>
     public const int CopyTogetherAt = 512;
 
-    /// <summary>A larger window may have a range for so many bytes: an overflowing queue drops every other packet.</summary>
+    /// <summary>Larger windows allow one range per this many bytes, because an overflowing queue may drop every other packet.</summary>
     private const ulong WindowPerRange = 1280;
 
-    /// <summary>However large the window: each insertion moves the pieces behind it.</summary>
+    /// <summary>The limit for any window size, because each insertion shifts the later fragments.</summary>
     private const ulong MostRanges = 16 * 1024;
 
     private const int LargestPiece = ByteQueue.LargestBlock;
-    private const int ToleratedSlack = 16 * 1024;   // memory beyond twice the payload that is not worth a copy
+    private const int ToleratedSlack = 16 * 1024;   // excess memory that does not justify a merge
 
     private readonly ByteQueue _ready = new(pool);
     private Piece[] _pieces = [];
@@ -50,7 +41,7 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
     /// <summary>The offset of the next byte to read.</summary>
     public ulong ReadOffset => _ready.Start;
 
-    /// <summary>The offset behind the last byte that can be read.</summary>
+    /// <summary>The offset just past the last readable byte.</summary>
     public ulong ReadyEnd => _ready.End;
 
     /// <summary>How many bytes can be read.</summary>
@@ -59,16 +50,16 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
     /// <summary>The first readable bytes (one block of them).</summary>
     public ReadOnlySpan<byte> First => _ready.First;
 
-    /// <summary>The disjoint ranges beyond a gap.</summary>
+    /// <summary>The number of out-of-order ranges.</summary>
     public int Ranges { get; private set; }
 
-    /// <summary>The bytes held beyond a gap.</summary>
+    /// <summary>The number of out-of-order bytes.</summary>
     public int BytesBeyondGap => _piecePayload;
 
-    /// <summary>All memory held.</summary>
+    /// <summary>The size of all buffers, in bytes.</summary>
     public int MemoryHeld => _ready.MemoryHeld + _pieceMemory;
 
-    /// <summary>Takes over the new ones among these bytes; false when there are too many disjoint ranges.</summary>
+    /// <summary>Stores the bytes that are not already present. Returns false if there are too many ranges.</summary>
     public bool TryInsert(ulong offset, ReadOnlySpan<byte> data)
     {
         var end = offset + (ulong)data.Length;
@@ -87,7 +78,7 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
         return offset == ReadyEnd ? InsertInOrder(offset, data) : InsertBeyondGap(offset, data);
     }
 
-    /// <summary>The window has grown.</summary>
+    /// <summary>Raises the range limit to match a larger window.</summary>
     public void AllowFor(ulong largerWindow) => _allowedRanges = RangesFor(largerWindow);
 
     /// <summary>Copies readable bytes out and returns how many.</summary>
@@ -127,12 +118,12 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
         return true;
     }
 
-    /// <summary>Moves the pieces that now follow the queue into it.</summary>
+    /// <summary>Moves the fragments that are now in order to the queue.</summary>
     private void MoveReadyPieces()
     {
         if (_count == 0 || At(0).Offset != ReadyEnd)
             return;
-        Ranges--;   // pieces that touch are one range
+        Ranges--;   // adjacent fragments form one range
         while (_count > 0 && At(0).Offset == ReadyEnd)
         {
             ref var piece = ref At(0);
@@ -140,7 +131,7 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
             _piecePayload -= piece.Length;
             _ready.Append(piece.Buffer.AsSpan(0, piece.Length));
             pool.Return(piece.Buffer);
-            piece.Buffer = null!;   // the slot is outside the list from here on
+            piece.Buffer = null!;   // the slot is now unused
             _head++;
             _count--;
         }
@@ -174,8 +165,7 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
     }
 
     /// <summary>
-    /// Stores bytes none of which is present, between the pieces <paramref name="index"/> − 1 and
-    /// <paramref name="index"/>; returns the position of the piece that follows them.
+    /// Stores new bytes in the gap before fragment <paramref name="index"/>. Returns the index of the fragment that follows them.
     /// </summary>
     private int Fill(int index, ulong offset, ReadOnlySpan<byte> data)
     {
@@ -199,7 +189,7 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
         return index;
     }
 
-    /// <summary>Appends what fits to a piece, whose array doubles up to the largest size; returns how much.</summary>
+    /// <summary>Appends to a fragment, doubling its array up to the maximum size. Returns the bytes appended.</summary>
     private int Extend(ref Piece piece, ReadOnlySpan<byte> data)
     {
         var wanted = Math.Min(piece.Length + data.Length, LargestPiece);
@@ -217,7 +207,7 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
         return length;
     }
 
-    /// <summary>Copies pieces that touch into common arrays of at most <see cref="LargestPiece"/> bytes.</summary>
+    /// <summary>Merges adjacent fragments into arrays of at most <see cref="LargestPiece"/> bytes.</summary>
     private void CopyTogether()
     {
         var target = 0;
@@ -234,9 +224,9 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
             At(target++) = joined;
         }
         for (var i = target; i < _count; i++)
-            At(i).Buffer = null!;   // moved to a common array; the slot is outside the list from here on
+            At(i).Buffer = null!;   // the slot is now unused
         _count = target;
-        // Full pieces stay apart for good; counting from here keeps the cost at one copy per 512 arrivals.
+        // Full fragments can never be merged. Excluding them keeps the cost at one copy per 512 insertions.
         _copyAt = _count - Ranges + CopyTogetherAt;
     }
 
@@ -256,9 +246,7 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
         return new Piece { Offset = offset, Length = length, Buffer = buffer };
     }
 
-    /// <summary>
-    /// The position of the first piece that ends after an offset; the common case is behind all of them.
-    /// </summary>
+    /// <summary>Returns the index of the first fragment that ends after an offset. Usually there is none.</summary>
     private int FirstEndingAfter(ulong offset)
     {
         if (_count == 0 || At(_count - 1).End <= offset)

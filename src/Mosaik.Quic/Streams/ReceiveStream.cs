@@ -1,29 +1,27 @@
 namespace Mosaik.Quic.Streams;
 
-/// <summary>The receiving half of a stream (RFC 9000 §3.2).</summary>
+/// <summary>The states of a stream's receiving half (RFC 9000 §3.2).</summary>
 internal enum ReceiveState : byte
 {
-    /// <summary>Data arrives, the final size is not known.</summary>
+    /// <summary>Receiving data; the final size is not known yet.</summary>
     Receive,
 
     /// <summary>The final size is known; some data may be missing or unread.</summary>
     SizeKnown,
 
-    /// <summary>
-    /// The application has read everything, or wants nothing more and the final size is known. Terminal.
-    /// </summary>
+    /// <summary>The application has read everything, or has stopped reading and the final size is known. Terminal.</summary>
     DataRead,
 
-    /// <summary>The peer reset the stream; the application has not been told yet.</summary>
+    /// <summary>The peer reset the stream; the application has not been notified yet.</summary>
     ResetReceived,
 
-    /// <summary>The application knows of the reset. Terminal.</summary>
+    /// <summary>The application has been notified of the reset. Terminal.</summary>
     ResetRead,
 }
 
 /// <summary>
-/// The receiving half of a stream: bytes in order, credit, final size. Every way to learn the final size counts it
-/// against both windows once, whatever arrives afterwards (RFC 9000 §4.5).
+/// The receiving half of a stream: reassembly, flow control and final size. The final size counts against the stream and connection windows
+/// exactly once, whichever frame reports it (RFC 9000 §4.5).
 /// </summary>
 internal sealed class ReceiveStream(ulong window, BlockPool pool)
 {
@@ -32,22 +30,20 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
     private ulong _finalSize;
     private ulong _resetCode;
 
-    /// <summary>The state.</summary>
     public ReceiveState State { get; private set; }
 
-    /// <summary>True when nothing more will happen here.</summary>
     public bool IsTerminal => State is ReceiveState.DataRead or ReceiveState.ResetRead;
 
-    /// <summary>The application asked the peer to stop; what arrives is dropped.</summary>
+    /// <summary>Whether the application has stopped reading, so that incoming data is discarded.</summary>
     public bool IsStopped { get; private set; }
 
     /// <summary>The code of STOP_SENDING.</summary>
     public ulong StopCode { get; private set; }
 
-    /// <summary>A Readable event was raised and not everything readable was read since.</summary>
+    /// <summary>Whether a Readable event was raised and the available data has not been fully read since.</summary>
     public bool ReadableRaised { get; set; }
 
-    /// <summary>By how much the window has grown.</summary>
+    /// <summary>The bytes that auto-tuning has added to the window.</summary>
     public ulong Growth { get; private set; }
 
     /// <summary>The limit last announced.</summary>
@@ -59,20 +55,20 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
     /// <summary>True when a MAX_STREAM_DATA frame is due.</summary>
     public bool IsUpdateDue => State == ReceiveState.Receive && !IsStopped && _credit.IsUpdateDue;
 
-    /// <summary>True when credit still matters to the peer.</summary>
+    /// <summary>Whether the peer may still need flow control credit.</summary>
     public bool WantsCredit => State == ReceiveState.Receive && !IsStopped;
 
-    /// <summary>True when bytes or the end can be read.</summary>
+    /// <summary>Whether data or the end of the stream can be read.</summary>
     public bool IsReadable => _reassembler.Readable > 0
         || (State == ReceiveState.SizeKnown && _reassembler.ReadOffset == _finalSize);
 
-    /// <summary>All memory held.</summary>
+    /// <summary>The size of all buffers, in bytes.</summary>
     public int MemoryHeld => _reassembler.MemoryHeld;
 
-    /// <summary>STREAM frame. Both credits are charged for what is new.</summary>
-    /// <param name="offset">Where the data belongs.</param>
+    /// <summary>Handles a STREAM frame and charges new bytes to the stream and connection windows.</summary>
+    /// <param name="offset">The stream offset of the data.</param>
     /// <param name="data">The data.</param>
-    /// <param name="fin">The stream ends behind the data.</param>
+    /// <param name="fin">Whether the stream ends after the data.</param>
     /// <param name="connection">The credit of the connection.</param>
     /// <param name="progress">True when more can be read than before.</param>
     public QuicError? OnStream(
@@ -97,11 +93,11 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
         return null;
     }
 
-    /// <summary>RESET_STREAM.</summary>
-    /// <param name="code">Why.</param>
+    /// <summary>Handles RESET_STREAM.</summary>
+    /// <param name="code">The application error code.</param>
     /// <param name="finalSize">The final size.</param>
     /// <param name="connection">The credit of the connection.</param>
-    /// <param name="aborted">True when the stream ends here; false when all data had arrived before.</param>
+    /// <param name="aborted">Whether the reset took effect; false if all data or an earlier reset had already arrived.</param>
     public QuicError? OnReset(ulong code, ulong finalSize, ref ReceiveCredit connection, out bool aborted)
     {
         aborted = false;
@@ -116,7 +112,7 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
         return null;
     }
 
-    /// <summary>Reads bytes and returns credit; <paramref name="fin"/> at the end.</summary>
+    /// <summary>Reads bytes and releases their credit. Sets <paramref name="fin"/> at the end of the stream.</summary>
     public int Read(Span<byte> destination, ref ReceiveCredit connection, out bool fin)
     {
         var count = _reassembler.Read(destination);
@@ -130,17 +126,14 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
         return count;
     }
 
-    /// <summary>The application is told that the peer reset the stream, with this code.</summary>
+    /// <summary>Marks the reset as delivered to the application and returns its code.</summary>
     public ulong AcceptReset()
     {
         State = ReceiveState.ResetRead;
         return _resetCode;
     }
 
-    /// <summary>
-    /// The application wants nothing more; what is buffered is dropped and its credit returned. True when the peer has
-    /// to be asked to stop, false when the half is done anyway.
-    /// </summary>
+    /// <summary>Stops reading, discards buffered data and releases its credit. Returns true if STOP_SENDING must be sent.</summary>
     public bool Stop(ulong code, ref ReceiveCredit connection)
     {
         IsStopped = true;
@@ -155,7 +148,7 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
         return State == ReceiveState.Receive;
     }
 
-    /// <summary>Doubles the window if it is too small for the path, as far as both bounds allow; returns by how much it has grown.</summary>
+    /// <summary>Doubles the window, within both limits, if it is too small for the path. Returns the increase.</summary>
     public ulong Grow(in PathClock clock, ulong largestWindow, ulong room)
     {
         if (_credit.Window >= largestWindow || !_credit.IsOutgrown(clock))
@@ -170,7 +163,7 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
     /// <summary>Announces a new limit and returns it.</summary>
     public ulong AnnounceLimit() => _credit.Announce();
 
-    /// <summary>Gives back buffers, and the connection's credit for everything received and not read.</summary>
+    /// <summary>Discards all unread data and releases its buffers and connection credit.</summary>
     public void Drop(ref ReceiveCredit connection)
     {
         var unread = _credit.Received - _credit.Consumed;
@@ -179,7 +172,7 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
         _reassembler.Clear();
     }
 
-    /// <summary>Checks an end of data against final size and windows, and notes it.</summary>
+    /// <summary>Validates an end offset against the final size and both windows, and records it.</summary>
     private QuicError? CheckSize(ulong end, bool isFinal, ref ReceiveCredit connection)
     {
         var known = State != ReceiveState.Receive;

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Quic.Streams;
 
-/// <summary>Notices a peer that opens streams and resets them before anything of them was read, again and again.</summary>
+/// <summary>Detects a peer that repeatedly opens streams and resets them before they are read (a rapid reset attack).</summary>
 [StructLayout(LayoutKind.Auto)]
 internal struct ResetChurn
 {
@@ -11,7 +11,7 @@ internal struct ResetChurn
     private TimeSpan _secondStart;
     private ulong _resetsBefore;
 
-    /// <summary>A stream was reset; <paramref name="earlyResets"/> is <see cref="StreamSet.EarlyResets"/>.</summary>
+    /// <summary>Call after each reset with <see cref="StreamSet.EarlyResets"/>. Returns true if the rate limit is exceeded.</summary>
     public bool IsTooFast(TimeSpan now, ulong earlyResets)
     {
         if (now - _secondStart >= TimeSpan.FromSeconds(1))

@@ -1,22 +1,12 @@
 namespace Mosaik.Quic.Streams;
 
-/// <summary>
-/// The bytes of one direction of a stream (or of CRYPTO data) from the moment they are written until they are
-/// acknowledged.
-/// </summary>
+/// <summary>Holds outgoing stream or CRYPTO data from when it is written until it is acknowledged.</summary>
 /// <remarks>
-/// <para>
-/// Offsets fall into four kinds: acknowledged (everything before the base, and islands above it), in flight, lost, and
-/// not yet sent. Only islands and lost ranges are stored, as <see cref="RangeSet"/>s; what is neither and lies between
-/// the base and <see cref="SentEnd"/> is in flight. In the common case, acknowledgements in order and no loss, both
-/// sets are empty and an acknowledgement moves one number and returns a block now and then.
-/// </para>
-/// <para>
-/// Method order: <see cref="Write"/>; <see cref="TryGetNext"/> names the bytes to put into the next frame (lost ones
-/// first, lowest offset first), <see cref="CopyTo"/> copies them, <see cref="MarkSent"/> notes it;
-/// <see cref="OnAcknowledged"/> and <see cref="OnLost"/> as the fate of each frame becomes known, in any order and any
-/// number of times. Bytes that were declared lost and are acknowledged after all are not sent again.
-/// </para>
+/// <para>Each byte is acknowledged, in flight, lost or unsent. Only lost ranges and ranges acknowledged out of order are stored; all other
+/// bytes between <see cref="AcknowledgedEnd"/> and <see cref="SentEnd"/> are in flight. Without loss or reordering both sets stay empty,
+/// and an ACK only advances an offset.</para> <para>To build a frame, call <see cref="TryGetNext"/>, <see cref="CopyTo"/> and
+/// <see cref="MarkSent"/>. <see cref="OnAcknowledged"/> and <see cref="OnLost"/> may be called in any order and repeatedly. Lost bytes that
+/// are acknowledged late are not retransmitted.</para>
 /// </remarks>
 internal sealed class SendBuffer(BlockPool pool)
 {
@@ -27,28 +17,28 @@ internal sealed class SendBuffer(BlockPool pool)
     /// <summary>The offset before which all bytes are acknowledged.</summary>
     public ulong AcknowledgedEnd { get; private set; }
 
-    /// <summary>The offset behind the last byte written.</summary>
+    /// <summary>The offset just past the last byte written.</summary>
     public ulong WrittenEnd => _bytes.End;
 
-    /// <summary>The offset behind the last byte that was ever sent: the flow-control credit used.</summary>
+    /// <summary>The offset just past the last byte sent, which equals the flow control credit used.</summary>
     public ulong SentEnd { get; private set; }
 
     /// <summary>Bytes written that were never sent.</summary>
     public int Unsent => (int)(WrittenEnd - SentEnd);
 
-    /// <summary>Bytes held because not all before them are acknowledged.</summary>
+    /// <summary>The buffered bytes, from the first unacknowledged byte onward.</summary>
     public int Unacknowledged => _bytes.Length;
 
     /// <summary>True when bytes have to be sent again.</summary>
     public bool HasLost => _lost.Count > 0;
 
-    /// <summary>The memory held.</summary>
+    /// <summary>The size of all buffers, in bytes.</summary>
     public int MemoryHeld => _bytes.MemoryHeld;
 
-    /// <summary>Takes over a copy of the data.</summary>
+    /// <summary>Appends a copy of the data.</summary>
     public void Write(ReadOnlySpan<byte> data) => _bytes.Append(data);
 
-    /// <summary>The next bytes to send: lost ones, else new ones below <paramref name="limit"/>.</summary>
+    /// <summary>Gets the next range to send: the lowest lost range, or else new bytes below <paramref name="limit"/>.</summary>
     public bool TryGetNext(ulong limit, out ByteRange range)
     {
         if (_lost.Count > 0)
@@ -60,16 +50,13 @@ internal sealed class SendBuffer(BlockPool pool)
         return range.Start < range.End;
     }
 
-    /// <summary>Copies bytes that are held.</summary>
     public void CopyTo(ulong offset, Span<byte> destination)
     {
         if (!destination.IsEmpty)
             _bytes.CopyTo(offset, destination);
     }
 
-    /// <summary>
-    /// Notes that the first bytes of what <see cref="TryGetNext"/> named are in flight; returns how many were new.
-    /// </summary>
+    /// <summary>Marks a prefix of the range from <see cref="TryGetNext"/> as sent. Returns the bytes sent for the first time.</summary>
     public int MarkSent(ulong offset, int length)
     {
         var end = offset + (ulong)length;
@@ -82,7 +69,7 @@ internal sealed class SendBuffer(BlockPool pool)
         return added;
     }
 
-    /// <summary>Bytes arrived at the peer. Returns how many bytes are no longer held.</summary>
+    /// <summary>Marks a range as acknowledged. Returns the bytes released from the buffer.</summary>
     public int OnAcknowledged(ulong offset, int length)
     {
         var start = Math.Max(offset, _bytes.Start);
@@ -107,7 +94,7 @@ internal sealed class SendBuffer(BlockPool pool)
         return released;
     }
 
-    /// <summary>Bytes were lost: all of them that are not acknowledged are to be sent again.</summary>
+    /// <summary>Queues the unacknowledged parts of a lost range for retransmission.</summary>
     public void OnLost(ulong offset, int length)
     {
         var start = Math.Max(offset, _bytes.Start);
@@ -119,9 +106,7 @@ internal sealed class SendBuffer(BlockPool pool)
             _lost.Remove(_acknowledged[i].Start, _acknowledged[i].End);
     }
 
-    /// <summary>
-    /// Drops everything (the stream was reset). Returns how many bytes were held; <see cref="SentEnd"/> stays.
-    /// </summary>
+    /// <summary>Discards all data after a reset and returns the bytes released. <see cref="SentEnd"/> is unchanged.</summary>
     public int Clear()
     {
         var released = _bytes.Length;

@@ -3,10 +3,10 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Streams;
 
-/// <summary>The sending half of a stream (RFC 9000 §3.1).</summary>
+/// <summary>The states of a stream's sending half (RFC 9000 §3.1).</summary>
 internal enum SendState : byte
 {
-    /// <summary>Takes data and sends it ("Ready" and "Send").</summary>
+    /// <summary>Accepts and sends data (the RFC's "Ready" and "Send" states).</summary>
     Send,
 
     /// <summary>The application has finished; data or FIN may still have to be sent (again).</summary>
@@ -22,10 +22,7 @@ internal enum SendState : byte
     ResetReceived,
 }
 
-/// <summary>
-/// The sending half of a stream: its bytes, its credit, its FIN. <see cref="StreamSet"/> decides when it sends; this
-/// type knows what it has to send.
-/// </summary>
+/// <summary>The sending half of a stream: buffered data, flow control and FIN. <see cref="StreamSet"/> schedules when it sends.</summary>
 internal sealed class SendStream(ulong limit, BlockPool pool)
 {
     private readonly SendBuffer _buffer = new(pool);
@@ -40,22 +37,20 @@ internal sealed class SendStream(ulong limit, BlockPool pool)
         Acknowledged,
     }
 
-    /// <summary>The state.</summary>
     public SendState State { get; private set; }
 
-    /// <summary>True when nothing more will happen here.</summary>
     public bool IsTerminal => State is SendState.DataReceived or SendState.ResetReceived;
 
     /// <summary>The code of RESET_STREAM.</summary>
     public ulong ResetCode { get; private set; }
 
-    /// <summary>Whether it was reset because the peer asked for it.</summary>
+    /// <summary>Whether the stream was reset in response to STOP_SENDING.</summary>
     public bool IsStoppedByPeer { get; set; }
 
     /// <summary>The final size of RESET_STREAM: the credit used.</summary>
     public ulong FinalSize => _buffer.SentEnd;
 
-    /// <summary>The limit of the peer.</summary>
+    /// <summary>The peer's flow control limit.</summary>
     public ulong Limit => _credit.Limit;
 
     /// <summary>Bytes written and never sent.</summary>
@@ -73,26 +68,26 @@ internal sealed class SendStream(ulong limit, BlockPool pool)
     /// <summary>The application waits for all acknowledgements.</summary>
     public bool WantsAcknowledged { get; set; }
 
-    /// <summary>True when everything written has arrived, and FIN once there is one.</summary>
+    /// <summary>Whether all written data is acknowledged, including the FIN if the stream is finished.</summary>
     public bool IsAllAcknowledged => _buffer.Unacknowledged == 0 && _fin is FinState.None or FinState.Acknowledged;
 
     /// <summary>True when there is something to send that needs no credit: lost bytes, or FIN alone.</summary>
     public bool HasUrgent => State is SendState.Send or SendState.DataSent
         && (_buffer.HasLost || (_fin == FinState.Pending && _buffer.Unsent == 0));
 
-    /// <summary>True when there are new bytes that the stream's credit lets go.</summary>
+    /// <summary>Whether there is unsent data and the stream has credit for it.</summary>
     public bool HasNew => State is SendState.Send or SendState.DataSent && _buffer.Unsent > 0 && _credit.Available > 0;
 
-    /// <summary>True when there are new bytes and no credit of the stream.</summary>
+    /// <summary>Whether there is unsent data but the stream has no credit.</summary>
     public bool IsBlocked => State is SendState.Send or SendState.DataSent && _buffer.Unsent > 0 && _credit.Available == 0;
 
-    /// <summary>The memory held.</summary>
+    /// <summary>The size of all buffers, in bytes.</summary>
     public int MemoryHeld => _buffer.MemoryHeld;
 
-    /// <summary>Takes over bytes.</summary>
+    /// <summary>Appends a copy of the data.</summary>
     public void Write(ReadOnlySpan<byte> data) => _buffer.Write(data);
 
-    /// <summary>No more bytes follow.</summary>
+    /// <summary>Queues a FIN after the written data.</summary>
     public void Finish()
     {
         State = SendState.DataSent;
@@ -107,20 +102,20 @@ internal sealed class SendStream(ulong limit, BlockPool pool)
         return _buffer.Clear();
     }
 
-    /// <summary>MAX_STREAM_DATA; false when it brings nothing.</summary>
+    /// <summary>Handles MAX_STREAM_DATA. Returns false if the limit did not increase.</summary>
     public bool TryRaiseLimit(ulong limit) => _credit.TryRaise(limit);
 
     /// <summary>True once per limit at which the stream is blocked.</summary>
     public bool TryReportBlocked() => IsBlocked && _credit.TryReportBlocked();
 
     /// <summary>
-    /// Writes one STREAM frame: lost bytes first, else new ones as far as both credits go, with FIN when it reaches the
-    /// end. Returns false when there is nothing, or not enough room for it.
+    /// Writes one STREAM frame with lost bytes, or else new bytes within the flow control limits, and sets FIN at the end of the stream.
+    /// Returns false if there is nothing to send or the frame does not fit.
     /// </summary>
     /// <param name="writer">The packet.</param>
     /// <param name="id">The stream.</param>
     /// <param name="connectionCredit">New bytes that the connection may send.</param>
-    /// <param name="record">What was written.</param>
+    /// <param name="record">The frame's loss recovery record.</param>
     /// <param name="newBytes">How many bytes were sent for the first time.</param>
     public bool TryWriteFrame(
         ref FrameWriter writer, ulong id, ulong connectionCredit, out SentFrame record, out int newBytes)
@@ -155,7 +150,7 @@ internal sealed class SendStream(ulong limit, BlockPool pool)
         return true;
     }
 
-    /// <summary>A STREAM frame arrived. Returns how many bytes are no longer held.</summary>
+    /// <summary>Handles the acknowledgement of a STREAM frame. Returns the bytes released from the buffer.</summary>
     public int OnAcknowledged(in SentFrame frame)
     {
         if (State is not (SendState.Send or SendState.DataSent))
@@ -178,14 +173,13 @@ internal sealed class SendStream(ulong limit, BlockPool pool)
             _fin = FinState.Pending;
     }
 
-    /// <summary>RESET_STREAM arrived.</summary>
     public void OnResetAcknowledged()
     {
         if (State == SendState.ResetSent)
             State = SendState.ResetReceived;
     }
 
-    /// <summary>Gives the buffers back.</summary>
+    /// <summary>Returns the buffers to the pool.</summary>
     public void Release() => _buffer.Clear();
 
     private static SendCredit CreateCredit(ulong limit)

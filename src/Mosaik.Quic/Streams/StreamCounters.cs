@@ -1,23 +1,23 @@
 namespace Mosaik.Quic.Streams;
 
-/// <summary>The streams of one direction that we open: how many the peer allows, how many there were.</summary>
+/// <summary>Counts locally opened streams of one type (bidirectional or unidirectional) against the peer's limit.</summary>
 internal sealed class LocalStreams
 {
     private ulong? _reportedBlocked;
 
-    /// <summary>How many were opened; the index of the next one.</summary>
+    /// <summary>The number of streams opened, which is also the next stream's index.</summary>
     public ulong Opened { get; private set; }
 
-    /// <summary>How many the peer allows.</summary>
+    /// <summary>The peer's cumulative stream limit.</summary>
     public ulong Limit { get; private set; }
 
-    /// <summary>An open was refused since the limit was last raised.</summary>
+    /// <summary>Whether an open has failed since the limit was last raised.</summary>
     public bool IsWanted { get; private set; }
 
     /// <summary>STREAMS_BLOCKED is to be sent.</summary>
     public bool BlockedPending { get; set; }
 
-    /// <summary>Takes the next index; false at the limit, where STREAMS_BLOCKED becomes due once.</summary>
+    /// <summary>Allocates the next index. At the limit, returns false and queues STREAMS_BLOCKED once.</summary>
     public bool TryOpen(out ulong index)
     {
         index = Opened;
@@ -35,7 +35,7 @@ internal sealed class LocalStreams
         return false;
     }
 
-    /// <summary>MAX_STREAMS. True when someone waits for it.</summary>
+    /// <summary>Handles MAX_STREAMS. Returns true if a blocked open can now proceed.</summary>
     public bool Raise(ulong limit)
     {
         if (limit <= Limit)
@@ -49,31 +49,31 @@ internal sealed class LocalStreams
 }
 
 /// <summary>
-/// The streams of one direction that the peer opens. Credit returns when a stream is finished and consumed. MAX_STREAMS
-/// is due when an eighth of the window has returned, and at once when the peer has used up its limit: otherwise a few
-/// long streams beside many short ones could hold back the last credit for ever.
+/// Limits the peer's streams of one type. A stream's credit is released when it is finished and consumed. MAX_STREAMS is sent after an
+/// eighth of the window is released, or immediately if the peer is at its limit; otherwise long-lived streams could block the update
+/// indefinitely.
 /// </summary>
 internal sealed class RemoteStreams
 {
     private ulong _window;
 
-    /// <summary>A kind of which the peer may have <paramref name="window"/> streams at a time.</summary>
+    /// <summary>Allows <paramref name="window"/> concurrent streams.</summary>
     public RemoteStreams(ulong window)
     {
         _window = window;
         Limit = window;
     }
 
-    /// <summary>How many the peer has opened, explicitly or implicitly.</summary>
+    /// <summary>The number of streams that the peer has opened, explicitly or implicitly.</summary>
     public ulong Opened { get; set; }
 
     /// <summary>The limit last announced.</summary>
     public ulong Limit { get; private set; }
 
-    /// <summary>How many are finished and consumed.</summary>
+    /// <summary>The number of streams that are finished and consumed.</summary>
     public ulong Finished { get; set; }
 
-    /// <summary>The last announcement was lost, or the peer says that it is blocked.</summary>
+    /// <summary>Forces an update because the last MAX_STREAMS was lost or the peer sent STREAMS_BLOCKED.</summary>
     public bool UpdateWanted { get; set; }
 
     /// <summary>The limit an update announces.</summary>
@@ -84,10 +84,10 @@ internal sealed class RemoteStreams
         || NextLimit - Limit >= Math.Max(1, _window / StreamLimits.StreamUpdateFraction)
         || (Opened == Limit && NextLimit > Limit);
 
-    /// <summary>The peer may have so many at a time from now on, if that is more.</summary>
+    /// <summary>Raises the number of concurrent streams. Never lowers it.</summary>
     public void Widen(ulong window) => _window = Math.Max(_window, window);
 
-    /// <summary>Notes that <see cref="NextLimit"/> is announced.</summary>
+    /// <summary>Records that <see cref="NextLimit"/> was sent.</summary>
     public void Announce()
     {
         Limit = NextLimit;

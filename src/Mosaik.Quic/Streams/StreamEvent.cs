@@ -2,18 +2,16 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Quic.Streams;
 
-/// <summary>What the application should know about a stream.</summary>
+/// <summary>The kinds of stream events reported to the application.</summary>
 internal enum StreamEventKind : byte
 {
-    /// <summary>
-    /// The peer opened the stream (directly, or implicitly by using a higher one). Ascending per kind.
-    /// </summary>
+    /// <summary>The peer opened the stream, possibly implicitly by using a higher id. Raised in ascending order per stream type.</summary>
     Opened,
 
-    /// <summary>Data or the end of the stream can be read. Once until everything readable was read.</summary>
+    /// <summary>Data or the end of the stream can be read. Not raised again until all available data has been read.</summary>
     Readable,
 
-    /// <summary>A write that was not accepted in full can go on.</summary>
+    /// <summary>A partially accepted write can continue.</summary>
     Writable,
 
     /// <summary>
@@ -26,15 +24,15 @@ internal enum StreamEventKind : byte
     /// </summary>
     SendStopped,
 
-    /// <summary>The peer reset the stream with <see cref="StreamEvent.Code"/>; unread data is gone.</summary>
+    /// <summary>The peer reset the stream with <see cref="StreamEvent.Code"/>; unread data was discarded.</summary>
     ResetReceived,
 
-    /// <summary>Both halves are done and consumed; the id is no longer known.</summary>
+    /// <summary>Both halves are closed and consumed, and the stream has been removed.</summary>
     Finished,
 
     /// <summary>
-    /// After a refused <see cref="StreamSet.TryOpen"/> the peer allows more streams of the kind; the id is 0 for
-    /// bidirectional and 2 for unidirectional streams.
+    /// The peer raised its stream limit after <see cref="StreamSet.TryOpen"/> failed. The event's id is 0 for bidirectional and 2 for
+    /// unidirectional streams.
     /// </summary>
     StreamsAvailable,
 }

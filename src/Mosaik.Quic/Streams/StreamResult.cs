@@ -2,25 +2,25 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Quic.Streams;
 
-/// <summary>Where one direction of a stream stands after a read or a write.</summary>
+/// <summary>The status of one direction of a stream after a read or a write.</summary>
 internal enum StreamStatus : byte
 {
-    /// <summary>It goes on. After a read of nothing a Readable event follows, after a write of less than all a Writable event.</summary>
+    /// <summary>Still open. An empty read is followed by a Readable event, and a partial write by a Writable event.</summary>
     Open,
 
-    /// <summary>This read has reached the end.</summary>
+    /// <summary>This read reached the end of the stream.</summary>
     Finished,
 
-    /// <summary>The peer has reset it, or asked us to stop, with <see cref="StreamResult.Code"/>.</summary>
+    /// <summary>The peer sent RESET_STREAM or STOP_SENDING with <see cref="StreamResult.Code"/>.</summary>
     Aborted,
 
-    /// <summary>It was over before: we have ended it, an earlier read has told its end, or the stream is forgotten.</summary>
+    /// <summary>Already closed: it was closed locally, an earlier read reported the end, or the stream was removed.</summary>
     Ended,
 
-    /// <summary>Nothing can be written, since the connection has ended.</summary>
+    /// <summary>The write failed because the connection is closed.</summary>
     ConnectionEnded,
 }
 
-/// <summary>What came of a read or a write, and how many bytes it moved.</summary>
+/// <summary>The status and byte count of a read or a write.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct StreamResult(StreamStatus Status, int Count = 0, ulong Code = 0);

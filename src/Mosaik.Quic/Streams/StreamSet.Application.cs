@@ -1,11 +1,11 @@
 namespace Mosaik.Quic.Streams;
 
-/// <content>Operations of the application.</content>
+/// <content>Stream operations called by the application.</content>
 internal sealed partial class StreamSet
 {
     private readonly LinkedList<StreamState> _memoryWaiters = new();
 
-    /// <summary>Takes over a copy of as many bytes as there is room for.</summary>
+    /// <summary>Copies as many bytes as the send buffer limits allow.</summary>
     public StreamResult Write(ulong id, ReadOnlySpan<byte> data)
     {
         if (!TryFind(id, out var stream) || stream.Send is not { } send)
@@ -28,14 +28,14 @@ internal sealed partial class StreamSet
         return new StreamResult(StreamStatus.Open, accepted);
     }
 
-    /// <summary>Lets the peer have so many streams of a kind at a time, if that is more than before.</summary>
+    /// <summary>Raises the peer's limit of concurrent streams of one type. Never lowers it.</summary>
     public void Allow(bool bidirectional, ulong count)
     {
         _remoteStreams[KindIndex(bidirectional)].Widen(count);
         _connectionFramesMayBeDue = true;
     }
 
-    /// <summary>Ends the sending half with FIN behind what was written.</summary>
+    /// <summary>Closes the sending half with a FIN after the written data.</summary>
     public void Finish(ulong id)
     {
         if (!TryFind(id, out var stream) || stream.Send is not { State: SendState.Send } send)
@@ -45,17 +45,14 @@ internal sealed partial class StreamSet
         Schedule(stream);
     }
 
-    /// <summary>Ends the sending half at once with RESET_STREAM; data not yet acknowledged is dropped.</summary>
+    /// <summary>Aborts the sending half with RESET_STREAM and discards unacknowledged data.</summary>
     public void Reset(ulong id, ulong code)
     {
         if (TryFind(id, out var stream) && stream.Send is { State: SendState.Send or SendState.DataSent } send)
             Reset(stream, send, code);
     }
 
-    /// <summary>
-    /// Asks the peer to stop sending; what was buffered and what still arrives is dropped. Counts as having consumed
-    /// the receiving half.
-    /// </summary>
+    /// <summary>Sends STOP_SENDING and discards buffered and future data. The receiving half then counts as consumed.</summary>
     public void StopSending(ulong id, ulong code)
     {
         if (!TryFind(id, out var stream) || stream.Receive is not { IsStopped: false, IsTerminal: false } receive)
@@ -67,7 +64,7 @@ internal sealed partial class StreamSet
         RemoveIfTerminal(stream);
     }
 
-    /// <summary>Reads available bytes and returns credit for them. The end, or a reset, is told once.</summary>
+    /// <summary>Reads the available bytes and releases their credit. The end of the stream or a reset is reported only once.</summary>
     public StreamResult Read(ulong id, Span<byte> destination)
     {
         if (!TryFind(id, out var stream) || stream.Receive is not { IsStopped: false, IsTerminal: false } receive)
@@ -91,8 +88,8 @@ internal sealed partial class StreamSet
     }
 
     /// <summary>
-    /// True when everything written to the stream is acknowledged (FIN too, once finished), or the stream is forgotten;
-    /// else an AllAcknowledged event follows, unless the stream is reset.
+    /// Returns true if all written data and any FIN are acknowledged, or the stream was removed. Otherwise an AllAcknowledged event
+    /// follows, unless the stream is reset.
     /// </summary>
     public bool NotifyWhenAcknowledged(ulong id)
     {
@@ -102,7 +99,7 @@ internal sealed partial class StreamSet
         return false;
     }
 
-    /// <summary>The sending half of a stream; null if it has none, or is forgotten.</summary>
+    /// <summary>The sending half of a stream; null if it has none or was removed.</summary>
     public SendStream? SendingHalf(ulong id) => TryFind(id, out var stream) ? stream.Send : null;
 
     private void Reset(StreamState stream, SendStream send, ulong code)
@@ -122,7 +119,7 @@ internal sealed partial class StreamSet
         Leave(stream.MemoryNode);
     }
 
-    /// <summary>Tells a waiting writer to go on, or lets it wait for memory of the connection.</summary>
+    /// <summary>Wakes a blocked writer, or queues it if the connection's send buffer is still too full.</summary>
     private void RaiseWritable(StreamState stream)
     {
         var send = stream.Send!;   // only sending streams have writers
@@ -138,10 +135,7 @@ internal sealed partial class StreamSet
         _events.Enqueue(new StreamEvent(StreamEventKind.Writable, stream.Id));
     }
 
-    /// <summary>
-    /// Wakes all writers that wait for memory once there is some. All, because one that does not write after all would
-    /// otherwise keep the others asleep for ever.
-    /// </summary>
+    /// <summary>Wakes all writers that wait for buffer space. Waking only one could block the others indefinitely if it never writes.</summary>
     private void ReleaseMemoryWaiters()
     {
         while (_unacknowledged <= _unacknowledgedResume && _memoryWaiters.First is { } node)

@@ -1,16 +1,16 @@
 namespace Mosaik.Quic.Streams;
 
-/// <content>Frames of the peer.</content>
+/// <content>Handlers for received stream and flow control frames.</content>
 internal sealed partial class StreamSet
 {
-    /// <summary>STREAM.</summary>
+    /// <summary>Handles a STREAM frame.</summary>
     public QuicError? OnStream(ulong id, ulong offset, ReadOnlySpan<byte> data, bool fin)
     {
         if (FindForFrame(id, isForReceivingHalf: true, out var stream) is { } error)
             return error;
         if (stream?.Receive is not { } receive)
             return null;
-        // Data that nobody wants any more returns its credit at once.
+        // Discarded data releases its connection credit immediately.
         _connectionFramesMayBeDue |= !receive.WantsCredit || fin;
         if (receive.OnStream(offset, data, fin, ref _receiveCredit, out var progress) is { } violation)
             return violation;
@@ -27,7 +27,6 @@ internal sealed partial class StreamSet
         return null;
     }
 
-    /// <summary>RESET_STREAM.</summary>
     public QuicError? OnResetStream(ulong id, ulong code, ulong finalSize)
     {
         if (FindForFrame(id, isForReceivingHalf: true, out var stream) is { } error)
@@ -49,7 +48,7 @@ internal sealed partial class StreamSet
         return null;
     }
 
-    /// <summary>STOP_SENDING: answered with RESET_STREAM and the same code (RFC 9000 §3.5).</summary>
+    /// <summary>Responds to STOP_SENDING with RESET_STREAM and the same code (RFC 9000 §3.5).</summary>
     public QuicError? OnStopSending(ulong id, ulong code)
     {
         if (FindForFrame(id, isForReceivingHalf: false, out var stream) is { } error)
@@ -62,7 +61,6 @@ internal sealed partial class StreamSet
         return null;
     }
 
-    /// <summary>MAX_DATA.</summary>
     public QuicError? OnMaxData(ulong limit)
     {
         if (_sendCredit.TryRaise(limit))
@@ -70,7 +68,6 @@ internal sealed partial class StreamSet
         return null;
     }
 
-    /// <summary>MAX_STREAM_DATA.</summary>
     public QuicError? OnMaxStreamData(ulong id, ulong limit)
     {
         if (FindForFrame(id, isForReceivingHalf: false, out var stream) is { } error)
@@ -83,7 +80,6 @@ internal sealed partial class StreamSet
         return null;
     }
 
-    /// <summary>MAX_STREAMS.</summary>
     public QuicError? OnMaxStreams(bool bidirectional, ulong limit)
     {
         if (limit > Wire.FrameReader.MaxStreamCount)
@@ -93,7 +89,7 @@ internal sealed partial class StreamSet
         return null;
     }
 
-    /// <summary>DATA_BLOCKED: counted; credit follows the application's reading.</summary>
+    /// <summary>Only counts DATA_BLOCKED, because credit is granted as the application reads.</summary>
     public QuicError? OnDataBlocked(ulong limit)
     {
         if (limit == _receiveCredit.Limit)
@@ -101,10 +97,10 @@ internal sealed partial class StreamSet
         return null;
     }
 
-    /// <summary>STREAM_DATA_BLOCKED: it may open the stream.</summary>
+    /// <summary>STREAM_DATA_BLOCKED has no effect except that it may open the stream.</summary>
     public QuicError? OnStreamDataBlocked(ulong id) => FindForFrame(id, isForReceivingHalf: true, out _);
 
-    /// <summary>STREAMS_BLOCKED: an update that is possible is sent at once.</summary>
+    /// <summary>Responds to STREAMS_BLOCKED with an immediate MAX_STREAMS if the limit can be raised.</summary>
     public QuicError? OnStreamsBlocked(bool bidirectional, ulong limit)
     {
         if (limit > Wire.FrameReader.MaxStreamCount)

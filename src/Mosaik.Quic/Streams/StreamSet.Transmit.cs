@@ -3,7 +3,7 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Streams;
 
-/// <content>What is sent, in which order, and what becomes of it.</content>
+/// <content>Schedules outgoing frames and handles their acknowledgement or loss.</content>
 internal sealed partial class StreamSet
 {
     private readonly LinkedList<StreamState> _control = new();
@@ -12,7 +12,7 @@ internal sealed partial class StreamSet
     private bool _maxDataLost;
     private bool _dataBlockedPending;
 
-    // Set by whatever can make a connection-level frame due, so that packets full of data do not ask for all of them.
+    // A dirty flag that avoids checking every connection-level frame for each data packet.
     private bool _connectionFramesMayBeDue = true;
 
     /// <summary>
@@ -21,7 +21,7 @@ internal sealed partial class StreamSet
     public bool HasPendingFrames => _control.Count > 0 || _urgent.Count > 0 || (_new.Count > 0 && _sendCredit.Available > 0)
         || (_connectionFramesMayBeDue && AreConnectionFramesDue());
 
-    /// <summary>Asks each of them, and notes the answer until something changes.</summary>
+    /// <summary>Checks all connection-level frames, and clears the dirty flag if none is due.</summary>
     private bool AreConnectionFramesDue() => _connectionFramesMayBeDue = _dataBlockedPending || IsMaxDataDue
         || _remoteStreams[0].IsUpdateDue || _remoteStreams[1].IsUpdateDue
         || _localStreams[0].BlockedPending || _localStreams[1].BlockedPending;
@@ -29,8 +29,8 @@ internal sealed partial class StreamSet
     private bool IsMaxDataDue => _maxDataLost || (!WindowsFrozen && _receiveCredit.IsUpdateDue);
 
     /// <summary>
-    /// Writes what fits: control frames, lost data, then new data of the streams in turn; records every frame. Without a
-    /// <paramref name="clock"/> no window grows.
+    /// Writes and records the frames that fit: control frames, retransmissions, then new data in round-robin order. Receive windows grow
+    /// only if <paramref name="clock"/> is given.
     /// </summary>
     public void WriteFrames(ref FrameWriter writer, ref SentFrameList sent, PathClock clock = default)
     {
@@ -47,9 +47,7 @@ internal sealed partial class StreamSet
         ReportBlocked();
     }
 
-    /// <summary>
-    /// A frame that <see cref="WriteFrames"/> recorded was acknowledged. Kinds of other owners are ignored.
-    /// </summary>
+    /// <summary>Handles the acknowledgement of a frame from <see cref="WriteFrames"/>. Other frame kinds are ignored.</summary>
     public void OnAcknowledged(in SentFrame frame)
     {
         if (frame.Kind is not (SentFrameKind.Stream or SentFrameKind.ResetStream)
@@ -67,7 +65,7 @@ internal sealed partial class StreamSet
         var released = send.OnAcknowledged(frame);
         _unacknowledged -= released;
         if (stream.UrgentNode.List is not null)
-            Schedule(stream);   // what was lost may have arrived after all
+            Schedule(stream);   // a late ACK may cancel a pending retransmission
         if (send.WantsAcknowledged && send.IsAllAcknowledged)
         {
             send.WantsAcknowledged = false;
@@ -80,8 +78,8 @@ internal sealed partial class StreamSet
     }
 
     /// <summary>
-    /// A frame that <see cref="WriteFrames"/> recorded was lost, or is to be sent again by a probe. Limits are sent
-    /// again only if no newer one was announced since, and always with their present value.
+    /// Requeues a frame from <see cref="WriteFrames"/> after a loss or for a probe. A limit is resent, with its current value, only if no
+    /// newer limit has been announced.
     /// </summary>
     public void OnLost(in SentFrame frame)
     {
@@ -186,8 +184,7 @@ internal sealed partial class StreamSet
         }
         if ((stream.Control & StreamControl.MaxStreamData) != StreamControl.None)
         {
-            // Announcing first would raise the limit for a frame that does not fit; a varint of the largest size is
-            // reserved.
+            // Check for the largest possible frame first, so that the limit is not raised unless the frame fits.
             if (writer.Remaining < 1 + 2 * 8)
                 return false;
             stream.Control &= ~StreamControl.MaxStreamData;
@@ -216,9 +213,7 @@ internal sealed partial class StreamSet
         _connectionFramesMayBeDue = true;
     }
 
-    /// <summary>
-    /// Writes one STREAM frame and puts the stream where it now belongs; a stream with more new data goes last.
-    /// </summary>
+    /// <summary>Writes one STREAM frame and reschedules the stream. After sending new data, it moves to the end of the list.</summary>
     private bool TryWriteStream(StreamState stream, ref FrameWriter writer, ref SentFrameList sent)
     {
         var send = stream.Send!;   // only sending streams are in the lists
@@ -255,9 +250,7 @@ internal sealed partial class StreamSet
         }
     }
 
-    /// <summary>
-    /// DATA_BLOCKED is due once per limit at which a stream could go on but for the connection's credit.
-    /// </summary>
+    /// <summary>Queues DATA_BLOCKED once per limit if only connection flow control blocks a stream.</summary>
     private void ReportBlocked()
     {
         if (_new.Count > 0 && _sendCredit.TryReportBlocked())

@@ -5,40 +5,20 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Quic.Streams;
 
-/// <summary>
-/// All streams of one connection: opening, limits, credit, who sends next, what the application hears.
-/// </summary>
+/// <summary>Manages a connection's streams: creation, limits, flow control, send scheduling and application events.</summary>
 /// <remarks>
-/// <para>
-/// Order of calls: construct with our transport parameters; <see cref="ApplyPeerParameters"/> once the peer's are
-/// known; then in any order frames of the peer (On…), operations of the application (<see cref="TryOpen"/>,
-/// <see cref="Write"/>, <see cref="Read"/> …), and, whenever <see cref="HasPendingFrames"/>, <see cref="WriteFrames"/>
-/// into a packet, whose recorded frames come back once each through <see cref="OnAcknowledged"/> or
-/// <see cref="OnLost"/> (an OnLost may be followed by a late OnAcknowledged). After each batch of calls the events are
-/// polled. A non-null <see cref="QuicError"/> ends the connection; nothing may be called afterwards but
-/// <see cref="Dispose"/>.
-/// </para>
-/// <para>
-/// Sending: three lists hold the streams that have something to send, so that no call ever searches. <em>Control</em>:
-/// RESET_STREAM, STOP_SENDING, MAX_STREAM_DATA, STREAM_DATA_BLOCKED. <em>Urgent</em>: lost data and lone FINs, which
-/// need no credit. <em>New</em>: first transmissions, round robin, one frame per turn; the head waits for connection
-/// credit. A stream is in a list exactly while it has something for it, which makes <see cref="HasPendingFrames"/>
-/// exact: it never promises a frame that WriteFrames cannot produce, and a packet is never empty because of it.
-/// </para>
-/// <para>
-/// Streams end when both halves are terminal <em>and consumed</em>: the application has read to the end, has been told
-/// of a reset by a read, or has called <see cref="StopSending"/>. Only then the id is forgotten and the peer gets a new stream
-/// in exchange. A handle that is dropped must therefore call StopSending and Finish or Reset. Frames for forgotten
-/// streams are ignored.
-/// </para>
-/// <para>
-/// Receive windows double while they are too small for the path. That of the connection is never less than its first size and all
-/// that its streams have grown by: a large stream that is not read any more takes no credit from the others.
-/// </para>
-/// <para>
-/// Not done here: packets, timers, priorities. Receive credit of the connection also stops rising while
-/// <see cref="WindowsFrozen"/> is set by the endpoint.
-/// </para>
+/// <para>Call <see cref="ApplyPeerParameters"/> first. Frame handlers (On…), application operations and <see cref="WriteFrames"/> may then
+/// be called in any order; poll the events after each batch. Report each written frame to <see cref="OnAcknowledged"/> or
+/// <see cref="OnLost"/>; a loss may be followed by a late acknowledgement. After a method returns a <see cref="QuicError"/>, only
+/// <see cref="Dispose"/> may be called.</para> <para>Three lists schedule sending without searching. <em>Control</em> holds streams with
+/// RESET_STREAM, STOP_SENDING, MAX_STREAM_DATA or STREAM_DATA_BLOCKED. <em>Urgent</em> holds retransmissions and lone FINs, which need no
+/// credit. <em>New</em> holds first transmissions, served round robin and subject to connection credit. A stream is listed only while it
+/// has such a frame, so <see cref="HasPendingFrames"/> is exact and never causes an empty packet. There are no priorities.</para> <para>A
+/// stream is removed, and its stream credit released, when both halves are terminal and <em>consumed</em>: the application has read the end
+/// or the reset, or has called <see cref="StopSending"/>. To abandon a stream, call StopSending and either Finish or Reset. Frames for
+/// removed streams are ignored.</para> <para>Receive windows double while they are too small for the path. The connection window is at
+/// least its initial size plus the growth of all streams, so a stalled large stream cannot starve the others. It stops advancing while
+/// <see cref="WindowsFrozen"/> is set.</para>
 /// </remarks>
 internal sealed partial class StreamSet : IDisposable
 {
@@ -57,7 +37,7 @@ internal sealed partial class StreamSet : IDisposable
     private TransportParameters? _peer;
     private SendCredit _sendCredit;
     private ReceiveCredit _receiveCredit;
-    private ulong _roomForStreams;      // by how much the windows of all streams may still grow
+    private ulong _roomForStreams;      // the total by which stream windows may still grow
     private StreamState? _lastFound;
     private int _unacknowledged;
     private bool _windowsFrozen;
@@ -65,13 +45,13 @@ internal sealed partial class StreamSet : IDisposable
     /// <summary>
     /// A set without streams. Nothing can be opened or sent before <see cref="ApplyPeerParameters"/>.
     /// </summary>
-    /// <param name="isServer">Our role.</param>
-    /// <param name="local">Our transport parameters: what we grant the peer.</param>
-    /// <param name="pool">The pool of the endpoint; null for one of its own.</param>
-    /// <param name="unsentPerStream">Bytes of one stream that may be written and not yet in packets.</param>
-    /// <param name="unacknowledged">Bytes of all streams that may be written and not yet acknowledged.</param>
-    /// <param name="largestStreamWindow">What the receive window of a stream may grow to.</param>
-    /// <param name="largestConnectionWindow">What that of the connection may grow to, with all that its streams grow.</param>
+    /// <param name="isServer">Whether this side is the server.</param>
+    /// <param name="local">Our transport parameters, with the limits granted to the peer.</param>
+    /// <param name="pool">The endpoint's pool; null creates a private pool.</param>
+    /// <param name="unsentPerStream">The limit on unsent bytes per stream.</param>
+    /// <param name="unacknowledged">The limit on unacknowledged bytes across all streams.</param>
+    /// <param name="largestStreamWindow">The maximum receive window of a stream.</param>
+    /// <param name="largestConnectionWindow">The maximum receive window of the connection, including the growth of its streams.</param>
     public StreamSet(
         bool isServer, TransportParameters local, BlockPool? pool = null,
         int unsentPerStream = StreamLimits.UnsentPerStream, int unacknowledged = StreamLimits.UnacknowledgedPerConnection,
@@ -82,7 +62,7 @@ internal sealed partial class StreamSet : IDisposable
         _pool = pool ?? new BlockPool();
         _unsentLimit = unsentPerStream;
         _unacknowledgedLimit = unacknowledged;
-        // Waiting writers go on when there is room for half of what one may have, or half of all.
+        // Blocked writers resume when one stream's limit or half of the total limit is free, whichever is less.
         _unacknowledgedResume = Math.Max(unacknowledged / 2, unacknowledged - unsentPerStream);
         _isServer = isServer;
         _local = local;
@@ -117,12 +97,10 @@ internal sealed partial class StreamSet : IDisposable
     /// <summary>Streams the peer opened and reset before the application had read a byte of them.</summary>
     public ulong EarlyResets { get; private set; }
 
-    /// <summary>
-    /// How often the peer waited for credit of the connection: the application reads too slowly for it.
-    /// </summary>
+    /// <summary>How often connection flow control blocked the peer, which indicates a slow reader.</summary>
     public ulong TimesPeerWasBlocked { get; private set; }
 
-    /// <summary>Streams that are known: not yet finished and consumed.</summary>
+    /// <summary>The number of streams that have not been removed yet.</summary>
     public int Count => _streams.Count;
 
     /// <summary>The memory that buffers of all streams hold. Walks all streams; for tests and diagnostics.</summary>
@@ -137,7 +115,7 @@ internal sealed partial class StreamSet : IDisposable
         }
     }
 
-    /// <summary>Takes over the limits the peer's transport parameters grant. Called once.</summary>
+    /// <summary>Applies the limits from the peer's transport parameters. Called once.</summary>
     public void ApplyPeerParameters(TransportParameters peer)
     {
         _peer = peer;
@@ -165,10 +143,9 @@ internal sealed partial class StreamSet : IDisposable
         return opened;
     }
 
-    /// <summary>The next event, in the order in which they happened.</summary>
     public bool TryPollEvent(out StreamEvent streamEvent) => _events.TryDequeue(out streamEvent);
 
-    /// <summary>Gives the buffers of everything written back: nothing will be sent any more.</summary>
+    /// <summary>Releases all send buffers. Nothing can be sent afterwards.</summary>
     public void ReleaseSending()
     {
         foreach (var stream in _streams.Values)
@@ -176,7 +153,7 @@ internal sealed partial class StreamSet : IDisposable
         _unacknowledged = 0;
     }
 
-    /// <summary>Gives every pooled buffer back.</summary>
+    /// <summary>Returns all buffers to the pool.</summary>
     public void Dispose()
     {
         foreach (var stream in _streams.Values)
@@ -193,16 +170,15 @@ internal sealed partial class StreamSet : IDisposable
         _unacknowledged = 0;
     }
 
-    /// <summary>What holds between any two calls.</summary>
     [Conditional("CHECKED")]
     public void Check()
     {
         Invariant.Holds(
             _receiveCredit.Consumed <= _receiveCredit.Received && _receiveCredit.Received <= _receiveCredit.Limit,
-            "what is read was received, and what is received had credit");
+            "consumed bytes <= received bytes <= the receive limit");
         Invariant.Holds(_receiveCredit.Limit - _receiveCredit.Consumed <= _largestConnectionWindow, "credit stays within the largest window");
         Invariant.Holds(_sendCredit.Used <= _sendCredit.Limit, "nothing is sent without credit");
-        Invariant.Holds(_unacknowledged >= 0 && _unacknowledged <= _unacknowledgedLimit, "what waits for acknowledgement is within its bound");
+        Invariant.Holds(_unacknowledged >= 0 && _unacknowledged <= _unacknowledgedLimit, "unacknowledged bytes are within the limit");
     }
 
     private static int KindIndex(bool bidirectional) => bidirectional ? 0 : 1;
@@ -221,8 +197,8 @@ internal sealed partial class StreamSet : IDisposable
     }
 
     /// <summary>
-    /// Finds the stream a frame is for, opening it and all lower ones of its kind if the peer may (RFC 9000 §3.2). Null
-    /// without error: the stream is finished and forgotten.
+    /// Finds a frame's stream, implicitly opening it and all lower streams of its type (RFC 9000 §3.2). A null stream without an error
+    /// means that it was already removed.
     /// </summary>
     private QuicError? FindForFrame(ulong value, bool isForReceivingHalf, out StreamState? stream)
     {
@@ -269,7 +245,7 @@ internal sealed partial class StreamSet : IDisposable
         return stream;
     }
 
-    /// <summary>Forgets a stream whose halves are both done and consumed.</summary>
+    /// <summary>Removes a stream if both halves are closed and consumed.</summary>
     private void RemoveIfTerminal(StreamState stream)
     {
         if (!stream.IsTerminal || !_streams.Remove(stream.Id))

@@ -12,12 +12,11 @@ internal enum StreamControl : byte
 }
 
 /// <summary>
-/// One stream: its halves and its places in the lists of <see cref="StreamSet"/>. The list nodes live as long as the
-/// stream, so that joining and leaving a list costs no memory.
+/// A stream's two halves and its nodes in the lists of <see cref="StreamSet"/>. The nodes are preallocated, so scheduling does not
+/// allocate.
 /// </summary>
 internal sealed class StreamState
 {
-    /// <summary>A stream with the halves that exist for it.</summary>
     public StreamState(StreamId id, SendStream? send, ReceiveStream? receive)
     {
         Id = id;
@@ -29,7 +28,6 @@ internal sealed class StreamState
         MemoryNode = new LinkedListNode<StreamState>(this);
     }
 
-    /// <summary>The id.</summary>
     public StreamId Id { get; }
 
     /// <summary>The sending half; null for streams only the peer sends on.</summary>
@@ -41,16 +39,16 @@ internal sealed class StreamState
     /// <summary>Control frames to send.</summary>
     public StreamControl Control { get; set; }
 
-    /// <summary>Place among the streams with control frames.</summary>
+    /// <summary>The node in the list of streams with pending control frames.</summary>
     public LinkedListNode<StreamState> ControlNode { get; }
 
-    /// <summary>Place among the streams that can send without credit.</summary>
+    /// <summary>The node in the list of streams that can send without credit.</summary>
     public LinkedListNode<StreamState> UrgentNode { get; }
 
-    /// <summary>Place among the streams with new data, in turn.</summary>
+    /// <summary>The node in the round-robin list of streams with new data.</summary>
     public LinkedListNode<StreamState> NewNode { get; }
 
-    /// <summary>Place among the streams whose writers wait for memory of the connection.</summary>
+    /// <summary>The node in the list of writers that wait for connection buffer space.</summary>
     public LinkedListNode<StreamState> MemoryNode { get; }
 
     /// <summary>True when both halves are done.</summary>

@@ -4,8 +4,8 @@ using System.Security.Cryptography.X509Certificates;
 namespace Mosaik.Quic.Tls;
 
 /// <summary>
-/// A key with X.509 certificates, as a server of address discovery has it, and the signatures of such keys (RFC 8446 §4.2.3).
-/// Whether anybody trusts the certificates is not judged here.
+/// The private key and X.509 chain of an address discovery server. Creates and verifies TLS signatures (RFC 8446 §4.2.3), but does not
+/// validate trust in the chain.
 /// </summary>
 internal sealed class CertifiedKey
 {
@@ -18,22 +18,22 @@ internal sealed class CertifiedKey
     private CertifiedKey(X509Certificate2 certificate, ushort scheme, IReadOnlyList<byte[]> chain) =>
         (_certificate, Scheme, Chain) = (certificate, scheme, chain);
 
-    /// <summary>The schemes that are made and checked: ECDSA on P-256 and P-384, and RSA-PSS with SHA-256.</summary>
+    /// <summary>The supported signature schemes: ECDSA on P-256 and P-384, and RSA-PSS with SHA-256.</summary>
     public static ReadOnlySpan<ushort> Schemes => [P256, P384, RsaPss];
 
-    /// <summary>How this key signs.</summary>
+    /// <summary>This key's signature scheme.</summary>
     public ushort Scheme { get; }
 
-    /// <summary>Its certificate, and then those of its authorities, in DER.</summary>
+    /// <summary>The DER certificate chain, leaf first.</summary>
     public IReadOnlyList<byte[]> Chain { get; }
 
-    /// <summary>The key of a certificate that has its private half; null if it is of another kind.</summary>
+    /// <summary>Wraps a certificate that has a private key. Returns null if the key type is unsupported.</summary>
     public static CertifiedKey? From(X509Certificate2 certificate, IEnumerable<X509Certificate2> authorities) =>
         SchemeOf(certificate) is { } scheme
             ? new CertifiedKey(certificate, scheme, [certificate.RawData, .. authorities.Select(static each => each.RawData)])
             : null;
 
-    /// <summary>Whether the key of a certificate has signed this. False also for what is no certificate.</summary>
+    /// <summary>Verifies a signature with a certificate's public key. Returns false for a malformed certificate.</summary>
     public static bool Verify(byte[] certificate, ushort scheme, ReadOnlySpan<byte> data, ReadOnlySpan<byte> signature)
     {
         try
@@ -44,21 +44,21 @@ internal sealed class CertifiedKey
             using var rsa = loaded.GetRSAPublicKey();
             using var curve = loaded.GetECDsaPublicKey();
             return rsa?.VerifyData(data, signature, HashOf(scheme), RSASignaturePadding.Pss)
-                ?? curve!.VerifyData(data, signature, HashOf(scheme), DSASignatureFormat.Rfc3279DerSequence);   // it has a scheme
+                ?? curve!.VerifyData(data, signature, HashOf(scheme), DSASignatureFormat.Rfc3279DerSequence);   // not RSA, so ECDSA
         }
         catch (Exception e) when (e is CryptographicException or PlatformNotSupportedException)
         {
-            return false;   // the bytes are the peer's; the handshake fails with a reason
+            return false;   // malformed peer input; the caller fails the handshake
         }
     }
 
-    /// <summary>The signature of CertificateVerify.</summary>
+    /// <summary>Creates the CertificateVerify signature.</summary>
     public byte[] Sign(ReadOnlySpan<byte> data)
     {
         using var rsa = _certificate.GetRSAPrivateKey();
         using var curve = _certificate.GetECDsaPrivateKey();
         return rsa?.SignData(data, HashOf(Scheme), RSASignaturePadding.Pss)
-            ?? curve!.SignData(data, HashOf(Scheme), DSASignatureFormat.Rfc3279DerSequence);    // it has a scheme
+            ?? curve!.SignData(data, HashOf(Scheme), DSASignatureFormat.Rfc3279DerSequence);    // not RSA, so ECDSA
     }
 
     private static HashAlgorithmName HashOf(ushort scheme) => scheme == P384 ? HashAlgorithmName.SHA384 : HashAlgorithmName.SHA256;

@@ -18,7 +18,7 @@ internal ref struct ClientHello
 
     internal ReadOnlySpan<byte> Extensions { get; private set; }
 
-    /// <summary>Cuts the body into its parts; false when its structure is broken.</summary>
+    /// <summary>Splits the body into its fields. Returns false if it is malformed.</summary>
     internal static bool TryParse(ReadOnlySpan<byte> body, out ClientHello hello)
     {
         hello = default;
@@ -46,22 +46,20 @@ internal ref struct ClientHello
     }
 
     /// <summary>
-    /// Whether <paramref name="second"/> differs from this hello only where an answer to HelloRetryRequest may: in
-    /// key_share, cookie, pre_shared_key and early_data (RFC 8446 §4.1.2). Both blocks of extensions are checked.
+    /// Whether <paramref name="second"/> differs from this hello only as permitted after HelloRetryRequest: in key_share, cookie,
+    /// pre_shared_key and early_data (RFC 8446 §4.1.2). Both extension blocks must already be validated.
     /// </summary>
     internal readonly bool IsRepeatedBy(ClientHello second) =>
         Fixed.SequenceEqual(second.Fixed) && SameExtensions(Extensions, second.Extensions);
 
-    /// <summary>
-    /// The list of a vector of 16-bit numbers with a length of two bytes; false when malformed or empty.
-    /// </summary>
+    /// <summary>Reads a vector of 16-bit values with a two-byte length prefix. Returns false if it is malformed or empty.</summary>
     internal static bool TryReadNumbers(ReadOnlySpan<byte> extension, out ReadOnlySpan<byte> numbers)
     {
         var reader = new TlsReader(extension);
         return reader.TryReadVector16(out numbers) && reader.IsEmpty && numbers.Length >= 2 && numbers.Length % 2 == 0;
     }
 
-    /// <summary>Whether a list of 16-bit numbers contains one.</summary>
+    /// <summary>Whether a list of 16-bit values contains <paramref name="wanted"/>.</summary>
     internal static bool Contains(ReadOnlySpan<byte> numbers, ushort wanted)
     {
         for (var i = 0; i < numbers.Length; i += 2)
@@ -73,8 +71,8 @@ internal ref struct ClientHello
     }
 
     /// <summary>
-    /// Reads the shares of a key_share extension for one group. Malformed → false; otherwise the share, empty when
-    /// there is none, how often the group occurs and how many shares there are at all.
+    /// Finds a group's share (empty if absent) in a key_share extension, and counts that group's shares and all shares. Returns false if
+    /// the extension is malformed.
     /// </summary>
     internal static bool TryReadShare(
         ReadOnlySpan<byte> extension,
@@ -103,7 +101,7 @@ internal ref struct ClientHello
         return true;
     }
 
-    // The order of extensions is free, and a hostile hello has thousands of them: sorted once and compared in one pass.
+    // Extensions may appear in any order and a malicious hello may have thousands, so sort them and compare in one pass.
     private static bool SameExtensions(ReadOnlySpan<byte> one, ReadOnlySpan<byte> other)
     {
         var (left, right) = (Sort(one), Sort(other));

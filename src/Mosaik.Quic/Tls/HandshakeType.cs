@@ -1,9 +1,8 @@
 namespace Mosaik.Quic.Tls;
 
-/// <summary>Handshake message types (RFC 8446 §4) that the profile knows by name.</summary>
+/// <summary>The TLS handshake message types (RFC 8446 §4) that this implementation recognizes.</summary>
 internal enum HandshakeType : byte
 {
-    /// <summary>ClientHello.</summary>
     ClientHello = 1,
 
     /// <summary>ServerHello and HelloRetryRequest.</summary>
@@ -12,29 +11,24 @@ internal enum HandshakeType : byte
     /// <summary>NewSessionTicket; skipped by the client.</summary>
     NewSessionTicket = 4,
 
-    /// <summary>EncryptedExtensions.</summary>
     EncryptedExtensions = 8,
 
-    /// <summary>Certificate.</summary>
     Certificate = 11,
 
-    /// <summary>CertificateRequest.</summary>
     CertificateRequest = 13,
 
-    /// <summary>CertificateVerify.</summary>
     CertificateVerify = 15,
 
-    /// <summary>Finished.</summary>
     Finished = 20,
 
     /// <summary>KeyUpdate; forbidden in QUIC (RFC 9001 §6).</summary>
     KeyUpdate = 24,
 
-    /// <summary>The made-up message that stands for the first ClientHello after a HelloRetryRequest.</summary>
+    /// <summary>The synthetic message that replaces the first ClientHello in the transcript after a HelloRetryRequest.</summary>
     MessageHash = 254,
 }
 
-/// <summary>Extension numbers that the profile knows by name.</summary>
+/// <summary>The TLS extension types that this implementation recognizes.</summary>
 internal static class ExtensionType
 {
     internal const ushort ServerName = 0;
@@ -51,16 +45,16 @@ internal static class ExtensionType
     internal const ushort QuicTransportParameters = 57;
 }
 
-/// <summary>Numbers of the profile that occur in several messages.</summary>
+/// <summary>Constants shared by several TLS messages.</summary>
 internal static class TlsConstants
 {
-    /// <summary>The only version.</summary>
+    /// <summary>The only supported version.</summary>
     internal const ushort Tls13 = 0x0304;
 
-    /// <summary>What stands in the version field of both hellos.</summary>
+    /// <summary>The legacy_version field of ClientHello and ServerHello.</summary>
     internal const ushort LegacyVersion = 0x0303;
 
-    /// <summary>Ed25519, the only signature scheme.</summary>
+    /// <summary>Ed25519, the only signature scheme for raw public keys.</summary>
     internal const ushort Ed25519Scheme = 0x0807;
 
     /// <summary>Certificate type RawPublicKey (RFC 7250).</summary>
@@ -69,7 +63,7 @@ internal static class TlsConstants
     /// <summary>Length of the random field.</summary>
     internal const int RandomLength = 32;
 
-    /// <summary>Type and length of a handshake message.</summary>
+    /// <summary>The size of a handshake message's type and length fields.</summary>
     internal const int HeaderLength = 4;
 
     /// <summary>Longest body of a handshake message that is accepted.</summary>

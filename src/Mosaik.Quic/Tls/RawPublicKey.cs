@@ -16,7 +16,7 @@ internal static class RawPublicKey
         0x30, 0x2a, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x03, 0x21, 0x00,
     ];
 
-    /// <summary>Takes the key out of the structure; false for anything but the exact form.</summary>
+    /// <summary>Extracts the public key. Returns false unless the encoding matches exactly.</summary>
     internal static bool TryParse(ReadOnlySpan<byte> structure, out ReadOnlySpan<byte> publicKey)
     {
         if (structure.Length != Length || !structure.StartsWith(Prefix))
@@ -28,7 +28,7 @@ internal static class RawPublicKey
         return true;
     }
 
-    /// <summary>Appends the structure of a key.</summary>
+    /// <summary>Writes the SubjectPublicKeyInfo of a key.</summary>
     internal static void Write(TlsWriter writer, ReadOnlySpan<byte> publicKey)
     {
         writer.Bytes(Prefix);

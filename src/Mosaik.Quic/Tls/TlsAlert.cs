@@ -1,8 +1,8 @@
 namespace Mosaik.Quic.Tls;
 
 /// <summary>
-/// The alerts of RFC 8446 §6.2 that the profile sends. On the wire alert n is CONNECTION_CLOSE 0x1c with the error
-/// 0x100 + n (RFC 9001 §4.8).
+/// The TLS alerts (RFC 8446 §6.2) that this implementation sends. Alert n is sent as CONNECTION_CLOSE 0x1c with error 0x100 + n (RFC 9001
+/// §4.8).
 /// </summary>
 internal enum TlsAlert : byte
 {
@@ -12,7 +12,7 @@ internal enum TlsAlert : byte
     /// <summary>No common parameters.</summary>
     HandshakeFailure = 40,
 
-    /// <summary>The raw public key is malformed or not the one that was dialled.</summary>
+    /// <summary>The raw public key is malformed or is not the expected key.</summary>
     BadCertificate = 42,
 
     /// <summary>Raw public keys were not agreed on.</summary>

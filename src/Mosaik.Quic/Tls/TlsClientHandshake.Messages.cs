@@ -3,7 +3,7 @@ using Mosaik.Quic.Crypto;
 
 namespace Mosaik.Quic.Tls;
 
-/// <content>What the client makes of the server's messages, in the order in which they come.</content>
+/// <content>Handlers for the server's messages, in protocol order.</content>
 internal sealed partial class TlsClientHandshake
 {
     private bool HandleServerHello(ReadOnlySpan<byte> message)
@@ -41,7 +41,7 @@ internal sealed partial class TlsClientHandshake
         reader = new TlsReader(keyShare);
         if (!reader.TryReadUInt16(out var group) || !reader.TryReadVector16(out var share) || !reader.IsEmpty)
             return Fail(TlsAlert.DecodeError, "malformed key share");
-        // The exchange exists since Start and until here.
+        // Created by Start.
         var exchange = _exchange!;
         if (group != (ushort)exchange.Group || !TryEnterHandshake(exchange, share))
             return Fail(TlsAlert.IllegalParameter, "an unusable key share");
@@ -96,7 +96,7 @@ internal sealed partial class TlsClientHandshake
         return isRetry || !keyShare.IsEmpty || Fail(TlsAlert.MissingExtension, "ServerHello without a key share");
     }
 
-    // RFC 8446 §4.2: an extension that was offered stands in the wrong message; any other was not asked for.
+    // RFC 8446 §4.2: an offered extension in the wrong message is illegal_parameter; any other is unsupported_extension.
     private bool FailOnExtension(ushort type, string message)
     {
         var offered = type is ExtensionType.SupportedGroups or ExtensionType.SignatureAlgorithms or ExtensionType.Alpn
@@ -114,7 +114,7 @@ internal sealed partial class TlsClientHandshake
         ReadOnlySpan<byte> keyShare,
         ReadOnlySpan<byte> cookie)
     {
-        // The exchange exists since Start.
+        // Created by Start.
         var exchange = _exchange!;
         if (keyShare.IsEmpty && cookie.IsEmpty)
             return Fail(TlsAlert.IllegalParameter, "a HelloRetryRequest that changes nothing");
@@ -258,7 +258,7 @@ internal sealed partial class TlsClientHandshake
 
     private bool HandleServerFinished(ReadOnlySpan<byte> message)
     {
-        // Made when ServerHello was handled, which precedes this state.
+        // Created while handling ServerHello.
         var schedule = Schedule!;
         if (!HandleFinished(message, schedule.ServerHandshakeTraffic))
             return false;

@@ -4,9 +4,8 @@ using Mosaik.Quic.Crypto;
 namespace Mosaik.Quic.Tls;
 
 /// <summary>
-/// The client of a handshake: sends ClientHello, once more after a HelloRetryRequest, and its own Certificate,
-/// CertificateVerify and Finished when the server is authenticated. What it refuses:
-/// docs/protocol/quic.md#refused-handshakes.
+/// The client side of the TLS handshake. Sends ClientHello (again after a HelloRetryRequest), and then Certificate, CertificateVerify and
+/// Finished once the server is authenticated. For the rejected cases, see docs/protocol/quic.md#refused-handshakes.
 /// </summary>
 internal sealed partial class TlsClientHandshake : TlsHandshakeCore
 {
@@ -69,7 +68,7 @@ internal sealed partial class TlsClientHandshake : TlsHandshakeCore
             case State.Finished when type == HandshakeType.Finished:
                 return true;
             case State.Complete when type == HandshakeType.NewSessionTicket:
-                // Nothing is resumed.
+                // Session resumption is not supported.
                 skip = true;
                 return true;
             case State.Complete when type == HandshakeType.CertificateRequest:
@@ -92,7 +91,7 @@ internal sealed partial class TlsClientHandshake : TlsHandshakeCore
         _ => HandleServerFinished(message),
     };
 
-    // Extensions ascend by number, so that the message is a pure function of its inputs.
+    // Extensions are written in ascending order, so that the message is deterministic.
     private ReadOnlyMemory<byte> WriteClientHello(KeyExchange exchange)
     {
         var writer = new TlsWriter(512);

@@ -1,8 +1,8 @@
 namespace Mosaik.Quic.Tls;
 
 /// <summary>
-/// Walks a block of extensions. <see cref="Check"/> comes first: it makes sure that the structure is sound and that no
-/// extension occurs twice, in one pass and with a fixed amount of stack.
+/// Enumerates a block of TLS extensions. Call <see cref="Check"/> first: it rejects malformed and duplicate extensions in one pass, with
+/// constant stack usage.
 /// </summary>
 internal ref struct TlsExtensions(ReadOnlySpan<byte> block)
 {
@@ -11,10 +11,10 @@ internal ref struct TlsExtensions(ReadOnlySpan<byte> block)
 
     private TlsReader _reader = new(block);
 
-    /// <summary>Null when the block is well-formed; decode_error, or illegal_parameter for a repetition.</summary>
+    /// <summary>Returns null if the block is valid, decode_error if it is malformed, or illegal_parameter for a duplicate.</summary>
     internal static TlsAlert? Check(ReadOnlySpan<byte> block)
     {
-        // One bit per number: 8 KiB, whatever the peer sends.
+        // One bit per extension type: always 8 KiB.
         Span<ulong> seen = stackalloc ulong[TypeCount / BitsPerWord];
         seen.Clear();
         var reader = new TlsReader(block);

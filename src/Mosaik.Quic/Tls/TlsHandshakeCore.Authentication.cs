@@ -15,12 +15,10 @@ internal abstract partial class TlsHandshakeCore
 
     private static ReadOnlySpan<byte> ClientContext => "TLS 1.3, client CertificateVerify"u8;
 
-    /// <summary>Longest text that CertificateVerify signs.</summary>
+    /// <summary>The maximum length of the content that CertificateVerify signs.</summary>
     internal const int MaxSignatureInputLength = SignaturePadding + 33 + 1 + TlsKeySchedule.MaxHashLength;
 
-    /// <summary>
-    /// Builds the text that CertificateVerify signs and returns the written part.
-    /// </summary>
+    /// <summary>Builds the content that CertificateVerify signs and returns the written part.</summary>
     internal static ReadOnlySpan<byte> BuildSignatureInput(
         bool ofServer,
         ReadOnlySpan<byte> transcriptHash,
@@ -37,8 +35,8 @@ internal abstract partial class TlsHandshakeCore
     }
 
     /// <summary>
-    /// Appends the own Certificate, CertificateVerify and Finished to a flight and to the transcript: with the raw public key, or with
-    /// X.509 certificates if there is a <paramref name="certified"/> one.
+    /// Appends our Certificate, CertificateVerify and Finished to a flight and to the transcript. Uses the X.509 chain of
+    /// <paramref name="certified"/> if given, and otherwise the raw public key.
     /// </summary>
     private protected void WriteAuthentication(TlsWriter writer, bool asServer, ReadOnlySpan<byte> trafficSecret, CertifiedKey? certified = null)
     {
@@ -75,7 +73,7 @@ internal abstract partial class TlsHandshakeCore
         WriteFinished(writer, trafficSecret);
     }
 
-    /// <summary>What CertificateVerify signs at this point of the transcript.</summary>
+    /// <summary>Builds the signature input for the current transcript.</summary>
     private ReadOnlySpan<byte> ToSign(bool byServer, Span<byte> destination) =>
         destination[..BuildSignatureInput(byServer, Transcript.Current(stackalloc byte[TlsKeySchedule.MaxHashLength]), destination).Length];
 
@@ -85,15 +83,13 @@ internal abstract partial class TlsHandshakeCore
         Span<byte> hash = stackalloc byte[TlsKeySchedule.MaxHashLength];
         var start = writer.Length;
         var message = writer.BeginMessage(HandshakeType.Finished);
-        // Application secrets may be derived only after this; the schedule exists since ServerHello.
+        // The schedule was created for ServerHello. Application secrets may be derived only after this message.
         Schedule!.ComputeFinished(trafficSecret, Transcript.Current(hash), writer.Take(Transcript.HashLength));
         writer.End(message);
         Transcript.Append(writer.WrittenFrom(start));
     }
 
-    /// <summary>
-    /// Takes the peer's key out of a Certificate message. Exactly one entry, no extensions.
-    /// </summary>
+    /// <summary>Reads the peer's key from a Certificate message, which must have exactly one entry and no extensions.</summary>
     private protected bool HandleCertificate(
         ReadOnlySpan<byte> message,
         TlsAlert whenEmpty,
@@ -150,7 +146,7 @@ internal abstract partial class TlsHandshakeCore
             return Fail(TlsAlert.DecodeError, "malformed Finished");
         Span<byte> hash = stackalloc byte[TlsKeySchedule.MaxHashLength];
         Span<byte> expected = stackalloc byte[TlsKeySchedule.MaxHashLength];
-        // The state allows a Finished only after ServerHello, which makes the schedule.
+        // Finished is accepted only after ServerHello, which creates the schedule.
         var right = Schedule!.ComputeFinished(trafficSecret, Transcript.Current(hash), expected);
         if (!CryptographicOperations.FixedTimeEquals(right, body))
             return Fail(TlsAlert.DecryptError, "the peer's Finished is wrong");

@@ -3,7 +3,7 @@ namespace Mosaik.Quic.Tls;
 /// <content>Reads Certificate and CertificateVerify of a server with X.509 certificates (RFC 8446 §4.4.2, §4.4.3).</content>
 internal abstract partial class TlsHandshakeCore
 {
-    /// <summary>Keeps the certificates of the server; the length of a message bounds their number.</summary>
+    /// <summary>Stores the server's certificate chain. The message size limit bounds its length.</summary>
     private protected bool HandleCertificates(ReadOnlySpan<byte> message)
     {
         var reader = new TlsReader(message[TlsConstants.HeaderLength..]);

@@ -4,26 +4,18 @@ using Mosaik.Quic.Crypto;
 
 namespace Mosaik.Quic.Tls;
 
-/// <summary>One TLS 1.3 handshake of either role, without input or output of its own.</summary>
+/// <summary>The sans-I/O state machine of one TLS 1.3 handshake, client or server.</summary>
 /// <remarks>
-/// <para>
-/// TLS 1.3 (RFC 8446) over QUIC (RFC 9001) with raw public keys in both directions (RFC 7250). The client sends
-/// ClientHello; the server answers ServerHello at the Initial level and EncryptedExtensions, CertificateRequest,
-/// Certificate, CertificateVerify and Finished at the Handshake level; the client answers Certificate,
-/// CertificateVerify and Finished. One HelloRetryRequest may come in between. Keys are handed out as events as soon as
-/// the transcript allows them, a server's 1-RTT read keys only when the client is authenticated.
-/// </para>
-/// <para>
-/// Order of calls: construct, <see cref="Start"/> (a client then has its ClientHello to send), <see cref="Receive"/>
-/// for CRYPTO bytes in order and in any fragmentation, and after each of them <see cref="TryPollEvent"/> until it is
-/// false. When <see cref="Receive"/> answers false the connection closes with <see cref="ErrorCode"/>; the core stays
-/// failed. Disposing zeroes secrets; key objects handed out belong to their receiver.
-/// </para>
-/// <para>
-/// What it does not do: resumption, tickets, 0-RTT, key updates (those of QUIC are in <see cref="PacketKeys"/>),
-/// records. It does not judge who the peer is, except that a client insists on the key it dialled. For address discovery
-/// there is a second form: the server shows X.509 certificates, and the client nothing.
-/// </para>
+/// <para>Implements TLS 1.3 (RFC 8446) over QUIC (RFC 9001) with mutual raw public keys (RFC 7250). The client sends ClientHello. The
+/// server responds with ServerHello at the Initial level, then EncryptedExtensions, CertificateRequest, Certificate, CertificateVerify and
+/// Finished at the Handshake level. The client responds with Certificate, CertificateVerify and Finished. One HelloRetryRequest is allowed.
+/// Keys are emitted as events as early as possible, except that a server's 1-RTT read keys wait for client authentication.</para>
+/// <para>Call <see cref="Start"/>, then <see cref="Receive"/> with in-order CRYPTO data in any fragmentation. Drain
+/// <see cref="TryPollEvent"/> after each call. If Receive returns false, the failure is permanent and the connection closes with
+/// <see cref="ErrorCode"/>. Disposing zeroes the secrets; emitted keys belong to the caller.</para> <para>Not implemented: resumption,
+/// tickets, 0-RTT, the record layer and TLS key updates (see <see cref="PacketKeys"/> for QUIC's). Peers are not authorized here, except
+/// that a client requires the expected key. For address discovery, the server presents X.509 certificates and the client is
+/// anonymous.</para>
 /// </remarks>
 internal abstract partial class TlsHandshakeCore : IDisposable
 {
@@ -31,7 +23,7 @@ internal abstract partial class TlsHandshakeCore : IDisposable
     private readonly Queue<TlsEvent> _events = new();
     private readonly byte[] _peerKey = new byte[Ed25519Strict.PublicKeyLength];
 
-    // A message that did not arrive in one piece; grows only with what has arrived, up to the longest legal message.
+    // Buffers a fragmented message. It grows only as data arrives, up to the maximum message size.
     private byte[] _partial = [];
     private int _partialLength;
     private int _skip;
@@ -43,28 +35,26 @@ internal abstract partial class TlsHandshakeCore : IDisposable
         _settings = settings;
     }
 
-    /// <summary>Makes the core of a client.</summary>
     internal static TlsHandshakeCore Client(TlsClientSettings settings) => new TlsClientHandshake(settings);
 
-    /// <summary>Makes the core of a server.</summary>
     internal static TlsHandshakeCore Server(TlsServerSettings settings) => new TlsServerHandshake(settings);
 
     /// <summary>Whether both Finished messages were exchanged and verified.</summary>
     internal bool IsComplete { get; private set; }
 
-    /// <summary>The error to close with: 0x100 + alert, or PROTOCOL_VIOLATION; NoError while nothing failed.</summary>
+    /// <summary>The error to close with: 0x100 + alert, or PROTOCOL_VIOLATION. NoError unless the handshake failed.</summary>
     internal QuicError ErrorCode { get; private set; }
 
-    /// <summary>The alert behind <see cref="ErrorCode"/>, if it is one.</summary>
+    /// <summary>The alert that <see cref="ErrorCode"/> represents, if any.</summary>
     internal TlsAlert? Alert { get; private set; }
 
-    /// <summary>One line for people on what failed; null while nothing failed.</summary>
+    /// <summary>A one-line description of the failure, or null.</summary>
     internal string? Reason { get; private set; }
 
-    /// <summary>The negotiated suite; meaningful from the first keys on.</summary>
+    /// <summary>The negotiated suite; valid once the first keys are emitted.</summary>
     internal CipherSuite CipherSuite { get; private protected set; }
 
-    /// <summary>The negotiated group; meaningful from the first keys on.</summary>
+    /// <summary>The negotiated group; valid once the first keys are emitted.</summary>
     internal NamedGroup Group { get; private protected set; }
 
     /// <summary>The negotiated application protocol; null before it is known.</summary>
@@ -73,23 +63,19 @@ internal abstract partial class TlsHandshakeCore : IDisposable
     /// <summary>The authenticated key of the peer; empty before the handshake is complete, and without raw keys.</summary>
     internal ReadOnlyMemory<byte> PeerPublicKey => IsComplete && HasRawKeys ? _peerKey : default(ReadOnlyMemory<byte>);
 
-    /// <summary>On an anonymous client: the certificates of its server, whose first has signed if the handshake is complete.</summary>
+    /// <summary>On an anonymous client, the server's certificate chain. A complete handshake proves possession of the leaf's key.</summary>
     internal IReadOnlyList<byte[]> PeerCertificates { get; private protected set; } = [];
 
-    /// <summary>Whether both ends show raw keys, as all nodes do.</summary>
+    /// <summary>Whether both sides authenticate with raw public keys, as all connections between nodes do.</summary>
     private protected bool HasRawKeys => _settings is not (TlsClientSettings { IsAnonymous: true } or TlsServerSettings { Certificate: not null });
 
-    /// <summary>The extensions that ask for raw keys, or confirm them; without any, certificates are those of X.509.</summary>
+    /// <summary>The extensions that negotiate raw public keys; empty for X.509.</summary>
     private protected ReadOnlySpan<ushort> CertificateTypeExtensions => HasRawKeys ? RawKeyExtensions : [];
 
-    /// <summary>
-    /// On a client that was answered by another key than the dialled one: the key found; otherwise empty.
-    /// </summary>
+    /// <summary>On a client, the server's key if it differs from the expected key; otherwise empty.</summary>
     internal ReadOnlyMemory<byte> UnexpectedPeerKey { get; private protected set; }
 
-    /// <summary>
-    /// The name that a client sends or a server was sent, if it is plain text; never used for a decision.
-    /// </summary>
+    /// <summary>The SNI name that was sent or received, if printable. For diagnostics only.</summary>
     internal string? ServerName { get; private protected set; }
 
     private static ReadOnlySpan<ushort> RawKeyExtensions => [ExtensionType.ClientCertificateType, ExtensionType.ServerCertificateType];
@@ -100,7 +86,7 @@ internal abstract partial class TlsHandshakeCore : IDisposable
     /// <summary>The running hash.</summary>
     private protected TlsTranscript Transcript { get; } = new();
 
-    /// <summary>The secrets, from ServerHello on; only the exporter's once the handshake is complete.</summary>
+    /// <summary>The key schedule, available after ServerHello. After the handshake it retains only the exporter secret.</summary>
     internal TlsKeySchedule? Schedule { get; private protected set; }
 
     /// <summary>The random field of the ClientHello, which names the connection in the key log.</summary>
@@ -109,15 +95,13 @@ internal abstract partial class TlsHandshakeCore : IDisposable
     /// <summary>Starts the handshake: a client queues its ClientHello, a server has nothing to do.</summary>
     internal abstract void Start();
 
-    /// <summary>
-    /// Takes the next CRYPTO bytes of a level. False when the handshake has failed; see <see cref="ErrorCode"/>.
-    /// </summary>
+    /// <summary>Processes the next CRYPTO bytes of a level. Returns false if the handshake has failed; see <see cref="ErrorCode"/>.</summary>
     internal bool Receive(EncryptionLevel level, ReadOnlySpan<byte> data)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         while (ErrorCode == QuicError.NoError && !data.IsEmpty)
         {
-            // Also catches what is left over when a message has moved the handshake to the next level.
+            // This also rejects trailing data after a message that advanced the level.
             if (level != ReadLevel)
                 return Fail(TlsAlert.UnexpectedMessage, "handshake data at the wrong encryption level");
             ReceiveSome(ref data);
@@ -125,7 +109,6 @@ internal abstract partial class TlsHandshakeCore : IDisposable
         return ErrorCode == QuicError.NoError;
     }
 
-    /// <summary>The next thing to do, in order; false when there is none.</summary>
     internal bool TryPollEvent(out TlsEvent e) => _events.TryDequeue(out e);
 
     /// <summary>
@@ -144,7 +127,7 @@ internal abstract partial class TlsHandshakeCore : IDisposable
         return true;
     }
 
-    /// <summary>Zeroes secrets and disposes key objects that nobody polled.</summary>
+    /// <summary>Zeroes secrets and disposes the keys of unpolled events.</summary>
     public void Dispose()
     {
         if (_disposed)
@@ -156,16 +139,16 @@ internal abstract partial class TlsHandshakeCore : IDisposable
         DisposeRole();
     }
 
-    /// <summary>Disposes what only one role owns.</summary>
+    /// <summary>Disposes client- or server-specific state.</summary>
     private protected abstract void DisposeRole();
 
     /// <summary>
-    /// Decides from the type alone whether a message may come now, before its body is stored. On false it has failed.
-    /// <paramref name="skip"/>: the body is of no interest and is dropped as it arrives.
+    /// Checks a message's type before its body is buffered. Returns false after failing the handshake. Sets <paramref name="skip"/> if the
+    /// body should be discarded as it arrives.
     /// </summary>
     private protected abstract bool Expects(HandshakeType type, out bool skip);
 
-    /// <summary>Handles one whole message whose type is expected. On false it has failed.</summary>
+    /// <summary>Handles a complete message of an expected type. Returns false after failing the handshake.</summary>
     private protected abstract bool Handle(HandshakeType type, ReadOnlySpan<byte> message);
 
     private protected bool Fail(TlsAlert alert, string reason)
@@ -248,7 +231,7 @@ internal abstract partial class TlsHandshakeCore : IDisposable
         keyLog(line.Append(Convert.ToHexStringLower(secret)).ToString());
     }
 
-    // Takes one message, or the part of one that is there.
+    // Consumes one message, or as much of it as has arrived.
     private void ReceiveSome(ref ReadOnlySpan<byte> data)
     {
         if (_skip > 0)

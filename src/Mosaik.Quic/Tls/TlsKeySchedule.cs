@@ -4,8 +4,8 @@ using Mosaik.Quic.Crypto;
 namespace Mosaik.Quic.Tls;
 
 /// <summary>
-/// The key schedule of RFC 8446 §7.1 without pre-shared keys: early secret → handshake secret → master secret, and the
-/// traffic and exporter secrets that hang from them.
+/// The key schedule of RFC 8446 §7.1 without pre-shared keys: early secret → handshake secret → master secret, and the traffic and exporter
+/// secrets derived from them.
 /// </summary>
 /// <remarks>
 /// Order: construct, <see cref="EnterHandshake"/> with the hash through ServerHello, <see cref="EnterApplication"/>
@@ -14,7 +14,7 @@ namespace Mosaik.Quic.Tls;
 /// </remarks>
 internal sealed class TlsKeySchedule : IDisposable
 {
-    /// <summary>The longest hash of the profile, SHA-384.</summary>
+    /// <summary>The length of the longest supported hash, SHA-384.</summary>
     internal const int MaxHashLength = 48;
 
     // Secrets that do not depend on the handshake are derived once per process (RFC 8446 §7.1, PSK = 0).
@@ -75,7 +75,7 @@ internal sealed class TlsKeySchedule : IDisposable
         CryptographicOperations.ZeroMemory(salt);
         Derive("c ap traffic"u8, transcriptHash, Secret(3));
         Derive("s ap traffic"u8, transcriptHash, Secret(4));
-        // RFC 8446 §7.1: the exporter master secret ends at the server's Finished, like the traffic secrets.
+        // RFC 8446 §7.1: like the traffic secrets, this uses the transcript through the server's Finished.
         Derive("exp master"u8, transcriptHash, Secret(5));
     }
 
@@ -123,8 +123,8 @@ internal sealed class TlsKeySchedule : IDisposable
     }
 
     /// <summary>
-    /// Zeroes everything but the exporter's secret. To be called when all packet keys are made: every later generation of
-    /// them could be derived from the traffic secrets.
+    /// Zeroes all secrets except the exporter's. Call once the packet keys exist, because the traffic secrets would reveal every later key
+    /// generation.
     /// </summary>
     internal void KeepExporterAlone() => CryptographicOperations.ZeroMemory(_secrets.AsSpan(0, 5 * _length));
 

@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 
 namespace Mosaik.Quic.Tls;
 
-/// <summary>Reads TLS presentation language from a span. Nothing throws; a false answer means too few bytes.</summary>
+/// <summary>Reads TLS-encoded data from a span. The methods never throw, and return false if the input is truncated.</summary>
 internal ref struct TlsReader(ReadOnlySpan<byte> data)
 {
     private ReadOnlySpan<byte> _rest = data;
@@ -42,21 +42,21 @@ internal ref struct TlsReader(ReadOnlySpan<byte> data)
         return true;
     }
 
-    /// <summary>A vector with a length of one byte.</summary>
+    /// <summary>Reads a vector with a one-byte length prefix.</summary>
     internal bool TryReadVector8(out ReadOnlySpan<byte> value)
     {
         value = default;
         return TryReadByte(out var length) && TryReadBytes(length, out value);
     }
 
-    /// <summary>A vector with a length of two bytes.</summary>
+    /// <summary>Reads a vector with a two-byte length prefix.</summary>
     internal bool TryReadVector16(out ReadOnlySpan<byte> value)
     {
         value = default;
         return TryReadUInt16(out var length) && TryReadBytes(length, out value);
     }
 
-    /// <summary>A vector with a length of three bytes.</summary>
+    /// <summary>Reads a vector with a three-byte length prefix.</summary>
     internal bool TryReadVector24(out ReadOnlySpan<byte> value)
     {
         value = default;

@@ -4,7 +4,7 @@ using Mosaik.Quic.Crypto;
 
 namespace Mosaik.Quic.Tls;
 
-/// <content>What the server makes of a ClientHello: docs/protocol/quic.md#refused-handshakes.</content>
+/// <content>Validates a ClientHello and negotiates parameters; see docs/protocol/quic.md#refused-handshakes.</content>
 internal sealed partial class TlsServerHandshake
 {
     private bool HandleClientHello(ReadOnlySpan<byte> message)
@@ -57,7 +57,7 @@ internal sealed partial class TlsServerHandshake
         return SendFlight(exchange, share, alpn);
     }
 
-    // A retry is answered by the same hello with another share; the first one was parsed before.
+    // After HelloRetryRequest, the client must repeat its hello with a different key share.
     private bool IsSameHello(ClientHello second) =>
         ClientHello.TryParse(_firstHello.AsSpan(TlsConstants.HeaderLength), out var first)
         && first.IsRepeatedBy(second);
@@ -82,7 +82,7 @@ internal sealed partial class TlsServerHandshake
             || Fail(TlsAlert.ProtocolVersion, "the client does not offer TLS 1.3");
     }
 
-    // Tickets are not accepted, so its content does not matter, but its place does (RFC 8446 §4.2.11).
+    // The content of pre_shared_key is ignored, but it must be the last extension (RFC 8446 §4.2.11).
     private bool CheckPreSharedKey(ReadOnlySpan<byte> block)
     {
         var seen = false;
@@ -96,7 +96,7 @@ internal sealed partial class TlsServerHandshake
         return true;
     }
 
-    // The client's order wins.
+    // Uses the client's order of preference.
     private bool TrySelectSuite(ReadOnlySpan<byte> offered)
     {
         for (var i = 0; i < offered.Length; i += 2)
@@ -121,7 +121,7 @@ internal sealed partial class TlsServerHandshake
             || Fail(TlsAlert.UnsupportedCertificate, "the client does not offer raw public keys");
     }
 
-    // The first of the own names that the client offers.
+    // Selects the server's most preferred protocol that the client offers.
     private bool TrySelectAlpn(ReadOnlySpan<byte> extensions, out ReadOnlySpan<byte> selected)
     {
         selected = default;
@@ -152,7 +152,7 @@ internal sealed partial class TlsServerHandshake
         return true;
     }
 
-    // The first own group with a share; without one the first common group is asked for.
+    // Selects the server's most preferred group that has a share, or else the first common group for a HelloRetryRequest.
     private bool TrySelectShare(
         ReadOnlySpan<byte> clientGroups,
         ReadOnlySpan<byte> shares,

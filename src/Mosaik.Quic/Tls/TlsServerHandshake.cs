@@ -4,8 +4,8 @@ using Mosaik.Quic.Crypto;
 namespace Mosaik.Quic.Tls;
 
 /// <summary>
-/// The server of a handshake: answers a ClientHello with its whole flight, or once with HelloRetryRequest, and then
-/// authenticates the client. What it refuses: docs/protocol/quic.md#refused-handshakes.
+/// The server side of the TLS handshake. Responds to ClientHello with its full flight, after at most one HelloRetryRequest, and then
+/// authenticates the client. For the rejected cases, see docs/protocol/quic.md#refused-handshakes.
 /// </summary>
 internal sealed partial class TlsServerHandshake : TlsHandshakeCore
 {
@@ -34,7 +34,7 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
     /// <inheritdoc/>
     internal override void Start()
     {
-        // A server speaks second.
+        // The server waits for the ClientHello.
     }
 
     /// <inheritdoc/>
@@ -199,7 +199,7 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
 
     private bool HandleClientFinished(ReadOnlySpan<byte> message)
     {
-        // Made when the flight was sent, which precedes this state.
+        // Created by SendFlight.
         var schedule = Schedule!;
         if (!HandleFinished(message, schedule.ClientHandshakeTraffic))
             return false;
@@ -211,7 +211,7 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
 
     private static string? ReadServerName(ReadOnlySpan<byte> extension)
     {
-        // Shown to people only, so a malformed name is no name and no error.
+        // The name is used only for diagnostics, so a malformed name is ignored.
         var reader = new TlsReader(extension);
         if (!reader.TryReadVector16(out var list))
             return null;

@@ -3,29 +3,26 @@ using Mosaik.Quic.Crypto;
 
 namespace Mosaik.Quic.Tls;
 
-/// <summary>What both roles of a handshake need.</summary>
+/// <summary>The TLS settings common to clients and servers.</summary>
 internal abstract record TlsSettings
 {
-    /// <summary>The suites of the profile in order of preference, as far as this system has them.</summary>
+    /// <summary>The cipher suites available on this system, in order of preference.</summary>
     internal static readonly IReadOnlyList<CipherSuite> DefaultCipherSuites =
     [
         .. new[] { CipherSuite.Aes256GcmSha384, CipherSuite.Aes128GcmSha256, CipherSuite.ChaCha20Poly1305Sha256 }
             .Where(static suite => suite.IsAvailable),
     ];
 
-    /// <summary>The groups of the profile in order of preference.</summary>
+    /// <summary>The supported key exchange groups, in order of preference.</summary>
     internal static readonly IReadOnlyList<NamedGroup> DefaultGroups = [NamedGroup.X25519, NamedGroup.P256];
 
-    /// <summary>The own identity. Not disposed by the handshake: one key serves a whole endpoint.</summary>
+    /// <summary>The local identity key. The endpoint owns it, so the handshake does not dispose it.</summary>
     internal required Ed25519SigningKey Identity { get; init; }
 
-    /// <summary>
-    /// The application protocols, 1 to 255 bytes of UTF-8 each: what a client offers, what a server accepts by
-    /// preference.
-    /// </summary>
+    /// <summary>The application protocols to offer or accept, in order of preference; 1 to 255 bytes of UTF-8 each.</summary>
     internal required IReadOnlyList<string> Alpn { get; init; }
 
-    /// <summary>The encoded own transport parameters.</summary>
+    /// <summary>The encoded local transport parameters.</summary>
     internal required ReadOnlyMemory<byte> TransportParameters { get; init; }
 
     /// <summary>Where random bytes and ephemeral keys come from.</summary>
@@ -37,7 +34,7 @@ internal abstract record TlsSettings
     /// <summary>The groups to offer or accept; a client sends a share of the first one.</summary>
     internal IReadOnlyList<NamedGroup> Groups { get; init; } = DefaultGroups;
 
-    /// <summary>Takes NSS key-log lines; null when nobody listens.</summary>
+    /// <summary>Receives NSS key log lines; null disables key logging.</summary>
     internal Action<string>? KeyLog { get; init; }
 
     /// <summary>
@@ -45,9 +42,7 @@ internal abstract record TlsSettings
     /// </summary>
     internal ReadOnlyMemory<byte> FixedX25519PrivateKey { get; init; }
 
-    /// <summary>
-    /// Refuses settings under which no handshake could be correct: a mistake of the caller, not of a peer.
-    /// </summary>
+    /// <summary>Throws if the caller's settings are invalid.</summary>
     /// <exception cref="ArgumentException">A list is empty or a value has a wrong length.</exception>
     internal static void Validate(TlsSettings settings)
     {
@@ -72,30 +67,29 @@ internal abstract record TlsSettings
     }
 }
 
-/// <summary>What a client needs.</summary>
+/// <summary>The TLS settings of a client.</summary>
 internal sealed record TlsClientSettings : TlsSettings
 {
-    /// <summary>In place of <see cref="ExpectedPeerKey"/>: the server may prove any key. No key has its length, so none is taken for it.</summary>
+    /// <summary>A sentinel for <see cref="ExpectedPeerKey"/> that accepts any server key. Its length differs from that of a real key.</summary>
     internal static ReadOnlyMemory<byte> AnyKey { get; } = new byte[Ed25519Strict.PublicKeyLength + 1];
 
-    /// <summary>The 32-byte public key that was dialled; the server must prove that it owns it.</summary>
+    /// <summary>The 32-byte public key that the server must authenticate with.</summary>
     internal required ReadOnlyMemory<byte> ExpectedPeerKey { get; init; }
 
-    /// <summary>Whether <see cref="AnyKey"/> was dialled.</summary>
     internal bool TakesAnyKey => ExpectedPeerKey.Equals(AnyKey);
 
     /// <summary>The name to send as SNI, or null for none.</summary>
     internal string? ServerName { get; init; }
 
     /// <summary>
-    /// The client shows no key and expects none: the server shows X.509 certificates, which the caller judges after the handshake.
+    /// Whether the client is unauthenticated. The server then presents X.509 certificates, which the caller validates after the handshake.
     /// </summary>
     internal bool IsAnonymous { get; init; }
 }
 
-/// <summary>What a server needs.</summary>
+/// <summary>The TLS settings of a server.</summary>
 internal sealed record TlsServerSettings : TlsSettings
 {
-    /// <summary>What the server shows to anonymous clients, instead of exchanging raw keys; null = raw keys.</summary>
+    /// <summary>The certificate to present to anonymous clients; null uses mutual raw public keys.</summary>
     internal CertifiedKey? Certificate { get; init; }
 }

@@ -4,15 +4,15 @@ using Mosaik.Quic.Crypto;
 namespace Mosaik.Quic.Tls;
 
 /// <summary>
-/// The running hash over all handshake messages (RFC 8446 §4.4.1). A client learns the hash only with the ServerHello,
-/// so its ClientHello waits until then.
+/// The running hash of all handshake messages (RFC 8446 §4.4.1). A client learns the hash algorithm only from ServerHello, so its
+/// ClientHello is buffered until then.
 /// </summary>
 internal sealed class TlsTranscript : IDisposable
 {
     private IncrementalHash? _hash;
     private ReadOnlyMemory<byte> _waiting;
 
-    /// <summary>Whether the hash is known.</summary>
+    /// <summary>Whether the hash algorithm has been selected.</summary>
     internal bool IsSelected => _hash is not null;
 
     /// <summary>Length of the hash.</summary>
@@ -24,7 +24,7 @@ internal sealed class TlsTranscript : IDisposable
     /// <summary>Adds the first ClientHello of a client; the bytes are kept until the hash is selected.</summary>
     internal void AppendBeforeSelection(ReadOnlyMemory<byte> message) => _waiting = message;
 
-    /// <summary>Selects the hash and hashes what waits.</summary>
+    /// <summary>Selects the hash algorithm and hashes the buffered ClientHello.</summary>
     internal void Select(CipherSuite suite)
     {
         _hash = IncrementalHash.CreateHash(suite.Hash);
@@ -35,14 +35,11 @@ internal sealed class TlsTranscript : IDisposable
     /// <summary>Adds a whole message with its header.</summary>
     internal void Append(ReadOnlySpan<byte> message) => Selected.AppendData(message);
 
-    /// <summary>Writes the hash of everything so far and goes on; returns the written part.</summary>
+    /// <summary>Writes the current hash without resetting it, and returns the written part.</summary>
     internal ReadOnlySpan<byte> Current(Span<byte> destination) =>
         destination[..Selected.GetCurrentHash(destination)];
 
-    /// <summary>
-    /// Replaces everything so far, which is the first ClientHello, by a message_hash message: the rule for
-    /// HelloRetryRequest.
-    /// </summary>
+    /// <summary>Replaces the first ClientHello with a message_hash message, as required after HelloRetryRequest.</summary>
     internal void ReplaceByMessageHash()
     {
         var hash = Selected;

@@ -13,7 +13,7 @@ internal sealed class TlsWriter(int capacity)
     /// <summary>How many bytes were written.</summary>
     internal int Length => _length;
 
-    /// <summary>What was written. The writer is not used after its bytes were handed out.</summary>
+    /// <summary>The written bytes. Do not write more after handing them out.</summary>
     internal ReadOnlyMemory<byte> Memory => _buffer.AsMemory(0, _length);
 
     internal ReadOnlySpan<byte> WrittenFrom(int start) => _buffer.AsSpan(start, _length - start);
@@ -24,7 +24,7 @@ internal sealed class TlsWriter(int capacity)
 
     internal void Bytes(ReadOnlySpan<byte> value) => value.CopyTo(Take(value.Length));
 
-    /// <summary>The next <paramref name="count"/> bytes, zero, for the caller to fill.</summary>
+    /// <summary>Reserves <paramref name="count"/> zeroed bytes for the caller to fill.</summary>
     internal Span<byte> Take(int count)
     {
         if (_buffer.Length - _length < count)
@@ -43,7 +43,7 @@ internal sealed class TlsWriter(int capacity)
         return new Mark(_length, lengthBytes);
     }
 
-    /// <summary>Begins a handshake message; returns the place of its first byte as well, for the transcript.</summary>
+    /// <summary>Begins a handshake message.</summary>
     internal Mark BeginMessage(HandshakeType type)
     {
         Byte((byte)type);
@@ -85,7 +85,7 @@ internal sealed class TlsWriter(int capacity)
         }
     }
 
-    /// <summary>Where the content of an open vector starts, and how wide its length is.</summary>
+    /// <summary>The start of an open vector's content and the size of its length prefix.</summary>
     [System.Runtime.InteropServices.StructLayout(System.Runtime.InteropServices.LayoutKind.Auto)]
     internal readonly record struct Mark(int Start, int LengthBytes);
 }

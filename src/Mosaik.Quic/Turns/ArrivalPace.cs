@@ -3,42 +3,41 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Quic.Turns;
 
 /// <summary>
-/// Says how long who receives datagrams should look for the next one before he sleeps until it comes: for a moment while
-/// they come fast, and for as long as the user wants in any case.
+/// Decides how long the receive thread polls before it blocks: briefly at high packet rates, and always for at least the configured busy
+/// polling time.
 /// </summary>
 /// <remarks>
-/// To sleep and to be woken takes about as long as the next datagram does then, and costs the sender time as well. What
-/// weighs more: Linux likes to wake a receiver on the core of its sender, where it waits for its turn while another core
-/// is idle. A thread that does not sleep stays where it is.
+/// At high rates, blocking and waking takes about as long as the gap between datagrams, and also slows the sender. More importantly, Linux
+/// tends to wake a receiver on the sender's core, where it waits while another core is idle. A polling thread keeps its core.
 /// </remarks>
 [StructLayout(LayoutKind.Auto)]
 internal struct ArrivalPace
 {
-    /// <summary>How long to look for the next datagram: what a sender with a timer sleeps between two bursts.</summary>
+    /// <summary>The polling time at high rates: about the gap between two bursts of a timer-driven sender.</summary>
     private static readonly TimeSpan Lull = TimeSpan.FromMicroseconds(100);
 
-    /// <summary>On average they have to come faster than this.</summary>
+    /// <summary>The rate counts as high when the average interval is below this.</summary>
     private static readonly TimeSpan Brisk = TimeSpan.FromMicroseconds(30);
 
-    /// <summary>Longer intervals count as this one: after a pause it takes some dozens of datagrams to be brisk again.</summary>
+    /// <summary>A longer interval resets the average to this value, so polling resumes only after dozens of datagrams.</summary>
     private static readonly TimeSpan Longest = TimeSpan.FromMilliseconds(1);
 
-    /// <summary>The part of a new interval in the average.</summary>
+    /// <summary>Each new interval contributes 1/Weight to the moving average.</summary>
     private const int Weight = 16;
 
     private readonly TimeSpan _least;
     private TimeSpan _interval = Longest;
 
-    /// <summary>Nothing has come yet.</summary>
-    /// <param name="least">How long to look at least.</param>
+    /// <summary>Starts at a low estimated rate.</summary>
+    /// <param name="least">The minimum polling time.</param>
     public ArrivalPace(TimeSpan least) => _least = least;
 
-    /// <summary>How long after the last datagram the next one is waited for awake.</summary>
+    /// <summary>How long to poll after the last datagram.</summary>
     public readonly TimeSpan Patience => _interval < Brisk && _least < Lull ? Lull : _least;
 
-    /// <summary>Datagrams have come.</summary>
-    /// <param name="count">How many; at least one.</param>
-    /// <param name="elapsed">The time since the last ones came.</param>
+    /// <summary>Updates the average interval.</summary>
+    /// <param name="count">The number of datagrams received; at least one.</param>
+    /// <param name="elapsed">The time since the previous batch.</param>
     public void OnArrived(int count, TimeSpan elapsed)
     {
         var each = elapsed / count;

@@ -1,14 +1,14 @@
 namespace Mosaik.Quic.Turns;
 
-/// <summary>What a thread does when it leaves an endpoint.</summary>
+/// <summary>What a thread does about pending output when it releases an endpoint's driver lock.</summary>
 internal enum Departure
 {
-    /// <summary>Nothing: there is nothing to send, or somebody else will.</summary>
+    /// <summary>Nothing, because there is no output or another thread will send it.</summary>
     Leave,
 
-    /// <summary>It runs a turn, and so sends what there is.</summary>
+    /// <summary>Runs the event loop on this thread to send the output.</summary>
     Send,
 
-    /// <summary>It has another thread run one.</summary>
+    /// <summary>Schedules the event loop on another thread.</summary>
     AskForTurn,
 }

@@ -5,14 +5,14 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Quic.Wire;
 
 /// <summary>
-/// A connection id of at most 20 bytes (RFC 9000 §17.2), held inline: copying or comparing one allocates nothing. Bytes
-/// behind the length are always zero, so that equality compares whole words.
+/// A connection id of at most 20 bytes (RFC 9000 §17.2), stored inline so that it never allocates. Unused bytes are zero, so equality can
+/// compare whole words.
 /// </summary>
 [StructLayout(LayoutKind.Sequential)]
 [SuppressMessage("Performance", "CA1815", Justification = "Equality is implemented.")]
 internal readonly record struct ConnectionId : IEquatable<ConnectionId>
 {
-    /// <summary>The largest length of QUIC version 1.</summary>
+    /// <summary>The maximum length in QUIC version 1.</summary>
     public const int MaxLength = 20;
 
     /// <summary>
@@ -64,9 +64,7 @@ internal readonly record struct ConnectionId : IEquatable<ConnectionId>
     /// <summary>The id of eight bytes that <see cref="AsUInt64"/> maps to <paramref name="value"/>.</summary>
     public static ConnectionId FromUInt64(ulong value) => new(value);
 
-    /// <summary>
-    /// Reads an id of <paramref name="length"/> bytes; false when it is too long or the bytes end too early.
-    /// </summary>
+    /// <summary>Reads an id of <paramref name="length"/> bytes. Returns false if it is too long or the input is truncated.</summary>
     public static bool TryRead(ReadOnlySpan<byte> source, int length, out ConnectionId id)
     {
         if ((uint)length > MaxLength || length > source.Length)
@@ -91,7 +89,6 @@ internal readonly record struct ConnectionId : IEquatable<ConnectionId>
         return _length;
     }
 
-    /// <summary>The bytes as a new array (for derivations that want a span on the heap, and for tests).</summary>
     public byte[] ToArray()
     {
         var bytes = new byte[_length];

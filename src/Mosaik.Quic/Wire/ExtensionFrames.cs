@@ -1,24 +1,24 @@
 namespace Mosaik.Quic.Wire;
 
-/// <summary>Extensions that bring frames of their own. Each is on when both ends have sent its transport parameter.</summary>
+/// <summary>QUIC extensions that define their own frames. Each is enabled when both sides send its transport parameter.</summary>
 [Flags]
 internal enum FrameExtensions : byte
 {
-    /// <summary>The frames of RFC 9000 and 9221 alone.</summary>
+    /// <summary>Only the frames of RFC 9000 and RFC 9221.</summary>
     None = 0,
 
     /// <summary>Several paths in one connection (draft-ietf-quic-multipath).</summary>
     Multipath = 1,
 
-    /// <summary>The ends tell each other their addresses, as iroh does it.</summary>
+    /// <summary>iroh's exchange of candidate addresses for hole punching.</summary>
     NatTraversal = 2,
 
-    /// <summary>The peer tells where it sees us (draft-ietf-quic-address-discovery).</summary>
+    /// <summary>The peer reports our observed address (draft-ietf-quic-address-discovery).</summary>
     ObservedAddress = 4,
 }
 
-/// <summary>The frames that only some peers may send, all in 1-RTT packets (docs/protocol/paths.md#frames).</summary>
-/// <remarks>Where there are two types, the second is the first plus one: with ECN counts, or with an address of IPv6.</remarks>
+/// <summary>The wire types of extension frames, which are allowed only in 1-RTT packets (docs/protocol/paths.md#frames).</summary>
+/// <remarks>A frame's variant with ECN counts or with an IPv6 address has the listed type plus one.</remarks>
 internal static class ExtensionFrames
 {
     public const ulong PathAck = 0x3e;
@@ -36,8 +36,8 @@ internal static class ExtensionFrames
     public const ulong ObservedAddress = 0x9f81a6;
 
     /// <summary>
-    /// What a type is read as, and whose it is; <see cref="FrameExtensions.None"/> if it is unknown. All frames of multipath begin
-    /// with a path id, and three of them go on as frames of RFC 9000.
+    /// Maps a wire type to its frame type and extension, or to <see cref="FrameExtensions.None"/> if it is unknown. Every multipath frame
+    /// starts with a path id; three of them then have the layout of an RFC 9000 frame.
     /// </summary>
     public static (FrameType Type, FrameExtensions Extension) Find(ulong type) => type switch
     {

@@ -9,9 +9,8 @@ namespace Mosaik.Quic.Wire;
 internal readonly record struct EcnCounts(ulong Ect0, ulong Ect1, ulong CongestionExperienced);
 
 /// <summary>
-/// One frame as read from a payload. It is flat and small: each property names the frames for which it has a meaning;
-/// for others its value is arbitrary, because properties share storage. Spans point into the payload and live as long
-/// as it.
+/// A parsed frame, stored as a compact union. Each property is valid only for the frame types that it lists, because properties share
+/// storage. Spans point into the packet's payload.
 /// </summary>
 internal ref struct Frame
 {
@@ -20,19 +19,16 @@ internal ref struct Frame
     internal ulong Third;
     internal ReadOnlySpan<byte> More;
 
-    /// <summary>Which frame; every STREAM type is <see cref="FrameType.Stream"/>.</summary>
+    /// <summary>The frame type. All STREAM variants map to <see cref="FrameType.Stream"/>.</summary>
     public FrameType Type { get; internal set; }
 
     /// <summary>STREAM: the data reaches the end of the stream.</summary>
     public bool Fin { get; internal set; }
 
-    /// <summary>Frames of multipath: the path id that they begin with. 0 for all others, which are about the first path.</summary>
+    /// <summary>Multipath frames: the path id. 0 for other frames, which refer to the first path.</summary>
     public uint Path { get; internal set; }
 
-    /// <summary>
-    /// PADDING: how many consecutive bytes. ACK: how many ranges, at least 1. CRYPTO, STREAM: where the data is in the
-    /// payload.
-    /// </summary>
+    /// <summary>PADDING: the length. ACK: the number of ranges. CRYPTO, STREAM: the data's offset in the payload.</summary>
     internal int Number { get; set; }
 
     /// <summary>CRYPTO, STREAM, DATAGRAM: the data; NEW_TOKEN: the token; CONNECTION_CLOSE: the reason phrase.</summary>
@@ -44,7 +40,7 @@ internal ref struct Frame
     /// <summary>RESET_STREAM, STOP_SENDING, STREAM, MAX_STREAM_DATA, STREAM_DATA_BLOCKED: the stream.</summary>
     public readonly ulong StreamId => First;
 
-    /// <summary>CRYPTO, STREAM: where the data belongs.</summary>
+    /// <summary>CRYPTO, STREAM: the stream offset of the data.</summary>
     public readonly ulong Offset => Second;
 
     /// <summary>MAX_DATA, MAX_STREAM_DATA, MAX_STREAMS and the *_BLOCKED frames: the limit.</summary>

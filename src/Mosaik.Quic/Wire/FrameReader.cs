@@ -2,22 +2,14 @@ using System.Buffers.Binary;
 
 namespace Mosaik.Quic.Wire;
 
-/// <summary>
-/// Reads the frames of one opened packet (RFC 9000 §19) without allocating.
-/// </summary>
+/// <summary>Reads the frames of one decrypted packet (RFC 9000 §19) without allocating.</summary>
 /// <remarks>
-/// <para>
-/// Use: construct over the payload, call <see cref="TryRead"/> until it returns false, then look at
-/// <see cref="Error"/>: null means that the payload was read to its end. Frames before an error are valid and may have
-/// been processed already; the connection ends with the error anyway.
-/// </para>
-/// <para>
-/// What is an error here: a payload without frames, a frame type in more bytes than needed, a frame that the packet
-/// type or the sender's role does not allow (PROTOCOL_VIOLATION); an unknown type, truncation, and every field outside
-/// its range: stream or CRYPTO data beyond 2^62 − 1, more than 2^60 streams, ACK ranges below 0, connection ids not of
-/// 1 to 20 bytes, Retire Prior To above the sequence number, an empty token (FRAME_ENCODING_ERROR). Stream state and
-/// limits are checked by whoever owns them.
-/// </para>
+/// <para>Call <see cref="TryRead"/> until it returns false, then check <see cref="Error"/>: null means that the whole payload was read.
+/// Frames before an error are valid, but the connection still closes.</para> <para>PROTOCOL_VIOLATION is reported for an empty payload, a
+/// frame type that is not minimally encoded, or a frame not allowed for the packet type or the sender's role. FRAME_ENCODING_ERROR is
+/// reported for an unknown type, truncation or an out-of-range field: data beyond offset 2^62 − 1, more than 2^60 streams, an ACK range
+/// below 0, a connection id outside 1 to 20 bytes, Retire Prior To above the sequence number, or an empty token. The caller checks stream
+/// state and limits.</para>
 /// </remarks>
 internal ref struct FrameReader
 {
@@ -42,7 +34,7 @@ internal ref struct FrameReader
             Fail(QuicError.ProtocolViolation, "packet without frames");
     }
 
-    /// <summary>What is wrong with the payload; null as long as nothing is.</summary>
+    /// <summary>The parse error, or null.</summary>
     public QuicError? Error { get; private set; }
 
     /// <summary>The reason that goes with <see cref="Error"/>.</summary>
@@ -149,7 +141,7 @@ internal ref struct FrameReader
         if (first > largest)
             return Fail(QuicError.FrameEncodingError, "ACK range below zero");
         var start = _position;
-        // Every range takes at least two bytes: a count beyond that is a lie, told before anything is walked.
+        // Each range takes at least two bytes, so an impossible count is rejected before looping.
         if (count > (ulong)(_payload.Length - _position) / 2)
             return false;
         var smallest = largest - first;

@@ -1,8 +1,6 @@
 namespace Mosaik.Quic.Wire;
 
-/// <summary>
-/// The frames of RFC 9000 §19. Types that are flags of one frame (STREAM) share a name and keep their first value.
-/// </summary>
+/// <summary>The frame types of RFC 9000 §19. Wire types that differ only in flag bits (STREAM) share the lowest value.</summary>
 internal enum FrameType : byte
 {
     Padding = 0x00,
@@ -35,7 +33,7 @@ internal enum FrameType : byte
     /// <summary>0x30 and 0x31: bit 0 = length present (RFC 9221).</summary>
     Datagram = 0x30,
 
-    // Frames of extensions have types of several bytes, which ExtensionFrames knows; these numbers are not on the wire.
+    // Internal values. The multi-byte wire types of these frames are in ExtensionFrames.
     PathAbandon = 0x80,
     PathBackup,
     PathAvailable,
@@ -48,7 +46,7 @@ internal enum FrameType : byte
     ObservedAddress,
 }
 
-/// <summary>Table 3 of RFC 9000 §12.4: which frame may be in which packet, and what it means there.</summary>
+/// <summary>Frame properties from Table 3 of RFC 9000 §12.4, such as the packet types that may carry each frame.</summary>
 internal static class FrameTypes
 {
     /// <summary>Whether a type is known.</summary>
@@ -112,7 +110,7 @@ internal static class FrameTypes
     public static bool IsAckEliciting(FrameType frame) => frame is not (FrameType.Padding or FrameType.Ack or FrameType.AckEcn
         or FrameType.ConnectionClose or FrameType.ApplicationClose);
 
-    /// <summary>True for probing frames (RFC 9000 §9.1): a packet with only such frames is no migration.</summary>
+    /// <summary>True for probing frames (RFC 9000 §9.1). A packet with only such frames does not trigger a migration.</summary>
     public static bool IsProbing(FrameType frame) => frame is FrameType.Padding or FrameType.PathChallenge
         or FrameType.PathResponse or FrameType.NewConnectionId;
 }

@@ -4,9 +4,8 @@ using System.Net;
 namespace Mosaik.Quic.Wire;
 
 /// <summary>
-/// Writes frames (RFC 9000 §19) into the payload of one packet. Every method writes its frame whole and returns true,
-/// or writes nothing and returns false because the frame does not fit. Numbers take their shortest form; nothing
-/// allocates.
+/// Writes frames (RFC 9000 §19) into a packet's payload without allocating. Each method writes a complete frame and returns true, or writes
+/// nothing and returns false if the frame does not fit. Integers use their shortest encoding.
 /// </summary>
 internal ref struct FrameWriter
 {
@@ -19,10 +18,9 @@ internal ref struct FrameWriter
     /// <summary>The bytes written.</summary>
     public readonly int Written => _position;
 
-    /// <summary>The room that is left.</summary>
+    /// <summary>The free bytes.</summary>
     public readonly int Remaining => _destination.Length - _position;
 
-    /// <summary>What was written.</summary>
     public readonly ReadOnlySpan<byte> WrittenSpan => _destination[.._position];
 
     /// <summary>The bytes a STREAM frame takes before its data.</summary>
@@ -35,15 +33,15 @@ internal ref struct FrameWriter
         1 + VarInt.Length(offset) + VarInt.Length((ulong)length);
 
     /// <summary>
-    /// The most data, up to <paramref name="wanted"/>, that fits into <paramref name="room"/> bytes behind a header of
-    /// <paramref name="fixedLength"/> bytes and a length field; −1 when not even the header fits.
+    /// Returns how many of <paramref name="wanted"/> data bytes fit in <paramref name="room"/> bytes after a header of
+    /// <paramref name="fixedLength"/> bytes and a length field; −1 if the header does not fit.
     /// </summary>
     public static int FittingData(int room, int fixedLength, int wanted)
     {
         var left = room - fixedLength;
         if (left < 1)
             return -1;
-        // With a length field of s bytes the data is at most left − s and at most the largest number of s bytes.
+        // An s-byte length field limits the data to left − s and to the largest value that s bytes can encode.
         var best = Math.Min(left - 1, 63);
         if (left >= 2)
             best = Math.Max(best, Math.Min(left - 2, VarInt.MaxTwoByteValue));
@@ -62,19 +60,15 @@ internal ref struct FrameWriter
         return true;
     }
 
-    /// <summary>PING.</summary>
     public bool TryWritePing() => TryWriteType(FrameType.Ping);
 
-    /// <summary>HANDSHAKE_DONE.</summary>
     public bool TryWriteHandshakeDone() => TryWriteType(FrameType.HandshakeDone);
 
-    /// <summary>
-    /// ACK, with ECN counts if there are any. As many ranges are written as fit, the newest first; at least the first one must.
-    /// </summary>
+    /// <summary>Writes an ACK with any ECN counts and as many ranges as fit, newest first. Fails if the first range does not fit.</summary>
     /// <param name="newestFirst">Disjoint ranges, descending, never adjacent.</param>
     /// <param name="ackDelay">The delay, already scaled by our ack_delay_exponent.</param>
-    /// <param name="ecn">How many packets came with each mark.</param>
-    /// <param name="path">Whose packets they are; PATH_ACK for all but the first path.</param>
+    /// <param name="ecn">The ECN counts of received packets.</param>
+    /// <param name="path">The path id of the acknowledged packets. A nonzero id selects PATH_ACK.</param>
     /// <param name="reserved">The bytes that older ranges leave free for later frames.</param>
     public bool TryWriteAck(
         scoped ReadOnlySpan<PacketNumberRange> newestFirst, ulong ackDelay, in EcnCounts ecn = default, uint path = 0, int reserved = 0)
@@ -115,33 +109,25 @@ internal ref struct FrameWriter
         return true;
     }
 
-    /// <summary>RESET_STREAM.</summary>
     public bool TryWriteResetStream(ulong streamId, ulong errorCode, ulong finalSize) =>
         TryWriteNumbers(FrameType.ResetStream, streamId, errorCode, finalSize);
 
-    /// <summary>STOP_SENDING.</summary>
     public bool TryWriteStopSending(ulong streamId, ulong errorCode) =>
         TryWriteNumbers(FrameType.StopSending, streamId, errorCode);
 
-    /// <summary>MAX_DATA.</summary>
     public bool TryWriteMaxData(ulong limit) => TryWriteNumbers(FrameType.MaxData, limit);
 
-    /// <summary>MAX_STREAM_DATA.</summary>
     public bool TryWriteMaxStreamData(ulong streamId, ulong limit) =>
         TryWriteNumbers(FrameType.MaxStreamData, streamId, limit);
 
-    /// <summary>MAX_STREAMS.</summary>
     public bool TryWriteMaxStreams(bool bidirectional, ulong limit) => TryWriteNumbers(
         bidirectional ? FrameType.MaxStreamsBidirectional : FrameType.MaxStreamsUnidirectional, limit);
 
-    /// <summary>DATA_BLOCKED.</summary>
     public bool TryWriteDataBlocked(ulong limit) => TryWriteNumbers(FrameType.DataBlocked, limit);
 
-    /// <summary>STREAM_DATA_BLOCKED.</summary>
     public bool TryWriteStreamDataBlocked(ulong streamId, ulong limit) =>
         TryWriteNumbers(FrameType.StreamDataBlocked, streamId, limit);
 
-    /// <summary>STREAMS_BLOCKED.</summary>
     public bool TryWriteStreamsBlocked(bool bidirectional, ulong limit) => TryWriteNumbers(
         bidirectional ? FrameType.StreamsBlockedBidirectional : FrameType.StreamsBlockedUnidirectional, limit);
 
@@ -150,7 +136,7 @@ internal ref struct FrameWriter
         ? TryWriteNumbers(FrameType.RetireConnectionId, sequenceNumber)
         : TryWriteExtension(ExtensionFrames.PathRetireConnectionId, path, sequenceNumber);
 
-    /// <summary>One of the <see cref="ExtensionFrames"/> that consist of numbers.</summary>
+    /// <summary>Writes an extension frame whose fields are all varints.</summary>
     public bool TryWriteExtension(ulong type, params scoped ReadOnlySpan<ulong> numbers)
     {
         var length = VarInt.Length(type);
@@ -164,7 +150,7 @@ internal ref struct FrameWriter
         return true;
     }
 
-    /// <summary>One of the <see cref="ExtensionFrames"/> that have a number and an address.</summary>
+    /// <summary>Writes an extension frame with a varint and an address.</summary>
     public bool TryWriteAddress(ulong typeOfIpv4, ulong number, IPEndPoint address)
     {
         Span<byte> bytes = stackalloc byte[16 + 2];
@@ -178,10 +164,8 @@ internal ref struct FrameWriter
         return true;
     }
 
-    /// <summary>PATH_CHALLENGE.</summary>
     public bool TryWritePathChallenge(ulong data) => TryWritePathData(FrameType.PathChallenge, data);
 
-    /// <summary>PATH_RESPONSE.</summary>
     public bool TryWritePathResponse(ulong data) => TryWritePathData(FrameType.PathResponse, data);
 
     /// <summary>NEW_CONNECTION_ID, or PATH_NEW_CONNECTION_ID for all but the first path; the token has 16 bytes.</summary>
@@ -200,7 +184,6 @@ internal ref struct FrameWriter
         return true;
     }
 
-    /// <summary>NEW_TOKEN.</summary>
     public bool TryWriteNewToken(scoped ReadOnlySpan<byte> token)
     {
         if (1 + VarInt.Length((ulong)token.Length) + token.Length > Remaining)
@@ -214,7 +197,6 @@ internal ref struct FrameWriter
     /// <summary>Bytes of a DATAGRAM frame before its data.</summary>
     public static int DatagramHeaderLength(int length) => 1 + VarInt.Length((ulong)length);
 
-    /// <summary>DATAGRAM.</summary>
     public bool TryWriteDatagram(scoped ReadOnlySpan<byte> data)
     {
         const byte WithLength = (byte)FrameType.Datagram | 1;
@@ -226,9 +208,7 @@ internal ref struct FrameWriter
         return true;
     }
 
-    /// <summary>
-    /// CONNECTION_CLOSE of the transport. A reason that does not fit is cut, never split inside a UTF-8 character.
-    /// </summary>
+    /// <summary>Writes a transport CONNECTION_CLOSE. A reason that does not fit is truncated at a UTF-8 character boundary.</summary>
     public bool TryWriteConnectionClose(ulong errorCode, ulong triggeringFrameType, scoped ReadOnlySpan<byte> reason)
     {
         var fixedLength = 1 + VarInt.Length(errorCode) + VarInt.Length(triggeringFrameType);
@@ -242,7 +222,7 @@ internal ref struct FrameWriter
         return true;
     }
 
-    /// <summary>CONNECTION_CLOSE of the application. A reason that does not fit is cut.</summary>
+    /// <summary>Writes an application CONNECTION_CLOSE. A reason that does not fit is truncated.</summary>
     public bool TryWriteApplicationClose(ulong errorCode, scoped ReadOnlySpan<byte> reason)
     {
         var length = FittingData(Remaining, 1 + VarInt.Length(errorCode), reason.Length);
@@ -255,8 +235,8 @@ internal ref struct FrameWriter
     }
 
     /// <summary>
-    /// Begins a CRYPTO frame and returns where its <paramref name="length"/> bytes of data go; empty with false when it
-    /// does not fit (see <see cref="FittingData"/> and <see cref="CryptoHeaderLength"/>).
+    /// Writes a CRYPTO frame header and returns the buffer for its <paramref name="length"/> data bytes. Use <see cref="FittingData"/> and
+    /// <see cref="CryptoHeaderLength"/> to choose a length that fits.
     /// </summary>
     public bool TryBeginCrypto(ulong offset, int length, out Span<byte> data)
     {
@@ -274,8 +254,8 @@ internal ref struct FrameWriter
     }
 
     /// <summary>
-    /// Begins a STREAM frame and returns where its <paramref name="length"/> bytes of data go. Without a length field
-    /// the frame reaches to the end of the packet, which the caller must make so.
+    /// Writes a STREAM frame header and returns the buffer for its <paramref name="length"/> data bytes. A frame without a length field
+    /// must be the last in the packet.
     /// </summary>
     public bool TryBeginStream(ulong streamId, ulong offset, int length, bool fin, bool withLength, out Span<byte> data)
     {
@@ -346,7 +326,7 @@ internal ref struct FrameWriter
     private void PutReason(scoped ReadOnlySpan<byte> reason, int length)
     {
         while (length > 0 && length < reason.Length && (reason[length] & 0xc0) == 0x80)
-            length--;   // the byte after the cut continues a character: cut before that character
+            length--;   // do not split a UTF-8 character
         Put((ulong)length);
         PutBytes(reason[..length]);
     }

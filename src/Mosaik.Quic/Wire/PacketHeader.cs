@@ -4,30 +4,20 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Quic.Wire;
 
 /// <summary>
-/// What can be read from a packet before header protection is removed (RFC 9000 §17, RFC 8999). All positions count
-/// from the start of the datagram.
+/// The packet header fields that are readable before header protection is removed (RFC 9000 §17, RFC 8999). All offsets are relative to the
+/// start of the datagram.
 /// </summary>
 /// <remarks>
-/// <para>
-/// A datagram holds one or more packets (RFC 9000 §12.2). <see cref="TryParse"/> reads the one at an offset and says in
-/// <see cref="End"/> where the next begins; Initial, 0-RTT and Handshake packets state their length, every other packet
-/// reaches to the end of the datagram. False means that nothing from this offset on can be used: the rest of the
-/// datagram is dropped, what came before stays processed. A packet that cannot be opened is skipped by continuing at
-/// <see cref="End"/>; that it may carry another destination connection id than its neighbors is for the caller to
-/// check.
-/// </para>
-/// <para>
-/// Checked here: the fixed bit (version 1 only), lengths within the datagram, connection ids of at most 20 bytes in
-/// version 1 and of any length otherwise, a packet number and payload of at least 4 bytes and room for the 16-byte
-/// sample (else <see cref="HasSample"/> is false), Retry with its 16-byte tag, Version Negotiation with whole versions.
-/// Not checked here: reserved bits, which are protected (see <see cref="HasReservedBits"/>), and the datagram size of
-/// Initials.
-/// </para>
+/// <para>A datagram holds one or more packets (RFC 9000 §12.2). Initial, 0-RTT and Handshake packets have a length field; all others extend
+/// to the end of the datagram. If <see cref="TryParse"/> fails, drop the rest of the datagram. If only decryption fails, continue at
+/// <see cref="End"/>.</para> <para>Parsing checks the fixed bit and the 20-byte id limit (version 1 only), all lengths, the presence of a
+/// Retry's tag, and that a version list has complete entries. The caller checks <see cref="HasSample"/>, <see cref="HasReservedBits"/>, the
+/// minimum size of Initial datagrams, and that coalesced packets have the same destination id.</para>
 /// </remarks>
 [StructLayout(LayoutKind.Auto)]
 internal readonly struct PacketHeader
 {
-    /// <summary>QUIC version 1, the only one spoken.</summary>
+    /// <summary>QUIC version 1, the only supported version.</summary>
     public const uint Version1 = 1;
 
     /// <summary>A client's Initial packets are in datagrams of at least this size (RFC 9000 §14.1).</summary>
@@ -43,14 +33,13 @@ internal readonly struct PacketHeader
     private const int SampleLength = 16;
     private const int RetryTagLength = 16;
 
-    /// <summary>Which packet it is.</summary>
     public PacketType Type { get; private init; }
 
     /// <summary>The version of a long header; 0 for Version Negotiation and short headers.</summary>
     public uint Version { get; private init; }
 
     /// <summary>
-    /// The destination connection id. Empty when an unknown version uses more than 20 bytes; see the range.
+    /// The destination connection id. Empty if an unknown version uses more than 20 bytes; see <see cref="DestinationIdRange"/>.
     /// </summary>
     public ConnectionId DestinationConnectionId { get; private init; }
 
@@ -80,7 +69,7 @@ internal readonly struct PacketHeader
     /// <summary>Where the packet ends and the next one of the datagram begins.</summary>
     public int End { get; private init; }
 
-    /// <summary>True for packets with packet number and payload, which can be opened with keys.</summary>
+    /// <summary>Whether the packet has a packet number and an encrypted payload.</summary>
     public bool IsProtected => Type is PacketType.Initial or PacketType.ZeroRtt or PacketType.Handshake or PacketType.OneRtt;
 
     /// <summary>
@@ -89,8 +78,8 @@ internal readonly struct PacketHeader
     public bool HasSample => IsProtected && End - PacketNumberOffset >= SampleOffset + SampleLength;
 
     /// <summary>
-    /// True when a first byte, after header protection was removed, has a reserved bit set; after the packet was opened
-    /// this is a PROTOCOL_VIOLATION (RFC 9000 §17.2, §17.3.1).
+    /// Whether an unprotected first byte has a reserved bit set. In an authenticated packet, that is a PROTOCOL_VIOLATION (RFC 9000 §17.2,
+    /// §17.3.1).
     /// </summary>
     public static bool HasReservedBits(byte firstByte) => (firstByte & ((firstByte & LongHeaderBit) != 0 ? 0x0c : 0x18)) != 0;
 

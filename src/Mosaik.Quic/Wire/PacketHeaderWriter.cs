@@ -3,11 +3,11 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Quic.Wire;
 
-/// <summary>Where the parts of a header that was just written are, counted from the start of the packet.</summary>
-/// <param name="LengthOffset">Where the length field is; 0 in short headers.</param>
-/// <param name="LengthSize">The bytes of the length field, 2 or 4; 0 in short headers.</param>
-/// <param name="PacketNumberOffset">Where the packet number is.</param>
-/// <param name="PacketNumberLength">Its bytes, 1 to 4.</param>
+/// <summary>The offsets and sizes of a written header's fields, relative to the start of the packet.</summary>
+/// <param name="LengthOffset">The offset of the length field; 0 in short headers.</param>
+/// <param name="LengthSize">The size of the length field, 2 or 4; 0 in short headers.</param>
+/// <param name="PacketNumberOffset">The offset of the packet number.</param>
+/// <param name="PacketNumberLength">The size of the packet number, 1 to 4.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct PacketHeaderLayout(
     int LengthOffset, int LengthSize, int PacketNumberOffset, int PacketNumberLength)
@@ -84,13 +84,13 @@ internal static class PacketHeaderWriter
     }
 
     /// <summary>
-    /// Writes a Version Negotiation packet and returns its length. The ids are those of the packet answered, exchanged;
-    /// they may have up to 255 bytes (RFC 8999 §6).
+    /// Writes a Version Negotiation packet and returns its length. The received packet's ids are swapped and may have up to 255 bytes (RFC
+    /// 8999 §6).
     /// </summary>
-    /// <param name="packet">Room for 7 bytes, both ids and four bytes per version.</param>
+    /// <param name="packet">A buffer for 7 bytes, both ids and four bytes per version.</param>
     /// <param name="randomBits">Seven unpredictable bits for the first byte.</param>
-    /// <param name="destination">The source id of the packet answered.</param>
-    /// <param name="source">The destination id of the packet answered.</param>
+    /// <param name="destination">The received packet's source id.</param>
+    /// <param name="source">The received packet's destination id.</param>
     /// <param name="versions">The versions offered.</param>
     public static int WriteVersionNegotiation(
         Span<byte> packet, byte randomBits, ReadOnlySpan<byte> destination, ReadOnlySpan<byte> source, ReadOnlySpan<uint> versions)

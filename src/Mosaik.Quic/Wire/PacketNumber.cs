@@ -1,9 +1,9 @@
 namespace Mosaik.Quic.Wire;
 
 /// <summary>
-/// Truncated packet numbers (RFC 9000 §17.1, Appendix A.2 and A.3). A sender writes the 1 to 4 lowest bytes of the
-/// number, enough that the receiver, who knows the largest number it has opened, can tell which one is meant. "None
-/// yet" is an ordinary state on both sides: the first 1-RTT packet of a peer may well have another number than 0.
+/// Encodes and decodes truncated packet numbers (RFC 9000 §17.1, Appendix A.2 and A.3). The sender writes the lowest 1 to 4 bytes, and the
+/// receiver reconstructs the rest from the largest number it has received. A peer's first packet number need not be 0, so "no packet yet"
+/// is represented as null.
 /// </summary>
 internal static class PacketNumber
 {
@@ -11,9 +11,8 @@ internal static class PacketNumber
     public const ulong MaxValue = VarInt.MaxValue;
 
     /// <summary>
-    /// How many bytes of <paramref name="packetNumber"/> to send when <paramref name="largestAcknowledged"/> (null:
-    /// none) is the largest number the peer has acknowledged: more than twice the unacknowledged distance must be
-    /// expressible.
+    /// Returns how many bytes of <paramref name="packetNumber"/> to send: enough to represent twice its distance from
+    /// <paramref name="largestAcknowledged"/> (null if nothing is acknowledged).
     /// </summary>
     public static int EncodedLength(ulong packetNumber, ulong? largestAcknowledged)
     {
@@ -46,8 +45,8 @@ internal static class PacketNumber
     }
 
     /// <summary>
-    /// The full number: the one closest to the number after <paramref name="largestReceived"/> (null: none received)
-    /// whose lowest <paramref name="length"/> bytes are <paramref name="truncated"/> (RFC 9000 A.3).
+    /// Reconstructs the full number: the value closest to <paramref name="largestReceived"/> + 1 (or to 0 if null) whose lowest
+    /// <paramref name="length"/> bytes equal <paramref name="truncated"/> (RFC 9000 A.3).
     /// </summary>
     public static ulong Decode(uint truncated, int length, ulong? largestReceived)
     {
@@ -57,7 +56,7 @@ internal static class PacketNumber
         var candidate = (expected & ~(window - 1)) | truncated;
         if (candidate + half <= expected && candidate < (1UL << 62) - window)
             return candidate + window;
-        // The second condition goes beyond A.3: behind the very last number there is no other candidate.
+        // The MaxValue check extends A.3, so that the result never exceeds the largest valid number.
         if ((candidate > expected + half || candidate > MaxValue) && candidate >= window)
             return candidate - window;
         return candidate;

@@ -7,8 +7,7 @@ namespace Mosaik.Quic.Wire;
 internal readonly record struct PacketNumberRange(ulong Smallest, ulong Largest);
 
 /// <summary>
-/// The ranges of an ACK frame, newest first, decoded while they are walked: nothing is stored, however many there are.
-/// The reader has already checked the bytes, so that walking them cannot fail.
+/// Lazily decodes the ranges of an ACK frame, newest first, without allocating. <see cref="FrameReader"/> has already validated the bytes.
 /// </summary>
 internal ref struct AckRangeEnumerator
 {
@@ -19,7 +18,7 @@ internal ref struct AckRangeEnumerator
     private int _position;
     private bool _hasNext;
 
-    /// <summary>Walks a first range [largest − first, largest] and the (gap, length) pairs behind it.</summary>
+    /// <summary>Enumerates the first range [largest − firstLength, largest] and then the (gap, length) pairs.</summary>
     internal AckRangeEnumerator(ulong largest, ulong firstLength, ReadOnlySpan<byte> ranges)
     {
         _ranges = ranges;
@@ -28,7 +27,6 @@ internal ref struct AckRangeEnumerator
         _hasNext = true;
     }
 
-    /// <summary>The range.</summary>
     public readonly PacketNumberRange Current => new(_smallest, _nextLargest);
 
     /// <summary>Moves to the next older range.</summary>
@@ -48,6 +46,5 @@ internal ref struct AckRangeEnumerator
         return true;
     }
 
-    /// <summary>For foreach.</summary>
     public readonly AckRangeEnumerator GetEnumerator() => this;
 }

@@ -1,8 +1,6 @@
 namespace Mosaik.Quic.Wire;
 
-/// <summary>
-/// The packets of QUIC version 1 (RFC 9000 §17), as a receiver can tell them apart before opening them.
-/// </summary>
+/// <summary>The QUIC version 1 packet types (RFC 9000 §17), which are identifiable before decryption.</summary>
 internal enum PacketType : byte
 {
     /// <summary>Long header, type 0.</summary>
@@ -14,15 +12,15 @@ internal enum PacketType : byte
     /// <summary>Long header, type 2.</summary>
     Handshake = 2,
 
-    /// <summary>Long header, type 3: not protected, ends its datagram.</summary>
+    /// <summary>Long header, type 3. Unprotected; extends to the end of the datagram.</summary>
     Retry = 3,
 
     /// <summary>Short header.</summary>
     OneRtt = 4,
 
-    /// <summary>Long header with version 0: not protected, ends its datagram.</summary>
+    /// <summary>Long header with version 0. Unprotected; extends to the end of the datagram.</summary>
     VersionNegotiation = 5,
 
-    /// <summary>Long header of a version we do not speak; only the invariants of RFC 8999 are known.</summary>
+    /// <summary>Long header with an unsupported version; only the invariants of RFC 8999 can be parsed.</summary>
     UnknownVersion = 6,
 }

@@ -3,12 +3,12 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Quic.Wire;
 
 /// <summary>
-/// Collects parameters while they are parsed: known ones are decoded, unknown ones skipped; one allocation at the end.
+/// Collects transport parameters during parsing. It decodes known parameters, skips unknown ones, and allocates the result once.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal ref struct TransportParameterBuilder
 {
-    /// <summary>How many numbers the caller provides room for: one per known id.</summary>
+    /// <summary>The required length of the scratch buffer: one slot per RFC 9000 parameter id.</summary>
     public const int NumberCount = (int)TransportParameterId.RetrySourceConnectionId + 1;
 
     // IPv4 address and port, IPv6 address and port; then id length, at least one byte of id, token (RFC 9000 §18.2).
@@ -39,7 +39,7 @@ internal ref struct TransportParameterBuilder
         _numbers[(int)TransportParameterId.ActiveConnectionIdLimit] = TransportParameters.DefaultActiveConnectionIdLimit;
     }
 
-    /// <summary>Takes over one parameter; false when its value is malformed.</summary>
+    /// <summary>Stores one parameter. Returns false if its value is malformed.</summary>
     public bool TrySet(ulong id, scoped ReadOnlySpan<byte> value)
     {
         switch (id)
@@ -79,7 +79,6 @@ internal ref struct TransportParameterBuilder
         }
     }
 
-    /// <summary>What was collected.</summary>
     public readonly TransportParameters Build() => new()
     {
         OriginalDestinationConnectionId = _originalDestination,

@@ -1,6 +1,6 @@
 namespace Mosaik.Quic.Wire;
 
-/// <summary>The parameters of RFC 9000 §18.2 and of the extensions that are spoken; everything else is ignored.</summary>
+/// <summary>The transport parameter ids of RFC 9000 §18.2 and the supported extensions. Other ids are ignored.</summary>
 internal static class TransportParameterId
 {
     public const ulong OriginalDestinationConnectionId = 0x00;

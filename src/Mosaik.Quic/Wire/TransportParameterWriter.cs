@@ -1,6 +1,6 @@
 namespace Mosaik.Quic.Wire;
 
-/// <summary>Writes and walks the sequence "id, length, value" that transport parameters are (RFC 9000 §18).</summary>
+/// <summary>Writes and reads the id, length, value encoding of transport parameters (RFC 9000 §18).</summary>
 internal ref struct TransportParameterWriter(Span<byte> destination)
 {
     private readonly Span<byte> _destination = destination;
@@ -8,7 +8,7 @@ internal ref struct TransportParameterWriter(Span<byte> destination)
     /// <summary>The bytes written.</summary>
     public int Written { get; private set; }
 
-    /// <summary>A parameter that holds a number.</summary>
+    /// <summary>Writes a varint parameter.</summary>
     public void WriteNumber(ulong id, ulong value)
     {
         Put(id);
@@ -16,7 +16,7 @@ internal ref struct TransportParameterWriter(Span<byte> destination)
         Put(value);
     }
 
-    /// <summary>A parameter that holds a connection id.</summary>
+    /// <summary>Writes a connection id parameter.</summary>
     public void WriteId(ulong id, in ConnectionId value)
     {
         Put(id);
@@ -24,7 +24,7 @@ internal ref struct TransportParameterWriter(Span<byte> destination)
         Written += value.CopyTo(_destination[Written..]);
     }
 
-    /// <summary>A parameter that holds bytes, or nothing.</summary>
+    /// <summary>Writes a parameter with a raw, possibly empty value.</summary>
     public void WriteBytes(ulong id, scoped ReadOnlySpan<byte> value)
     {
         Put(id);
@@ -33,7 +33,7 @@ internal ref struct TransportParameterWriter(Span<byte> destination)
         Written += value.Length;
     }
 
-    /// <summary>Moves behind the parameter at <paramref name="position"/>; false when it is truncated.</summary>
+    /// <summary>Advances past the parameter at <paramref name="position"/>. Returns false if it is truncated.</summary>
     public static bool TrySkip(ReadOnlySpan<byte> source, ref int position, out ulong id)
     {
         if (!VarInt.TryRead(source, ref position, out id) || !VarInt.TryRead(source, ref position, out var length)
@@ -45,7 +45,7 @@ internal ref struct TransportParameterWriter(Span<byte> destination)
         return true;
     }
 
-    /// <summary>The value of the parameter at <paramref name="position"/>, known to be complete.</summary>
+    /// <summary>Reads the parameter at <paramref name="position"/>, which must be complete, and advances past it.</summary>
     public static ReadOnlySpan<byte> Next(ReadOnlySpan<byte> source, ref int position, out ulong id)
     {
         var end = position;

@@ -1,32 +1,24 @@
 namespace Mosaik.Quic.Wire;
 
-/// <summary>The value of the parameter of address discovery.</summary>
+/// <summary>The values of the address discovery transport parameter.</summary>
 internal enum AddressDiscoveryRole
 {
-    /// <summary>This side tells the peer where it sees it.</summary>
+    /// <summary>This side reports the peer's observed address.</summary>
     Tells = 0,
 
-    /// <summary>This side wants to be told.</summary>
+    /// <summary>This side requests its own observed address.</summary>
     Asks = 1,
 
-    /// <summary>Both.</summary>
     Both = 2,
 }
 
 /// <summary>The transport parameters of one side (RFC 9000 §18.2).</summary>
 /// <remarks>
-/// <para>
-/// <see cref="Encode"/> writes what docs/protocol/quic.md#transport-parameters lists, ascending by id in shortest
-/// varints, leaving out whatever has its default; it is a pure function of the values. <see cref="TryParse"/> accepts
-/// any order, unknown and grease parameters and ids in longer forms; it fails on a parameter that appears twice and on
-/// malformed or forbidden values of known ones. <see cref="Validate"/> then compares what depends on the connection:
-/// the sender's role and the connection ids seen on the wire (RFC 9000 §7.3). Every failure is
-/// TRANSPORT_PARAMETER_ERROR with the reason returned.
-/// </para>
-/// <para>
-/// Parameters of other extensions, such as acknowledgement frequency, are neither sent nor kept: each of them is active only
-/// when both sides send its parameter.
-/// </para>
+/// <para><see cref="Encode"/> deterministically writes the parameters in docs/protocol/quic.md#transport-parameters by ascending id, and
+/// omits defaults. <see cref="TryParse"/> accepts any order, unknown and grease parameters, and non-minimal ids. It rejects duplicates and
+/// malformed or forbidden values. <see cref="Validate"/> then checks the sender's role and the connection ids (RFC 9000 §7.3). Every
+/// failure is a TRANSPORT_PARAMETER_ERROR.</para> <para>Parameters of other extensions, such as ACK frequency, are neither sent nor stored.
+/// Those extensions stay inactive because they require both sides.</para>
 /// </remarks>
 internal sealed record TransportParameters
 {
@@ -52,7 +44,7 @@ internal sealed record TransportParameters
     /// <summary>0x01: milliseconds; 0 means no timeout of this side.</summary>
     public ulong MaxIdleTimeoutMilliseconds { get; init; }
 
-    /// <summary>0x02, server only: 16 bytes that go with the first connection id; empty when absent.</summary>
+    /// <summary>0x02, server only: the 16-byte reset token of the first connection id; empty if absent.</summary>
     public ReadOnlyMemory<byte> StatelessResetToken { get; init; }
 
     /// <summary>0x03: the largest datagram this side accepts, at least 1200.</summary>
@@ -89,9 +81,7 @@ internal sealed record TransportParameters
     /// <summary>0x0c: the peer shall not migrate to another address of its own.</summary>
     public bool DisableActiveMigration { get; init; }
 
-    /// <summary>
-    /// 0x0d, server only: present. It is checked for its form and otherwise ignored.
-    /// </summary>
+    /// <summary>0x0d, server only: whether preferred_address is present. Its format is validated, but its value is ignored.</summary>
     public bool HasPreferredAddress { get; init; }
 
     /// <summary>0x0e: how many connection ids of the peer this side stores, at least 2.</summary>
@@ -109,10 +99,10 @@ internal sealed record TransportParameters
     /// <summary>0x3e: the largest path id that the peer may use at first; null = no multipath.</summary>
     public uint? InitialMaxPathId { get; init; }
 
-    /// <summary>0x9f81a176: who tells whom where it is seen; null = nobody.</summary>
+    /// <summary>0x9f81a176: this side's role in address discovery; null = disabled.</summary>
     public AddressDiscoveryRole? AddressDiscovery { get; init; }
 
-    /// <summary>0x3d7f91120401, one plain byte: how many of its addresses the peer may name; 0 = no NAT traversal.</summary>
+    /// <summary>0x3d7f91120401, one raw byte: how many addresses the peer may advertise; 0 = no NAT traversal.</summary>
     public byte MaxPeerAddresses { get; init; }
 
     /// <summary>The encoding, ascending by id.</summary>

@@ -5,20 +5,19 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Quic.Connection.Multipath;
 
 /// <summary>
-/// The ends tell each other where they may be reached (docs/protocol/paths.md#hole-punching). A server keeps its client up to date
-/// with ADD_ADDRESS and REMOVE_ADDRESS; a client names its own in rounds of REACH_OUT, each of which asks the server to probe them.
+/// Exchanges candidate addresses for NAT traversal (docs/protocol/paths.md#hole-punching). A server advertises its addresses with
+/// ADD_ADDRESS and REMOVE_ADDRESS. A client sends its addresses in rounds of REACH_OUT, which ask the server to probe them.
 /// </summary>
-/// <param name="isClient">Our role.</param>
-/// <param name="peerLimit">How many of our addresses the peer takes; 0 if it knows nothing of all this.</param>
+/// <param name="isClient">Whether this side is the client.</param>
+/// <param name="peerLimit">The number of addresses that the peer accepts; 0 if it does not support NAT traversal.</param>
 internal sealed class AddressExchange(bool isClient, int peerLimit)
 {
-    /// <summary>Addresses of the peer that are kept; more are ignored.</summary>
+    /// <summary>The maximum number of stored peer addresses; more are ignored.</summary>
     public const byte MaxPeerAddresses = 32;
 
-    /// <summary>Addresses of ours that are told.</summary>
     private const int MaxOwnAddresses = 8;
 
-    /// <summary>The limit of iroh 0.97, whose servers have connection ids for <see cref="ProbedByEarlyIroh"/> probes.</summary>
+    /// <summary>The address limit of iroh 0.97, whose servers have connection ids for only <see cref="ProbedByEarlyIroh"/> probes.</summary>
     private const int LimitOfEarlyIroh = 12;
 
     private const int ProbedByEarlyIroh = 3;
@@ -29,7 +28,7 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
     private ulong _nextNumber;
     private ulong _round;
 
-    /// <summary>On a client: where its server says that it is.</summary>
+    /// <summary>On a client, the addresses that the server has advertised.</summary>
     public IEnumerable<IPEndPoint> OfPeer => _ofPeer.Select(static entry => entry.Address);
 
     /// <summary>Whether frames wait to be written.</summary>
@@ -37,7 +36,7 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
 
     private int Limit => Math.Min(peerLimit, isClient && peerLimit <= LimitOfEarlyIroh ? ProbedByEarlyIroh : MaxOwnAddresses);
 
-    /// <summary>Our addresses are these from now on; true if one of those before is not among them.</summary>
+    /// <summary>Replaces the local addresses. Returns true if any address was removed.</summary>
     public bool SetOwn(IReadOnlyList<IPEndPoint> addresses)
     {
         var hasLost = _own.Except(addresses).Any();
@@ -47,10 +46,10 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
         return hasLost;
     }
 
-    /// <summary>Whether an address is another port of the public one, which is our first: then the peer is behind the same router.</summary>
+    /// <summary>Whether <paramref name="address"/> is another port of our public address (the first local address).</summary>
     public bool IsAtOurRouter(IPEndPoint address) => _own is [var first, _, ..] && first.Address.Equals(address.Address) && first.Port != address.Port;
 
-    /// <summary>A client names its addresses anew; what is left of the round before does not matter any more.</summary>
+    /// <summary>Starts a client's next REACH_OUT round and discards the previous round.</summary>
     public void BeginRound()
     {
         _round++;
@@ -59,7 +58,7 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
             _told.Add(new Told(_nextNumber++, address, SentFrameKind.ReachOut));
     }
 
-    /// <summary>ADD_ADDRESS; true if it is news.</summary>
+    /// <summary>Handles ADD_ADDRESS. Returns true if the address is new and was stored.</summary>
     public bool OnAdded(ulong number, IPEndPoint address)
     {
         if (_ofPeer.Contains((number, address)))
@@ -68,10 +67,10 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
         return TryKeep(number, address);
     }
 
-    /// <summary>REMOVE_ADDRESS.</summary>
+    /// <summary>Handles REMOVE_ADDRESS.</summary>
     public void OnRemoved(ulong number) => _ofPeer.RemoveAll(entry => entry.Number == number);
 
-    /// <summary>REACH_OUT; true if the address is to be probed: once in its round, and not for a round that is over.</summary>
+    /// <summary>Handles REACH_OUT. Returns true if the address should be probed; duplicates and old rounds are ignored.</summary>
     public bool OnReachOut(ulong round, IPEndPoint address)
     {
         if (round > _round)
@@ -82,7 +81,7 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
         return round == _round && !_ofPeer.Contains((round, address)) && TryKeep(round, address);
     }
 
-    /// <summary>Writes what fits.</summary>
+    /// <summary>Writes the pending frames that fit.</summary>
     public void WriteFrames(ref FrameWriter writer, ref SentFrameList frames)
     {
         foreach (var told in _told)
@@ -102,21 +101,23 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
         }
     }
 
-    /// <summary>The client has forgotten an address, and has room for another one.</summary>
+    /// <summary>Frees the slot of a removed address, so that another can be advertised.</summary>
     public void OnRemovalAcknowledged(ulong number)
     {
         _told.RemoveAll(told => told.Number == number);
         Announce();
     }
 
-    /// <summary>A frame is sent again while it is true.</summary>
+    /// <summary>Retransmits a lost frame unless it is outdated.</summary>
     public void OnLost(SentFrameKind kind, ulong number)
     {
         if (_told.Find(told => told.Number == number && told.Kind == kind) is { } lost)
             lost.MustSend = true;
     }
 
-    /// <summary>What is being taken back still counts: iroh ends a connection that names more than it allows.</summary>
+    /// <summary>
+    /// Updates the advertisements. Unacknowledged removals count toward the peer's limit, because iroh closes a connection that exceeds it.
+    /// </summary>
     private void Announce()
     {
         IPEndPoint[] wanted = [.. _own.Take(Limit)];
@@ -137,7 +138,9 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
         return true;
     }
 
-    /// <summary>One host, and this one only if we listen on loopback ourselves: nobody is to aim our packets at its services.</summary>
+    /// <summary>
+    /// Accepts only unicast addresses, and loopback only if we listen on it, so that a peer cannot direct our packets at local services.
+    /// </summary>
     private bool MayBePeer(IPEndPoint at)
     {
         const byte FirstMulticast = 224;

@@ -6,52 +6,47 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Quic.Connection.Multipath;
 
 /// <summary>
-/// The rules of a connection with several paths: which are opened and given up, and which one carries the data
-/// (docs/protocol/paths.md). Exists only when both ends have agreed on multipath.
+/// The multipath policy: opens and abandons paths and selects the active path (docs/protocol/paths.md). Created only if both sides
+/// negotiated multipath.
 /// </summary>
 /// <remarks>
-/// <para>
-/// One path carries all data; the others stand by, answer and are kept alive. Each end chooses for what it sends, and says by
-/// PATH_STATUS what it knows itself, never what it was told, so that the two cannot chase each other.
-/// </para>
-/// <para>
-/// Only a client opens paths, to addresses that have answered a probe, and it chooses which to keep: two ends that both did could each
-/// give up the one that the other has kept. It keeps one direct path, and the relayed one in reserve. A server gives up only a direct
-/// path that has long been silent: iroh stays on one as long as anything arrives there, though nothing of its own gets through.
-/// </para>
-/// <para>Frames and timers only take notes. <see cref="Settle"/> draws the conclusions, before anything is sent.</para>
+/// <para>The active path carries all data; standby paths only carry responses and keep-alives. Each side selects its own active path.
+/// PATH_STATUS reports only local observations and never echoes the peer's status, which prevents a feedback loop.</para> <para>Only the
+/// client opens paths (to addresses that answered a probe) and chooses which to keep; otherwise each side could abandon the path that the
+/// other kept. It keeps one direct path, plus the relayed path as a backup. The server abandons only a direct path that has long been
+/// silent, because iroh stays on a path while it receives there, even if everything it sends is lost.</para> <para>Frame and timer handlers
+/// only record state. <see cref="Settle"/> acts on that state before anything is sent.</para>
 /// </remarks>
-/// <param name="isClient">Our role.</param>
+/// <param name="isClient">Whether this side is the client.</param>
 /// <param name="table">The path ids.</param>
-/// <param name="search">Looks for the peer.</param>
-/// <param name="isRelayed">Which addresses lead through a relay.</param>
-/// <param name="newPath">Makes the path of a slot.</param>
-/// <param name="events">Hears of the end of a move.</param>
+/// <param name="search">Schedules probes to the peer's candidate addresses.</param>
+/// <param name="isRelayed">Identifies relayed addresses.</param>
+/// <param name="newPath">Creates the path for a slot.</param>
+/// <param name="events">Receives an event when a migration ends.</param>
 internal sealed class PathManager(
     bool isClient, PathTable table, PathSearch search, Func<IPEndPoint, bool> isRelayed,
     Func<PathSlot, PathAddress, NumberedPath> newPath, ConnectionEvents events)
 {
-    /// <summary>Probe timeouts in a row that cast doubt on a path; one is an everyday loss.</summary>
+    /// <summary>The number of consecutive probe timeouts that make a path suspect. A single timeout is ordinary loss.</summary>
     public const int DoubtfulProbes = 2;
 
-    /// <summary>A path that has been doubted for so long is given up, if another one works.</summary>
+    /// <summary>A client abandons a path that has been suspect for this long, if another path is healthy.</summary>
     public static readonly TimeSpan LongestDoubt = TimeSpan.FromSeconds(15);
 
-    /// <summary>A server gives up a direct path that it doubts, and on which nothing has come for so long.</summary>
+    /// <summary>A server abandons a suspect direct path that has received nothing for this long.</summary>
     public static readonly TimeSpan LongestSilence = TimeSpan.FromSeconds(10);
 
-    private PathAddress? _answered;     // where a path is to be opened
+    private PathAddress? _answered;     // answered a probe, so a path may be opened to it
 
-    /// <summary>The path ids.</summary>
     public PathTable Table => table;
 
-    /// <summary>Whether the application waits for the connection to be elsewhere.</summary>
+    /// <summary>Whether a migration requested by the application is in progress.</summary>
     public bool IsMoving => search.MoveTo is not null;
 
-    /// <summary>Whether frames wait for the path that carries the data.</summary>
+    /// <summary>Whether frames are waiting to be sent on the active path.</summary>
     public bool HasPendingFrames => table.HasPendingFrames || search.Addresses.HasPendingFrames;
 
-    /// <summary>When something is due, apart from the timers of single paths.</summary>
+    /// <summary>The next deadline, excluding the timers of individual paths.</summary>
     public TimeSpan? NextTimeout
     {
         get
@@ -63,7 +58,7 @@ internal sealed class PathManager(
         }
     }
 
-    /// <summary>How many paths are open.</summary>
+    /// <summary>The number of open paths.</summary>
     public int OpenCount
     {
         get
@@ -76,13 +71,13 @@ internal sealed class PathManager(
     }
 
     /// <summary>
-    /// The path that a packet with this destination id is on; null if it is not to be read. A server gets a new one for an unused
-    /// id, which counts only from <see cref="OnPacket"/> on.
+    /// Returns the path for a destination id, or null if the packet must be dropped. For an unused path id, a server gets a provisional
+    /// path, which <see cref="OnPacket"/> opens once the packet is authenticated.
     /// </summary>
     public NumberedPath? PathOf(in ConnectionId destination, in PathAddress from) =>
         table.Find(destination) is not { } slot ? null : slot.IsUnused && !isClient ? newPath(slot, from) : slot.Path;
 
-    /// <summary>An authentic packet has come on a path.</summary>
+    /// <summary>Records that an authenticated packet arrived on <paramref name="path"/>.</summary>
     public void OnPacket(TimeSpan now, NumberedPath path)
     {
         path.QuietSince = path.HeardAt = now;
@@ -90,7 +85,7 @@ internal sealed class PathManager(
             Open(slot, path);
     }
 
-    /// <summary>A frame of either extension, but for those that RFC 9000 has as well.</summary>
+    /// <summary>Handles a multipath or NAT traversal frame that has no equivalent in RFC 9000.</summary>
     public QuicError? OnFrame(TimeSpan now, in Frame frame)
     {
         switch (frame.Type)
@@ -114,12 +109,12 @@ internal sealed class PathManager(
                 search.Probe(now, address);
                 return null;
             default:
-                // No news; or the peer says that it lacks ids, which it gets as soon as there are any.
+                // The frame is redundant, or reports that the peer lacks ids, which are issued as early as possible anyway.
                 return table.IsAllowed(frame.Path) ? null : QuicError.ProtocolViolation;
         }
     }
 
-    /// <summary>PATH_RESPONSE, on whichever path it came.</summary>
+    /// <summary>Handles a PATH_RESPONSE received on any path.</summary>
     public void OnResponse(TimeSpan now, ulong data)
     {
         if (search.Probes.Answered(data) is not { } address)
@@ -137,14 +132,17 @@ internal sealed class PathManager(
         }
     }
 
-    /// <summary>A client that lacks a direct path asks back where it is asked from: a router may show its server at an unnamed port.</summary>
+    /// <summary>
+    /// Returns a challenge to send with a PATH_RESPONSE if this client lacks a direct path, because a NAT may map the server to a port that
+    /// it did not advertise.
+    /// </summary>
     public ulong? ChallengeInAnswer(TimeSpan now, in PathAddress to) =>
         isClient && !isRelayed(to.Remote) && !HasHealthy(direct: true) ? search.Probes.AskInAnswer(now, to) : null;
 
     /// <summary>Takes a probe that is due.</summary>
     public bool TryTakeProbe(TimeSpan now, out PathAddress to, out ulong data) => search.Probes.TryTake(now, out to, out data);
 
-    /// <summary>Our addresses are these from now on. If one is gone, direct paths have to show that they still work.</summary>
+    /// <summary>Replaces the local addresses. If any was removed, all direct paths become suspect and are probed.</summary>
     public void SetOwnAddresses(TimeSpan now, IReadOnlyList<IPEndPoint> addresses)
     {
         search.OnNews();
@@ -159,13 +157,12 @@ internal sealed class PathManager(
         }
     }
 
-    /// <summary>The application wants the connection at another address.</summary>
+    /// <summary>Starts a migration requested by the application.</summary>
     public void BeginMove(TimeSpan now, in PathAddress to) => search.BeginMove(now, to);
 
-    /// <summary>It does not any more.</summary>
     public void GiveUpMove() => search.EndMove();
 
-    /// <summary>Draws the conclusions from all that has happened, and returns the path that is to carry the data.</summary>
+    /// <summary>Applies the policy to the recorded state and returns the path that should be active.</summary>
     public NumberedPath Settle(TimeSpan now, NumberedPath carrier)
     {
         search.Probes.Expire(now);
@@ -191,14 +188,14 @@ internal sealed class PathManager(
         return chosen;
     }
 
-    /// <summary>Writes what fits.</summary>
+    /// <summary>Writes the pending frames that fit.</summary>
     public void WriteFrames(ref FrameWriter writer, ref SentFrameList frames)
     {
         search.Addresses.WriteFrames(ref writer, ref frames);
         table.WriteFrames(ref writer, ref frames);
     }
 
-    /// <summary>The peer has a frame of either extension.</summary>
+    /// <summary>Handles the acknowledgement of a multipath or NAT traversal frame.</summary>
     public void OnAcknowledged(in SentFrame frame)
     {
         if (frame.Kind == SentFrameKind.PathAbandon)
@@ -207,7 +204,7 @@ internal sealed class PathManager(
             search.Addresses.OnRemovalAcknowledged(frame.Id);
     }
 
-    /// <summary>One was lost.</summary>
+    /// <summary>Handles the loss of a multipath or NAT traversal frame.</summary>
     public void OnLost(in SentFrame frame)
     {
         if (frame.Kind == SentFrameKind.MaxPathId)
@@ -226,7 +223,7 @@ internal sealed class PathManager(
         slot.Ids.BeginUse();
     }
 
-    /// <summary>The way to an address works in both directions. Until a path is opened there it is asked on.</summary>
+    /// <summary>Handles an address that is reachable in both directions. Probing continues until a path to it is opened.</summary>
     private void OnAnswered(TimeSpan now, PathAddress address)
     {
         _answered = null;
@@ -253,7 +250,7 @@ internal sealed class PathManager(
 
     private void Review(TimeSpan now, PathSlot slot)
     {
-        // The last path is kept: the peer may be about to open another one, and else the connection ends in silence.
+        // Keep the last path: the peer may be about to open another. If it does not, the idle timeout closes the connection.
         if (slot is { IsAbandonedByPeer: true, IsAbandoned: false } && (slot.Path is null || HasOther(slot)))
             slot.Abandon(PathSlot.NotWanted);
         if (slot.Path is not { } path)
@@ -269,7 +266,10 @@ internal sealed class PathManager(
             AbandonSilent(now, slot);
     }
 
-    /// <summary>The others may be doubted as well, for their acknowledgements went that way: PATH_ABANDON must not wait for their timers.</summary>
+    /// <summary>
+    /// Also probes the other paths, which may be suspect because their ACKs used the silent path. PATH_ABANDON must not wait for their
+    /// timers.
+    /// </summary>
     private void AbandonSilent(TimeSpan now, PathSlot silent)
     {
         silent.Abandon(PathSlot.Unstable);
@@ -289,10 +289,10 @@ internal sealed class PathManager(
             slot.Abandon(PathSlot.NotWanted);
     }
 
-    /// <summary>Gives up all other paths, but for a relayed one behind a direct one, and for one that the application waits for.</summary>
+    /// <summary>Abandons all other paths, except the relayed backup of a direct path and the target of a requested migration.</summary>
     private void KeepOnly(PathSlot kept)
     {
-        var isDirect = !IsRelayed(kept.Path!);  // it is open
+        var isDirect = !IsRelayed(kept.Path!);  // the slot is open
         foreach (var slot in table.Slots)
         {
             if (slot != kept && slot.Path is { } path && !(isDirect && IsRelayed(path)) && path.Addresses.Current.Address != search.MoveTo)
@@ -300,7 +300,7 @@ internal sealed class PathManager(
         }
     }
 
-    /// <summary>The best path; among equals the one that carries the data now.</summary>
+    /// <summary>Returns the best path. The active path wins ties.</summary>
     private NumberedPath Choose(NumberedPath carrier)
     {
         PathSlot? best = null;
@@ -315,8 +315,8 @@ internal sealed class PathManager(
             if (rank > bestRank)
                 (best, bestRank) = (slot, rank);
         }
-        var chosen = best!.Path!;   // the last path that can send is never given up
-        // What is under way on a path that works arrives there; only trouble is worth sending it twice.
+        var chosen = best!.Path!;   // the last path that can send is never abandoned
+        // Retransmit the old path's in-flight data only if that path is failing; otherwise the data will still arrive.
         if (chosen != carrier && table.Find(carrier.Id) is { Path: not null } left && (!carrier.IsHealthy || (left.IsBackupOfPeer && !IsRelayed(carrier))))
             carrier.Loss.RepeatAll();
         return chosen;

@@ -3,22 +3,22 @@ using Mosaik.Quic.Paths;
 namespace Mosaik.Quic.Connection.Multipath;
 
 /// <summary>
-/// Small challenges to addresses at which the peer may be. Each one opens the router of its sender for what comes back, so that the
-/// first to arrive after both have sent gets through.
+/// Sends small PATH_CHALLENGE probes to the peer's candidate addresses (hole punching). Each probe opens the sender's NAT for replies, so
+/// probes get through once both sides have sent one.
 /// </summary>
 /// <remarks>
-/// An address is asked <see cref="MaxTries"/> times: at once, after 33 ms, and after pauses that double up to 2 s. The peer chooses the
-/// addresses, so their number and the packets per second have bounds.
+/// An address is probed <see cref="MaxTries"/> times: immediately, after 33 ms, and then at intervals that double up to 2 s. The peer
+/// chooses the addresses, so their number and the packet rate are limited.
 /// </remarks>
 internal sealed class PathProbes(RandomSource random)
 {
     /// <summary>Challenges per address.</summary>
     public const int MaxTries = 9;
 
-    /// <summary>Addresses that are asked at a time.</summary>
+    /// <summary>The maximum number of addresses probed concurrently.</summary>
     public const int MaxAddresses = 40;
 
-    /// <summary>Challenges per second; more are left out.</summary>
+    /// <summary>Challenges per second; excess challenges are skipped.</summary>
     public const int MaxPerSecond = 200;
 
     private static readonly TimeSpan FirstPause = TimeSpan.FromMilliseconds(33);
@@ -27,13 +27,12 @@ internal sealed class PathProbes(RandomSource random)
     private readonly List<Probe> _probes = [];
     private RateWindow _rate = new(MaxPerSecond, TimeSpan.FromSeconds(1));
 
-    /// <summary>When the next challenge is due, or an address is given up.</summary>
+    /// <summary>When the next challenge is due or the next address expires.</summary>
     public TimeSpan? NextTimeout => _probes.Count == 0 ? null : _probes.Min(static probe => probe.Next);
 
-    /// <summary>Whether an answer from there is waited for.</summary>
     public bool IsAsking(in PathAddress to) => Find(to) is not null;
 
-    /// <summary>Begins to ask at an address at that time, or begins anew.</summary>
+    /// <summary>Starts or restarts probing an address at time <paramref name="from"/>.</summary>
     public void Ask(TimeSpan from, in PathAddress to)
     {
         if ((Find(to) ?? TryAdd(to)) is { } probe)
@@ -41,8 +40,8 @@ internal sealed class PathProbes(RandomSource random)
     }
 
     /// <summary>
-    /// The data of a challenge for an address that nobody has named, but that a packet came from. It is asked only in answers to
-    /// such packets: anybody can write another's address on a copy.
+    /// Returns the challenge data for a packet's source address, which may not have been advertised. Such a challenge is sent only in reply
+    /// to a packet, never on a timer, because source addresses can be spoofed.
     /// </summary>
     public ulong? AskInAnswer(TimeSpan now, in PathAddress to)
     {
@@ -73,7 +72,7 @@ internal sealed class PathProbes(RandomSource random)
         return false;
     }
 
-    /// <summary>Forgets the addresses that have had their time.</summary>
+    /// <summary>Removes the addresses whose last challenge has timed out.</summary>
     public void Expire(TimeSpan now)
     {
         for (var i = _probes.Count - 1; i >= 0; i--)
@@ -83,17 +82,15 @@ internal sealed class PathProbes(RandomSource random)
         }
     }
 
-    /// <summary>The address that a PATH_RESPONSE answers for, if any.</summary>
+    /// <summary>Returns the address whose challenge a PATH_RESPONSE matches, if any.</summary>
     public PathAddress? Answered(ulong data) => _probes.Find(probe => probe.Data == data)?.To;
 
-    /// <summary>An address is not asked any more.</summary>
     public void Stop(in PathAddress to)
     {
         if (Find(to) is { } probe)
             _probes.Remove(probe);
     }
 
-    /// <summary>None is, with one exception.</summary>
     public void StopAllBut(PathAddress? kept) => _probes.RemoveAll(probe => probe.To != kept);
 
     private Probe? Find(in PathAddress to)

@@ -3,16 +3,16 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Connection.Multipath;
 
-/// <summary>One path id through its life: unused, open, abandoned by one end and by both. And what the ends say about it.</summary>
+/// <summary>The state of one path id (unused, open, abandoned by one side or by both) and its PATH_STATUS and PATH_ABANDON frames.</summary>
 internal sealed class PathSlot(uint id, ConnectionIds ids)
 {
-    /// <summary>The code of PATH_ABANDON for a path that is not wanted any more.</summary>
+    /// <summary>The PATH_ABANDON code for a path that is no longer needed.</summary>
     public const ulong NotWanted = 0x3e;
 
-    /// <summary>The same for one that does not answer.</summary>
+    /// <summary>The PATH_ABANDON code for an unresponsive path.</summary>
     public const ulong Unstable = 0x3e76;
 
-    private ulong _statusNumber;            // of our newest status
+    private ulong _statusNumber;            // sequence number of our newest PATH_STATUS
     private ulong? _peerStatusNumber;
     private bool _isBackup;
     private bool _mustSendStatus;
@@ -23,34 +23,32 @@ internal sealed class PathSlot(uint id, ConnectionIds ids)
     /// <summary>The path id.</summary>
     public uint Id => id;
 
-    /// <summary>Its connection ids, which are exchanged before the path is needed.</summary>
+    /// <summary>The path's connection ids, which are exchanged before the path is needed.</summary>
     public ConnectionIds Ids => ids;
 
     /// <summary>The path, while it is open.</summary>
     public NumberedPath? Path { get; set; }
 
-    /// <summary>Whether the peer would rather get its data on another path.</summary>
+    /// <summary>Whether the peer prefers to receive data on another path.</summary>
     public bool IsBackupOfPeer { get; private set; }
 
-    /// <summary>Whether we have given it up.</summary>
+    /// <summary>Whether this side has abandoned the path.</summary>
     public bool IsAbandoned => _abandonCode is not null;
 
-    /// <summary>Whether the peer has given it up.</summary>
     public bool IsAbandonedByPeer { get; set; }
 
     /// <summary>Whether a path may still be opened with this id.</summary>
     public bool IsUnused => Path is null && !IsAbandoned && !IsAbandonedByPeer;
 
-    /// <summary>Whether both have given it up, and each knows that of the other.</summary>
+    /// <summary>Whether both sides have abandoned the path and our PATH_ABANDON is acknowledged.</summary>
     public bool IsOver => _isAbandonAcknowledged && IsAbandonedByPeer;
 
-    /// <summary>When nothing can be under way on it any more; null before it is over.</summary>
+    /// <summary>When the slot can be removed because no packets remain in flight; null until <see cref="IsOver"/>.</summary>
     public TimeSpan? ForgetAt { get; set; }
 
-    /// <summary>Whether frames about it wait to be written.</summary>
     public bool HasPendingFrames => IsAbandoned ? _mustSendAbandon : _mustSendStatus || ids.HasPendingFrames;
 
-    /// <summary>Tells the peer, if that is news, whether we would rather get data on another path.</summary>
+    /// <summary>Sets whether we prefer to receive data on another path, and sends PATH_STATUS if that changed.</summary>
     public void SetBackup(bool isBackup)
     {
         if (isBackup == _isBackup)
@@ -59,17 +57,17 @@ internal sealed class PathSlot(uint id, ConnectionIds ids)
         _statusNumber++;
     }
 
-    /// <summary>PATH_STATUS_BACKUP or PATH_STATUS_AVAILABLE; they may overtake each other.</summary>
+    /// <summary>Handles PATH_STATUS_BACKUP or PATH_STATUS_AVAILABLE, which may arrive out of order.</summary>
     public void OnStatus(ulong number, bool isBackup)
     {
         if (number <= _peerStatusNumber)
             return;
         (_peerStatusNumber, IsBackupOfPeer) = (number, isBackup);
-        // The peer may know of trouble that would show here only with the next keep-alive.
+        // The peer may have detected a failure that we would otherwise notice only at the next keep-alive.
         Path?.IsPingDue |= isBackup;
     }
 
-    /// <summary>Nothing is sent or read on the path any more, and what was under way there is sent again.</summary>
+    /// <summary>Stops using the path and retransmits its in-flight frames on another path.</summary>
     public void Abandon(ulong code)
     {
         (_abandonCode, _mustSendAbandon) = (code, true);
@@ -78,14 +76,14 @@ internal sealed class PathSlot(uint id, ConnectionIds ids)
         Path = null;
     }
 
-    /// <summary>Gives back what its path holds.</summary>
+    /// <summary>Releases the path's sent packets and reset token.</summary>
     public void Release()
     {
         Path?.Application.Space.Sent.Clear();
         ids.UnregisterPeerToken();
     }
 
-    /// <summary>Writes what fits.</summary>
+    /// <summary>Writes the pending frames that fit.</summary>
     public void WriteFrames(ref FrameWriter writer, ref SentFrameList frames)
     {
         if (_abandonCode is { } code)
@@ -104,10 +102,9 @@ internal sealed class PathSlot(uint id, ConnectionIds ids)
         ids.WriteFrames(ref writer, ref frames);
     }
 
-    /// <summary>The peer has our PATH_ABANDON.</summary>
     public void OnAbandonAcknowledged() => (_isAbandonAcknowledged, _mustSendAbandon) = (true, false);
 
-    /// <summary>PATH_ABANDON or PATH_STATUS is sent again while it is news.</summary>
+    /// <summary>Retransmits a lost PATH_ABANDON or PATH_STATUS unless it is outdated.</summary>
     public void OnLost(in SentFrame frame)
     {
         if (frame.Kind == SentFrameKind.PathAbandon)

@@ -4,14 +4,14 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Connection.Multipath;
 
-/// <summary>The path ids that may be used at the moment, and the frames that keep both ends' books of them alike.</summary>
+/// <summary>The currently usable path ids, and the frames that synchronize them with the peer.</summary>
 /// <remarks>
-/// There are always <see cref="MaxPaths"/> of them. An id is never used twice: when both ends have abandoned a path and nothing
-/// can be under way on it, the next id takes its place, and MAX_PATH_ID says so.
+/// There are always <see cref="MaxPaths"/> ids, and none is reused. When both sides have abandoned a path and its packets have drained, the
+/// next id replaces it and is announced with MAX_PATH_ID.
 /// </remarks>
 internal sealed class PathTable
 {
-    /// <summary>Paths at a time, those that wait to be forgotten included.</summary>
+    /// <summary>The maximum number of concurrent paths, including closed paths that are still draining.</summary>
     public const uint MaxPaths = 8;
 
     /// <summary>Our connection ids for each further path: one to use, one for a change of address.</summary>
@@ -23,7 +23,7 @@ internal sealed class PathTable
     private uint _peerMax;
     private bool _mustSendMax;
 
-    /// <summary>Begins with the path of the handshake, and issues ids for the others.</summary>
+    /// <summary>Starts with the handshake's path and issues connection ids for the other paths.</summary>
     public PathTable(NumberedPath first, uint peerMax)
     {
         _firstIds = first.Ids;
@@ -34,19 +34,19 @@ internal sealed class PathTable
         IssueIds();
     }
 
-    /// <summary>All of them, ascending.</summary>
+    /// <summary>The slots, in ascending order of path id.</summary>
     public ReadOnlySpan<PathSlot> Slots => CollectionsMarshal.AsSpan(_slots);
 
     /// <summary>Whether frames wait to be written.</summary>
     public bool HasPendingFrames => _mustSendMax || _slots.Exists(static slot => slot.HasPendingFrames);
 
-    /// <summary>The lowest id for which both ends are ready, if there is one.</summary>
+    /// <summary>The lowest unused path id for which both sides have issued connection ids, if any.</summary>
     public PathSlot? NextUnused => _slots.Find(static slot => slot.IsUnused && slot.Ids.Local.Count > 0 && !slot.Ids.Remote.Current.IsEmpty);
 
-    /// <summary>Whether the peer may speak of this id at all.</summary>
+    /// <summary>Whether the peer may use this path id in a frame.</summary>
     public bool IsAllowed(uint id) => id <= _ownMax;
 
-    /// <summary>The slot of an id; null if it is forgotten, or not allowed yet.</summary>
+    /// <summary>Returns the slot of a path id; null if it was removed or is not allowed yet.</summary>
     public PathSlot? Find(ulong id)
     {
         foreach (var slot in Slots)
@@ -68,20 +68,20 @@ internal sealed class PathTable
         return null;
     }
 
-    /// <summary>MAX_PATH_ID; an older one may come late.</summary>
+    /// <summary>Handles MAX_PATH_ID, which may arrive out of order.</summary>
     public void OnMaxPathId(uint id)
     {
         _peerMax = Math.Max(_peerMax, id);
         IssueIds();
     }
 
-    /// <summary>Replaces the ids of paths that have been over for <paramref name="patience"/>.</summary>
+    /// <summary>Replaces the ids of paths that have been closed for <paramref name="patience"/>.</summary>
     public void ForgetEnded(TimeSpan now, TimeSpan patience)
     {
         for (var i = _slots.Count - 1; i >= 0; i--)
         {
             var slot = _slots[i];
-            // A late packet with an id that leads nowhere would be answered with a reset.
+            // Wait first, because a late packet with a retired connection id would trigger a stateless reset.
             if (!slot.IsOver || now < (slot.ForgetAt ??= now + patience))
                 continue;
             slot.Ids.RetireAll();
@@ -94,7 +94,7 @@ internal sealed class PathTable
         }
     }
 
-    /// <summary>Writes what fits.</summary>
+    /// <summary>Writes the pending frames that fit.</summary>
     public void WriteFrames(ref FrameWriter writer, ref SentFrameList frames)
     {
         if (_mustSendMax)
@@ -108,7 +108,7 @@ internal sealed class PathTable
             slot.WriteFrames(ref writer, ref frames);
     }
 
-    /// <summary>MAX_PATH_ID is sent again unless a newer one is under way.</summary>
+    /// <summary>Retransmits MAX_PATH_ID unless a newer value has superseded it.</summary>
     public void OnMaxPathIdLost(ulong id) => _mustSendMax |= id == _ownMax;
 
     private void IssueIds()

@@ -5,8 +5,8 @@ using Mosaik.Quic.Driver.Files.Linux;
 namespace Mosaik.Quic.Driver.Files;
 
 /// <summary>
-/// Appends key-log lines to the file named by SSLKEYLOGFILE. On Linux other processes may append to it as well;
-/// elsewhere the base class library writes at positions of its own, so that each process needs its own file.
+/// Appends TLS key log lines to the file named by SSLKEYLOGFILE. On Linux, processes can share the file. Elsewhere .NET does not append
+/// atomically, so each process needs its own file.
 /// </summary>
 internal sealed class KeyLogFile : IDisposable
 {
@@ -18,8 +18,8 @@ internal sealed class KeyLogFile : IDisposable
     private KeyLogFile(FileStream file) => _file = file;
 
     /// <summary>
-    /// The sink of an endpoint: the option's, the file's or both; null if neither is wanted. The file stays open for
-    /// <paramref name="file"/>'s life.
+    /// Returns a sink that writes to the options' callback, the file, or both; null if neither is configured. The caller must dispose
+    /// <paramref name="file"/>.
     /// </summary>
     public static Action<string>? SinkFor(QuicOptions options, ILogger logger, out KeyLogFile? file)
     {

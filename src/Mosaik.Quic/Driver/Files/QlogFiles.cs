@@ -8,15 +8,15 @@ namespace Mosaik.Quic.Driver.Files;
 /// <summary>One trace file per connection, in the form that qvis and other tools read (qlog 0.3, JSON text sequences).</summary>
 internal sealed class QlogFiles(string directory, ILogger logger)
 {
-    /// <summary>Further connections are not traced: whoever floods the endpoint must not fill the disk.</summary>
+    /// <summary>Further connections are not traced, so that a connection flood cannot fill the disk.</summary>
     public const int MaxFiles = 1000;
 
-    private static int LastNumber;      // of all endpoints of the process, which may share a directory
+    private static int LastNumber;      // process-wide, because endpoints may share a directory
 
     private int _files;
 
-    /// <summary>The traces of an endpoint; null if none are wanted.</summary>
-    /// <exception cref="IOException">The directory cannot be made.</exception>
+    /// <summary>Creates the trace factory of an endpoint; null if qlog is disabled.</summary>
+    /// <exception cref="IOException">The directory cannot be created.</exception>
     public static QlogFiles? For(QuicOptions options, ILogger logger)
     {
         if (options.QlogDirectory is not { } directory)
@@ -56,7 +56,7 @@ internal sealed class QlogFiles(string directory, ILogger logger)
         """{"qlog_version":"0.3","qlog_format":"JSON-SEQ","title":"Mosaik.Quic","trace":{"common_fields":{"time_format":"relative","reference_time":0,"protocol_type":["QUIC"]},"vantage_point":{"type":"ROLE"}}}"""
             .Replace("ROLE", role, StringComparison.Ordinal);
 
-    /// <summary>Lines of one connection. A disk that is full ends the trace, and nothing else.</summary>
+    /// <summary>One connection's trace file. An I/O error stops the trace but does not affect the connection.</summary>
     private sealed class QlogFile(StreamWriter writer, ILogger logger) : IDisposable
     {
         private const char RecordSeparator = '\x1e';

@@ -3,19 +3,17 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Quic.Driver.Sockets;
 
 /// <summary>
-/// How a system lays out what it says, and is told, about datagrams beside their bytes: a sequence of messages of length (header
-/// included), level, type, data, and padding.
+/// A platform's layout of socket control messages (cmsghdr). Each message has a length (including the header), a level, a type, data and
+/// padding.
 /// </summary>
-/// <param name="HeaderLength">Bytes before the data: a length of 4 or 8, a level and a type of 4 each.</param>
-/// <param name="Alignment">Where the next message may begin: a power of two.</param>
+/// <param name="HeaderLength">The header size: a 4- or 8-byte length, a 4-byte level and a 4-byte type.</param>
+/// <param name="Alignment">The alignment of each message; a power of two.</param>
 internal sealed record ControlLayout(int HeaderLength, int Alignment)
 {
-    /// <summary>Room for every message that is asked for or sent, in both families of addresses, and some more.</summary>
+    /// <summary>Large enough for all control messages in use, for both address families, with a margin.</summary>
     public const int BufferLength = 256;
 
-    /// <summary>
-    /// Takes the next message off the buffer. False at the end, which is also where a length does not fit.
-    /// </summary>
+    /// <summary>Reads the next message and advances the buffer. Returns false at the end or on an invalid length.</summary>
     public bool TryTake(scoped ref ReadOnlySpan<byte> buffer, out int level, out int type, out ReadOnlySpan<byte> data)
     {
         (level, type) = (0, 0);
@@ -36,7 +34,7 @@ internal sealed record ControlLayout(int HeaderLength, int Alignment)
     public int Write(Span<byte> buffer, int level, int type, ReadOnlySpan<byte> data)
     {
         var length = HeaderLength + data.Length;
-        // Where the length has 8 bytes, the upper ones stay 0: all systems with this layout have little-endian machines.
+        // The upper half of an 8-byte length stays 0. All platforms with that layout are little-endian.
         MemoryMarshal.Write(buffer, length);
         MemoryMarshal.Write(buffer[(HeaderLength - 8)..], level);
         MemoryMarshal.Write(buffer[(HeaderLength - 4)..], type);
@@ -44,7 +42,7 @@ internal sealed record ControlLayout(int HeaderLength, int Alignment)
         return Align(length);
     }
 
-    /// <summary>The same for a number.</summary>
+    /// <summary>Writes a message that contains one integer.</summary>
     public int Write(Span<byte> buffer, int level, int type, int value)
     {
         Span<byte> data = stackalloc byte[sizeof(int)];

@@ -1,6 +1,6 @@
 namespace Mosaik.Quic.Driver.Sockets;
 
-/// <summary>What a system has said about received datagrams beside their bytes.</summary>
+/// <summary>The metadata of received datagrams, read from socket control messages.</summary>
 internal ref struct DatagramInfo
 {
     /// <summary>Length of each coalesced datagram; 0 if the bytes are one datagram.</summary>
@@ -9,6 +9,6 @@ internal ref struct DatagramInfo
     /// <summary>The ECN bits.</summary>
     public Ecn Ecn;
 
-    /// <summary>The local address, 4 or 16 bytes; empty if the system did not tell.</summary>
+    /// <summary>The local address, 4 or 16 bytes; empty if the OS did not report it.</summary>
     public ReadOnlySpan<byte> LocalAddress;
 }

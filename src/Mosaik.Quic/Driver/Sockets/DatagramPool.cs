@@ -3,13 +3,12 @@ using System.Net;
 namespace Mosaik.Quic.Driver.Sockets;
 
 /// <summary>
-/// The receive buffers of one socket: pinned, 64 KiB each, made when first needed and used over and over. The thread
-/// that receives waits while all of them are with the driver, which is the back-pressure that bounds the driver's
-/// queue.
+/// A socket's pool of pinned 64 KiB receive buffers, allocated on demand. The receive thread blocks while the driver holds all buffers;
+/// this backpressure bounds the driver's queue.
 /// </summary>
 internal sealed class DatagramPool(int capacity) : IDisposable
 {
-    /// <summary>What one receive call can deliver at most.</summary>
+    /// <summary>The most data that one receive call can deliver.</summary>
     public const int BufferLength = 65_536;
 
     private static readonly IPEndPoint Unknown = new(IPAddress.Any, 0);
@@ -19,7 +18,7 @@ internal sealed class DatagramPool(int capacity) : IDisposable
     private readonly SemaphoreSlim _available = new(capacity, capacity);
     private volatile bool _closed;
 
-    /// <summary>A buffer; waits until there is one. Null after <see cref="Dispose"/>.</summary>
+    /// <summary>Blocks until a buffer is free. Returns null after <see cref="Dispose"/>.</summary>
     public ReceivedDatagrams? Rent()
     {
         if (_closed)
@@ -28,7 +27,7 @@ internal sealed class DatagramPool(int capacity) : IDisposable
         return _closed ? null : Take();
     }
 
-    /// <summary>A buffer if one is free; never waits.</summary>
+    /// <summary>Returns a free buffer, or null without blocking.</summary>
     public ReceivedDatagrams? TryRent()
     {
         if (_closed || !_available.Wait(0))
@@ -37,8 +36,8 @@ internal sealed class DatagramPool(int capacity) : IDisposable
     }
 
     /// <summary>
-    /// Ends the wait of the receive loop; buffers that come back later go to the collector. The semaphore has no wait
-    /// handle to be freed and may still be asked by the loop, so it is left alone.
+    /// Wakes the receive loop and leaves outstanding buffers to the GC. The semaphore is not disposed, because the loop may still use it
+    /// and it has no wait handle to free.
     /// </summary>
     public void Dispose()
     {

@@ -2,15 +2,12 @@ using System.Net;
 
 namespace Mosaik.Quic.Driver.Sockets;
 
-/// <summary>
-/// Turns received addresses into the objects the rest of the stack uses, without allocating for peers that were seen lately. Not
-/// thread-safe; one per thread that needs it.
-/// </summary>
+/// <summary>Converts native socket addresses to <see cref="IPEndPoint"/> objects without allocating for recent peers. Not thread-safe.</summary>
 /// <remarks>
-/// A direct-mapped table: each address has one place, and a newcomer takes it from whoever had it. A flood of forged
-/// sources costs short-lived objects, never memory.
+/// The cache is direct-mapped: a new address evicts the entry in its slot. A flood of spoofed sources therefore creates short-lived objects
+/// but cannot grow the cache.
 /// </remarks>
-/// <param name="layout">How the system lays out addresses.</param>
+/// <param name="layout">The platform's socket address layout.</param>
 internal sealed class EndPointCache(SocketAddressLayout layout)
 {
     private const int Places = 256;
@@ -18,7 +15,7 @@ internal sealed class EndPointCache(SocketAddressLayout layout)
     private readonly IPEndPoint?[] _received = new IPEndPoint?[Places];
     private IPAddress? _local;
 
-    /// <summary>The end point in a socket address of the system. IPv4-mapped addresses become IPv4.</summary>
+    /// <summary>Converts a native socket address. IPv4-mapped addresses become IPv4.</summary>
     public bool TryGetEndPoint(ReadOnlySpan<byte> socketAddress, out IPEndPoint endPoint)
     {
         if (layout.TryRead(socketAddress, out var address, out var scope, out var port))
@@ -58,7 +55,7 @@ internal sealed class EndPointCache(SocketAddressLayout layout)
 
     private static int PlaceOf(ReadOnlySpan<byte> address, ushort port)
     {
-        // FNV-1a; only the place in a cache depends on it.
+        // FNV-1a is sufficient, because a collision only causes a cache miss.
         var hash = 2166136261u ^ port;
         foreach (var b in address)
             hash = (hash ^ b) * 16777619u;

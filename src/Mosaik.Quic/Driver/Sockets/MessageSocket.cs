@@ -5,12 +5,11 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Quic.Driver.Sockets;
 
 /// <summary>
-/// A socket of a system whose calls take and give control messages: so datagrams leave from a chosen one of the host's
-/// addresses, and say to which one they came. Left to itself a system sends from the address it likes best, and a peer that
-/// asked another one takes the answer for somebody else's.
+/// Base class for sockets that use control messages to read a datagram's local address and to set its source address. Without them, a
+/// multihomed host may reply from a different address than the peer contacted, and the peer would not recognize the reply.
 /// </summary>
 /// <param name="socket">The socket.</param>
-/// <param name="addresses">How the system lays out addresses.</param>
+/// <param name="addresses">The platform's socket address layout.</param>
 internal abstract unsafe class MessageSocket(Socket socket, SocketAddressLayout addresses) : SystemSocket(socket)
 {
     private readonly EndPointCache _received = new(addresses);
@@ -21,13 +20,13 @@ internal abstract unsafe class MessageSocket(Socket socket, SocketAddressLayout 
     private IPAddress? _source;
     private Ecn _ecn;
 
-    /// <summary>Length of the receiver's address.</summary>
+    /// <summary>The length of <see cref="Name"/>.</summary>
     protected int NameLength { get; private set; }
 
     /// <summary>Length of the control messages that go with each datagram; 0 for none.</summary>
     protected int ControlLength { get; private set; }
 
-    /// <summary>The receiver's address.</summary>
+    /// <summary>The native destination address (msg_name).</summary>
     protected void* Name => (void*)Marshal.UnsafeAddrOfPinnedArrayElement(_name, 0);
 
     /// <summary>The control messages; null if there are none.</summary>
@@ -36,7 +35,7 @@ internal abstract unsafe class MessageSocket(Socket socket, SocketAddressLayout 
     /// <inheritdoc/>
     public sealed override void Address(IPEndPoint remote, IPAddress? source, Ecn ecn)
     {
-        // Not the end point itself, which may be the caller's and change.
+        // Cache the address and port, because the caller may mutate the IPEndPoint.
         if (remote.Port != _port || !remote.Address.Equals(_remote))
         {
             (_remote, _port) = (remote.Address, remote.Port);
@@ -52,15 +51,15 @@ internal abstract unsafe class MessageSocket(Socket socket, SocketAddressLayout 
         ControlLength = WriteControl(_control, remote.AddressFamily, source, ecn);
     }
 
-    /// <summary>Writes what is said of datagrams into a cleared buffer.</summary>
-    /// <param name="buffer">The buffer.</param>
-    /// <param name="family">Whether they go to an IPv4 or an IPv6 address, whatever the socket.</param>
-    /// <param name="source">The address they leave from; null for the system's choice.</param>
-    /// <param name="ecn">Their mark.</param>
-    /// <returns>The length; 0 if there is nothing to say.</returns>
+    /// <summary>Writes the control messages for outgoing datagrams.</summary>
+    /// <param name="buffer">A zeroed buffer.</param>
+    /// <param name="family">The destination's address family, which may differ from the socket's.</param>
+    /// <param name="source">The source address; null lets the OS choose.</param>
+    /// <param name="ecn">The ECN mark.</param>
+    /// <returns>The bytes written; 0 if no message is needed.</returns>
     protected abstract int WriteControl(Span<byte> buffer, AddressFamily family, IPAddress? source, Ecn ecn);
 
-    /// <summary>Notes in a buffer what was received into it; a negative length if it is to be ignored.</summary>
+    /// <summary>Sets a received buffer's length, addresses and ECN mark. A negative length marks the buffer as invalid.</summary>
     protected void Describe(ReceivedDatagrams datagrams, int length, ReadOnlySpan<byte> sender, in DatagramInfo info)
     {
         datagrams.Length = length;
@@ -78,7 +77,7 @@ internal abstract unsafe class MessageSocket(Socket socket, SocketAddressLayout 
         datagrams.SegmentSize = info.SegmentSize is > 0 and var size && size < length ? size : length;
     }
 
-    /// <summary>Where to receive into. The arrays of the pool are pinned for life.</summary>
+    /// <summary>Returns a pointer to the buffer. Pooled arrays are permanently pinned.</summary>
     protected static void* AddressOf(ReceivedDatagrams datagrams) =>
         (void*)Marshal.UnsafeAddrOfPinnedArrayElement(datagrams.Buffer, 0);
 }

@@ -4,12 +4,12 @@ using System.Net.Sockets;
 namespace Mosaik.Quic.Driver.Sockets;
 
 /// <summary>
-/// A socket of any system, with what the base class library offers: one datagram per call. Neither ECN nor the local address are
-/// known, so that a host with several addresses answers from the one that the system likes best.
+/// The fallback UDP socket, which uses only the base class library: one datagram per call, without ECN or the local address. A multihomed
+/// host therefore replies from the address that the OS chooses.
 /// </summary>
 internal sealed class PortableSocket : SystemSocket
 {
-    /// <summary>How long closing may have to wait, where it does not wake the thread that receives.</summary>
+    /// <summary>Bounds the shutdown delay on platforms where closing does not wake the receive thread.</summary>
     private static readonly TimeSpan WaitingTime = TimeSpan.FromMilliseconds(100);
 
     private readonly (int Level, int Name, int Value)[] _options;
@@ -20,9 +20,9 @@ internal sealed class PortableSocket : SystemSocket
     private IPAddress? _remote;
     private int _port;
 
-    /// <summary>Takes a socket.</summary>
+    /// <summary>Takes ownership of a socket.</summary>
     /// <param name="socket">The socket.</param>
-    /// <param name="options">What is known of its system.</param>
+    /// <param name="options">The platform-specific socket options to set.</param>
     public PortableSocket(Socket socket, params (int Level, int Name, int Value)[] options)
         : base(socket)
     {
@@ -97,7 +97,7 @@ internal sealed class PortableSocket : SystemSocket
         return true;
     }
 
-    /// <summary>The end point of the datagram received last; mostly that of the one before.</summary>
+    /// <summary>Returns the sender of the last datagram, reusing the previous object if the sender is unchanged.</summary>
     private IPEndPoint Sender()
     {
         var name = _sender.Buffer.Span[.._sender.Size];

@@ -3,12 +3,11 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Quic.Driver.Sockets;
 
-/// <summary>Receives from a socket of any system: one dedicated thread that waits in a call.</summary>
+/// <summary>Receives from a socket with blocking calls on a dedicated thread.</summary>
 /// <remarks>
-/// One call waits for the first datagram and takes what else is there, so that an idle socket is not asked twice, and what
-/// arrived together is worked on together; while datagrams come thick, the thread does not sleep between them
-/// (<see cref="ArrivalPace"/>). Who waited for the bytes continues on the receiving thread if they are few
-/// (<see cref="ReceiveRole"/>). Whatever ends the loop before the socket is closed is told to the receiver.
+/// Each call blocks for the first datagram and also returns any others that are queued, so they are processed as a batch without an extra
+/// call. At high packet rates the thread polls instead of blocking (<see cref="ArrivalPace"/>). A reader's continuation may run inline on
+/// this thread (<see cref="ReceiveRole"/>). An error that stops the loop before the socket is closed is reported to the receiver.
 /// </remarks>
 internal sealed class ReceiveLoop : IDisposable
 {
@@ -28,11 +27,11 @@ internal sealed class ReceiveLoop : IDisposable
     private int _rented;
     private volatile bool _isClosing;
 
-    /// <summary>Begins to receive.</summary>
-    /// <param name="socket">The socket, which is bound.</param>
-    /// <param name="receiver">Who gets the datagrams.</param>
+    /// <summary>Starts the receive thread.</summary>
+    /// <param name="socket">A bound socket.</param>
+    /// <param name="receiver">Handles the datagrams.</param>
     /// <param name="name">The name of the thread.</param>
-    /// <param name="busyPolling">How long to look for the next datagram before sleeping.</param>
+    /// <param name="busyPolling">How long to poll for the next datagram before blocking.</param>
     public ReceiveLoop(SystemSocket socket, IDatagramReceiver receiver, string name, TimeSpan busyPolling)
     {
         (_socket, _receiver, _busyPolling) = (socket, receiver, busyPolling);
@@ -42,15 +41,15 @@ internal sealed class ReceiveLoop : IDisposable
         Thread StartThread(long term)
         {
             var thread = new Thread(() => Run(term)) { IsBackground = true, Name = name };
-            thread.UnsafeStart(); // without the context of whoever binds
+            thread.UnsafeStart(); // do not capture the caller's execution context
             return thread;
         }
     }
 
-    /// <summary>Says that the socket is about to be closed, which ends the loop.</summary>
+    /// <summary>Signals the loop to exit. Call before closing the socket.</summary>
     public void Stop() => _isClosing = true;
 
-    /// <summary>Waits until nothing is received any more. The socket is closed.</summary>
+    /// <summary>Waits for the loop to exit. Call after closing the socket.</summary>
     public void Dispose()
     {
         _pool.Dispose();
@@ -61,7 +60,7 @@ internal sealed class ReceiveLoop : IDisposable
     {
         var clock = TimeProvider.System;
         var isOpen = true;
-        // The thread before this one still runs its reader, and has not come to it.
+        // This thread replaces one that is stuck in a reader and has not called OnDrained yet.
         if (term > 0)
             _receiver.OnDrained();
         var pace = new ArrivalPace(_busyPolling);
@@ -74,7 +73,7 @@ internal sealed class ReceiveLoop : IDisposable
             if (isOpen && datagrams == 0)
                 isOpen = TryReceive(mayWait: true, out datagrams, out isFull);
             var start = clock.GetTimestamp();
-            // A call that found less than it asked for has left nothing behind.
+            // If a call did not fill all buffers, the socket is empty.
             while (isOpen && isFull && ArrivalPolicy.DrainsOn(datagrams, clock.GetElapsedTime(start)))
             {
                 isOpen = TryReceive(mayWait: false, out var more, out isFull);
@@ -87,20 +86,19 @@ internal sealed class ReceiveLoop : IDisposable
                 last = start;
             }
 
-            // Before anything is sent: the reader waits, the peer does not, and what the reader writes takes the
-            // acknowledgement along.
+            // Run the reader before sending. This lowers its latency, and lets the ACK share a packet with the reader's response.
             var isMine = PoolTurn.EndCollecting() is not { } continuation || _role.Run(term, continuation);
             if (datagrams > 0)
                 _receiver.OnDrained();
             if (!isMine)
-                return; // the buffers are another thread's now
+                return; // the replacement thread owns the buffers now
         }
 
         while (_rented > 0)
             _buffers[--_rented].Release();
     }
 
-    /// <summary>One call, and the delivery of what it found. False at the end.</summary>
+    /// <summary>Makes one receive call and delivers its datagrams. Returns false if the loop must exit.</summary>
     private bool TryReceive(bool mayWait, out int datagrams, out bool isFull)
     {
         (datagrams, isFull) = (0, false);
@@ -111,7 +109,7 @@ internal sealed class ReceiveLoop : IDisposable
         {
             received = _socket.Receive(_buffers.AsSpan(0, _rented), mayWait);
         }
-        catch (Exception e) // whatever it is: an endpoint that hears nothing has to know
+        catch (Exception e) // the endpoint must learn of any error that stops receiving
         {
             if (!_isClosing)
                 _receiver.OnFailed(e);
@@ -121,14 +119,14 @@ internal sealed class ReceiveLoop : IDisposable
         isFull = received == _rented;
         var count = Sort(received, ref datagrams);
         if (count == 0)
-            return datagrams == 0 || !_isClosing; // an empty one may be the end
+            return datagrams == 0 || !_isClosing; // closing the socket can look like an empty datagram
         if (_role.MayRun)
             PoolTurn.BeginCollecting();
         _receiver.OnReceivedTogether(_batch.AsSpan(0, count));
         return true;
     }
 
-    /// <summary>Takes buffers out of the pool. Waits only for the first: the others are worth having, but not worth waiting for.</summary>
+    /// <summary>Rents buffers from the pool, blocking only for the first.</summary>
     private bool TryRent()
     {
         if (_rented == 0)
@@ -143,7 +141,7 @@ internal sealed class ReceiveLoop : IDisposable
         return true;
     }
 
-    /// <summary>Puts what is worth delivering into the batch, and keeps the other buffers.</summary>
+    /// <summary>Moves the buffers with data to the batch and keeps the others for the next call.</summary>
     private int Sort(int received, ref int datagrams)
     {
         var (count, kept) = (0, 0);

@@ -4,21 +4,15 @@ using Mosaik.Waiting;
 namespace Mosaik.Quic.Driver.Sockets;
 
 /// <summary>
-/// Says which thread receives from a socket, and lets that thread run the continuation that a datagram of its own has made
-/// ready: waking another thread for it takes longer than most continuations run.
+/// Supervises a socket's receive thread so that it can safely run reader continuations inline. Waking another thread would take longer than
+/// most continuations run.
 /// </summary>
 /// <remarks>
-/// <para>
-/// A continuation is user code, which may take its time, wait for the network or close the endpoint. So the thread keeps its
-/// role only as long as it comes back soon: a watch, which sleeps while there is nothing to watch, gives the role to a new
-/// thread when one run outlasts a whole <see cref="ArrivalPolicy.WatchInterval"/>. The old one ends when its continuation
-/// returns. There is at most one such thread, as nothing is run here while it is missing. And slow runs are followed by a rest
-/// (<see cref="ArrivalPolicy.RestAfter"/>).
-/// </para>
-/// <para>
-/// One number holds it all: the thread's term, times two, plus one while it runs a continuation. Whoever changes it by
-/// compare-and-swap has decided: the thread that comes back, the watch that replaces it, or the one who closes.
-/// </para>
+/// <para>A continuation is user code, which may be slow, block on the network or close the endpoint. If one outlasts a whole
+/// <see cref="ArrivalPolicy.WatchInterval"/>, a watchdog starts a replacement receive thread, and the old thread exits when the
+/// continuation returns. Inlining is disabled until then, so at most one thread is stuck. Slow continuations also cause a cooldown
+/// (<see cref="ArrivalPolicy.RestAfter"/>).</para> <para>The state is one integer: the thread's generation times two, plus one while it
+/// runs a continuation. A compare-and-swap on it resolves the race between the returning thread, the watchdog and Dispose.</para>
 /// </remarks>
 internal sealed class ReceiveRole : IDisposable
 {
@@ -36,9 +30,9 @@ internal sealed class ReceiveRole : IDisposable
     private long _restsUntil;
     private volatile bool _isMissing;
 
-    /// <summary>Makes the role; nobody has it yet.</summary>
-    /// <param name="startThread">Makes and starts a thread that receives as long as it has the role of the given term.</param>
-    /// <param name="name">The name of the watching thread.</param>
+    /// <summary>Creates the supervisor without starting a thread.</summary>
+    /// <param name="startThread">Creates and starts the receive thread for a generation.</param>
+    /// <param name="name">The name of the watchdog thread.</param>
     /// <param name="watchInterval">How long a continuation may run before its thread is replaced.</param>
     public ReceiveRole(Func<long, Thread> startThread, string name, TimeSpan watchInterval)
     {
@@ -47,7 +41,7 @@ internal sealed class ReceiveRole : IDisposable
         _watchInterval = watchInterval;
     }
 
-    /// <summary>Whether the thread that has the role may run a continuation now.</summary>
+    /// <summary>Whether the receive thread may run a continuation inline now.</summary>
     public bool MayRun => !_isMissing && ArrivalPolicy.IsRested(OwedAt(Elapsed));
 
     private static TimeProvider Clock => TimeProvider.System;
@@ -62,22 +56,22 @@ internal sealed class ReceiveRole : IDisposable
     }
 
     /// <summary>Runs a continuation on the calling thread, or posts it if the socket is being closed.</summary>
-    /// <param name="term">The caller's term.</param>
+    /// <param name="term">The calling thread's generation.</param>
     /// <param name="work">The continuation.</param>
-    /// <returns>False if the caller has lost the role: it must not touch the socket again.</returns>
+    /// <returns>False if the calling thread was replaced and must not use the socket again.</returns>
     public bool Run(long term, IPoolWork work)
     {
         var (idle, running) = (term * 2, (term * 2) + 1);
         Volatile.Write(ref _runs, _runs + 1);
         Interlocked.Exchange(ref _state, running);
-        // Behind that fence: either Dispose sees that a continuation may run, and does not wait, or it is seen here.
+        // After the fence above, either Dispose sees the running state and does not wait, or this thread sees _isClosed.
         if (Volatile.Read(ref _isClosed))
         {
             ThreadPool.UnsafeQueueUserWorkItem(work, preferLocal: false);
             return TryReturn(running, idle);
         }
 
-        // The same with the watch: either it sees this run, or it is seen to sleep.
+        // Likewise, either the watchdog sees this run, or this thread sees that the watchdog is asleep.
         if (!Volatile.Read(ref _isWatching))
             WakeWatch();
         var start = Elapsed;
@@ -88,8 +82,8 @@ internal sealed class ReceiveRole : IDisposable
     }
 
     /// <summary>
-    /// Waits until no thread receives any more. The socket is closed already, which wakes the one that has the role, unless
-    /// it is the caller or runs a continuation, which may be waiting for the caller.
+    /// Waits for the receive thread to exit; the socket must already be closed. Does not wait if that thread is the caller or is running a
+    /// continuation, which could deadlock.
     /// </summary>
     public void Dispose()
     {
@@ -135,7 +129,7 @@ internal sealed class ReceiveRole : IDisposable
         }
     }
 
-    /// <summary>It goes to sleep after one visit without news: each visit is a wake-up, for every datagram of an idle node.</summary>
+    /// <summary>Sleeps until signaled after one check without new runs, to limit the wake-ups per datagram on an idle node.</summary>
     private void Watch()
     {
         var seen = 0L;
@@ -152,17 +146,17 @@ internal sealed class ReceiveRole : IDisposable
                     continue;
                 }
 
-                // The same run as at the visit before, and still that one now.
+                // Replace the thread if it is still running the same continuation as at the previous check.
                 var state = Volatile.Read(ref _state);
                 if (IsRunning(state) && Volatile.Read(ref _runs) == seen)
                     Replace(state);
                 Volatile.Write(ref _isWatching, false);
                 Interlocked.MemoryBarrier();
 
-                // A run is counted before it begins, so one that was already counted may have begun just now, without a wake-up.
+                // A run is counted before it starts, so an already counted run may have just started without waking the watchdog.
                 if (!_isClosed && Volatile.Read(ref _runs) == seen && !IsRunning(Volatile.Read(ref _state)))
                     Monitor.Wait(_lock);
-                seen = Volatile.Read(ref _runs); // waking up counts as the first visit
+                seen = Volatile.Read(ref _runs); // waking up counts as the first check
             }
         }
     }

@@ -2,25 +2,23 @@ using System.Net.Sockets;
 
 namespace Mosaik.Quic.Driver.Sockets;
 
-/// <summary>
-/// The rules of segmentation offload, apart from the system calls, so that every error path can be tested.
-/// </summary>
+/// <summary>The logic of UDP segmentation offload (GSO), separated from the system calls so that every error path can be tested.</summary>
 /// <remarks>
-/// Not thread-safe. The segment size is an option of the socket: it is set only when it changes, and set to 0 before a
-/// single datagram that is longer than the value in force, which the kernel would otherwise split without a word. The kernel
-/// may also refuse a shorter one for the size in force, if its way allows no segmentation (a VPN), or none of that size.
+/// Not thread-safe. The segment size is a socket option and is set only when it changes. It is cleared before sending a single longer
+/// datagram, which the kernel would otherwise split silently. While it is set, the kernel may also reject a shorter datagram if the route
+/// (a VPN, for example) does not support segmentation or that segment size.
 /// </remarks>
 internal abstract class SegmentedSender
 {
-    /// <summary>At most so many datagrams in one call.</summary>
+    /// <summary>The maximum number of datagrams per system call.</summary>
     public const int SegmentLimit = 32;
 
-    /// <summary>At most so many bytes in one call.</summary>
+    /// <summary>The maximum number of bytes per system call.</summary>
     public const int ByteLimit = 60_000;
 
     /// <summary>
-    /// Segmentation ends when so many batches were refused and none has passed. Otherwise it is the way to some peers that
-    /// allows none.
+    /// Segmentation is disabled after this many rejected batches if none has ever succeeded. After a success, rejections are attributed to
+    /// individual routes.
     /// </summary>
     public const int RefusalLimit = 64;
 
@@ -30,7 +28,7 @@ internal abstract class SegmentedSender
 
     protected SegmentedSender(bool segmentation) => MaxSegments = segmentation ? SegmentLimit : 1;
 
-    /// <summary>Datagrams one call may carry; 1 once segmentation has ended.</summary>
+    /// <summary>The current limit of datagrams per call; 1 if segmentation is disabled.</summary>
     public int MaxSegments { get; private set; }
 
     /// <summary>Datagrams sent again one by one, because the system refused the segmented call.</summary>
@@ -38,8 +36,8 @@ internal abstract class SegmentedSender
 
     /// <summary>Sends datagrams of <paramref name="segmentSize"/> bytes each, the last maybe shorter.</summary>
     /// <remarks>
-    /// A batch that had to be sent in parts and finds no room in the middle counts as sent: what is missing was lost on
-    /// the way. Callers avoid it by giving no more than <see cref="MaxSegments"/> at a time.
+    /// If the socket blocks partway through a batch, the result is still Sent and the remainder counts as packet loss. Callers avoid this
+    /// by passing at most <see cref="MaxSegments"/> datagrams.
     /// </remarks>
     public DatagramSendResult Send(ReadOnlySpan<byte> payload, int segmentSize)
     {
@@ -58,13 +56,13 @@ internal abstract class SegmentedSender
         return DatagramSendResult.Sent;
     }
 
-    /// <summary>One system call; throws nothing.</summary>
+    /// <summary>Makes one system call. Must not throw.</summary>
     protected abstract SocketError SendRaw(ReadOnlySpan<byte> payload);
 
     /// <summary>Sets the segment size of the socket; false if the system refuses.</summary>
     protected abstract bool SetSegmentSize(int size);
 
-    /// <summary>Segmentation has ended, because of <paramref name="error"/>.</summary>
+    /// <summary>Called when <paramref name="error"/> has disabled segmentation.</summary>
     protected abstract void OnSegmentationLost(SocketError error);
 
     private DatagramSendResult SendPart(ReadOnlySpan<byte> part, int segmentSize, out int sent)
@@ -101,8 +99,7 @@ internal abstract class SegmentedSender
     private DatagramSendResult SendOneByOne(ReadOnlySpan<byte> part, int segmentSize, out int sent)
     {
         sent = 0;
-        // If this fails the value stays in force, and single datagrams longer than it would be split: so it is kept in
-        // mind, and tried again before each of them.
+        // If clearing the size fails, SendSingle retries before each datagram that the kernel would split.
         if (_segmentSizeInForce != 0)
             ChangeSegmentSize(0);
         var result = DatagramSendResult.Sent;
@@ -130,7 +127,7 @@ internal abstract class SegmentedSender
         OnSegmentationLost(error);
     }
 
-    /// <summary>EIO has no name of its own in the base class library and arrives as the generic error.</summary>
+    /// <summary>The base class library reports EIO as the generic <see cref="SocketError.SocketError"/>.</summary>
     private static bool IsSegmentationError(SocketError error) =>
         error is SocketError.SocketError or SocketError.InvalidArgument or SocketError.OperationNotSupported
             or SocketError.ProtocolOption;

@@ -6,12 +6,12 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Quic.Driver.Sockets;
 
 /// <summary>
-/// How a system lays out the addresses of sockets (sockaddr_in and sockaddr_in6). All agree in everything but the first two
-/// bytes, which hold the family, and on some systems the length before it.
+/// A platform's layout of sockaddr_in and sockaddr_in6. Platforms differ only in the first two bytes, which hold the address family, on
+/// some platforms preceded by the length.
 /// </summary>
-/// <param name="Ipv4Head">The first two bytes for IPv4, in the order of the machine.</param>
-/// <param name="Ipv6Head">The same for IPv6.</param>
-/// <param name="FamilyMask">The bits of them that name the family.</param>
+/// <param name="Ipv4Head">The first two bytes for IPv4, in host byte order.</param>
+/// <param name="Ipv6Head">The first two bytes for IPv6, in host byte order.</param>
+/// <param name="FamilyMask">The bits of those bytes that hold the family.</param>
 internal sealed record SocketAddressLayout(ushort Ipv4Head, ushort Ipv6Head, ushort FamilyMask = ushort.MaxValue)
 {
     /// <summary>The longest address: sizeof(sockaddr_in6).</summary>
@@ -25,7 +25,7 @@ internal sealed record SocketAddressLayout(ushort Ipv4Head, ushort Ipv6Head, ush
 
     private static ReadOnlySpan<byte> MappedPrefix => [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff];
 
-    /// <summary>Reads an address of 4 or 16 bytes; what is IPv4-mapped has 4.</summary>
+    /// <summary>Reads an address of 4 or 16 bytes. An IPv4-mapped address is returned as 4 bytes.</summary>
     public bool TryRead(ReadOnlySpan<byte> bytes, out ReadOnlySpan<byte> address, out uint scope, out ushort port)
     {
         (scope, port) = (0, 0);
@@ -52,7 +52,7 @@ internal sealed record SocketAddressLayout(ushort Ipv4Head, ushort Ipv6Head, ush
         return true;
     }
 
-    /// <summary>Writes an address, IPv4-mapped for a socket of IPv6, and returns its length.</summary>
+    /// <summary>Writes an address and returns its length. For an IPv6 socket, an IPv4 address is mapped.</summary>
     public int Write(Span<byte> bytes, IPEndPoint endPoint, AddressFamily socketFamily)
     {
         bytes[..MaxLength].Clear();
@@ -80,7 +80,7 @@ internal sealed record SocketAddressLayout(ushort Ipv4Head, ushort Ipv6Head, ush
         return MaxLength;
     }
 
-    /// <summary>The IPv4 address in an IPv4-mapped one, or what was given.</summary>
+    /// <summary>Extracts the IPv4 address from an IPv4-mapped address. Returns other addresses unchanged.</summary>
     public static ReadOnlySpan<byte> Unmap(ReadOnlySpan<byte> address) =>
         address.Length == 16 && address.StartsWith(MappedPrefix) ? address[MappedPrefix.Length..] : address;
 }

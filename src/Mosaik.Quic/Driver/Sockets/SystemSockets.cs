@@ -5,20 +5,20 @@ using Mosaik.Quic.Driver.Sockets.Windows;
 
 namespace Mosaik.Quic.Driver.Sockets;
 
-/// <summary>Chooses how a socket is used. The one place that asks for the operating system.</summary>
+/// <summary>Selects the <see cref="SystemSocket"/> implementation for the current operating system.</summary>
 internal static class SystemSockets
 {
     /// <summary>
-    /// A switch for whoever runs where the system's own calls are missing or broken, as in some sandboxes: <c>configProperties</c>
-    /// of a program's runtimeconfig.json, or <see cref="AppContext.SetSwitch"/>.
+    /// Forces portable sockets where native calls are missing or broken, as in some sandboxes. Set it in <c>configProperties</c> of
+    /// runtimeconfig.json or with <see cref="AppContext.SetSwitch"/>.
     /// </summary>
     public const string PortableSwitch = "Mosaik.Quic.UsePortableSockets";
 
-    // The layouts of messages are those of 64 bits.
+    // The native struct layouts assume a 64-bit process.
     private static bool IsPortable =>
         !Environment.Is64BitProcess || (AppContext.TryGetSwitch(PortableSwitch, out var isWanted) && isWanted);
 
-    /// <summary>Takes a socket that is not bound yet.</summary>
+    /// <summary>Wraps an unbound socket and takes ownership of it.</summary>
     public static SystemSocket Take(Socket socket)
     {
         if (IsPortable)
@@ -30,7 +30,7 @@ internal static class SystemSockets
         return OperatingSystem.IsMacOS() ? new AppleSocket(socket) : TakePortable(socket);
     }
 
-    /// <summary>The same with the calls of the base class library alone.</summary>
+    /// <summary>Wraps a socket using only the base class library.</summary>
     public static SystemSocket TakePortable(Socket socket) => new PortableSocket(
         socket,
         OperatingSystem.IsLinux() ? LinuxOption.NoFragments

@@ -4,19 +4,17 @@ using Microsoft.Extensions.Logging;
 
 namespace Mosaik.Quic.Driver.Sockets;
 
-/// <summary>A UDP socket of the operating system: opening, sending, and the thread that receives.</summary>
-/// <remarks>
-/// The sockets in this folder are the only ones of QUIC. What differs between systems is in <see cref="SystemSocket"/>.
-/// </remarks>
+/// <summary>Implements <see cref="IDatagramSocket"/> with an operating system UDP socket and a receive thread.</summary>
+/// <remarks>All QUIC socket code is in this directory. <see cref="SystemSocket"/> hides the platform differences.</remarks>
 internal sealed class UdpSocketDriver : IDatagramSocket
 {
-    /// <summary>Wanted size of the kernel's buffers.</summary>
+    /// <summary>The requested size of the kernel buffers.</summary>
     private const int SocketBufferSize = 8 * 1024 * 1024;
 
-    /// <summary>Below this a warning names the setting of the system.</summary>
+    /// <summary>Smaller buffers cause a warning that names the OS setting to raise.</summary>
     private const int SmallSocketBuffer = 2 * 1024 * 1024;
 
-    /// <summary>How long a full send buffer may hold up the sender before it counts as "would block".</summary>
+    /// <summary>How long a send may block on a full buffer before it returns "would block".</summary>
     private const int SendPatienceMilliseconds = 1;
 
     private readonly SystemSocket _socket;
@@ -26,7 +24,7 @@ internal sealed class UdpSocketDriver : IDatagramSocket
     private ReceiveLoop? _loop;
     private int _disposed;
 
-    /// <summary>Takes a socket that is bound.</summary>
+    /// <summary>Takes ownership of a bound socket.</summary>
     public UdpSocketDriver(SystemSocket socket, ILogger logger, TimeSpan busyPolling = default)
     {
         (_socket, _busyPolling) = (socket, busyPolling);
@@ -42,12 +40,12 @@ internal sealed class UdpSocketDriver : IDatagramSocket
     /// <inheritdoc/>
     public int MaxSegments => _sender.MaxSegments;
 
-    /// <summary>Opens a socket and takes every option the system offers.</summary>
+    /// <summary>Opens a socket and enables all supported options.</summary>
     /// <param name="local">Address and port, which may be 0.</param>
     /// <param name="dualStack">Whether an IPv6 socket also serves IPv4.</param>
-    /// <param name="logger">Where options that are missing are told.</param>
-    /// <param name="busyPolling">How long to look for the next datagram before sleeping.</param>
-    /// <param name="take">How the socket is used; null for the best way on this system.</param>
+    /// <param name="logger">Receives warnings about unsupported options.</param>
+    /// <param name="busyPolling">How long to poll for the next datagram before blocking.</param>
+    /// <param name="take">Creates the platform wrapper; null selects the best one for this OS.</param>
     /// <exception cref="SocketException">The address cannot be bound.</exception>
     public static UdpSocketDriver Open(
         IPEndPoint local, bool dualStack, ILogger logger, TimeSpan busyPolling = default, Func<Socket, SystemSocket>? take = null)
@@ -73,11 +71,10 @@ internal sealed class UdpSocketDriver : IDatagramSocket
         }
     }
 
-    /// <summary>Whether a socket that is bound to this address has all addresses of the host.</summary>
     public static bool IsWildcard(IPAddress address) => address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any);
 
     /// <summary>
-    /// The address of this host from which the system would send to another one; null if it knows no way there. Nothing is sent.
+    /// Returns the source address that the OS would use for <paramref name="remote"/>, or null if there is no route. Sends nothing.
     /// </summary>
     public static IPAddress? FindSource(IPEndPoint remote)
     {
@@ -104,7 +101,7 @@ internal sealed class UdpSocketDriver : IDatagramSocket
     /// <inheritdoc/>
     public DatagramSendResult Send(in OutgoingDatagrams datagrams)
     {
-        // Answers of a socket with several addresses have to name theirs.
+        // A wildcard socket must set the source address of replies explicitly.
         var source = _hasAllAddresses && datagrams.LocalAddress?.AddressFamily == datagrams.Remote.AddressFamily
             ? datagrams.LocalAddress
             : null;
@@ -139,7 +136,7 @@ internal sealed class UdpSocketDriver : IDatagramSocket
 
     private static void TrySetBuffer(Socket socket, SocketOptionName name, ILogger logger)
     {
-        // Some systems refuse a size above their limit instead of cutting it.
+        // Some systems reject a size above their limit instead of clamping it.
         for (var size = SocketBufferSize; size >= 64 * 1024; size /= 2)
         {
             try
@@ -172,7 +169,7 @@ internal sealed class UdpSocketDriver : IDatagramSocket
             var error = socket.Send(payload);
             if (_source is null || !MayBlameSource(error))
                 return error;
-            // An address that has left the host: whoever still listens may know us by the packet.
+            // The host may have lost the source address. Retry from any address: the peer can still recognize the connection id.
             socket.Address(_remote, null, _ecn);
             error = socket.Send(payload);
             socket.Address(_remote, _source, _ecn);
@@ -183,9 +180,7 @@ internal sealed class UdpSocketDriver : IDatagramSocket
 
         protected override void OnSegmentationLost(SocketError error) => Log.SegmentationLost(logger, error);
 
-        /// <summary>
-        /// Whether an error may mean that the source is no address of this host (any more); systems differ in what they say.
-        /// </summary>
+        /// <summary>Whether an error may mean that the source address is no longer local. The code varies by platform.</summary>
         private static bool MayBlameSource(SocketError error) =>
             error is SocketError.AddressNotAvailable or SocketError.InvalidArgument or SocketError.NetworkUnreachable;
     }

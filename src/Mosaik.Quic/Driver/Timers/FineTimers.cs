@@ -3,20 +3,18 @@ using Mosaik.Quic.Driver.Timers.Windows;
 namespace Mosaik.Quic.Driver.Timers;
 
 /// <summary>
-/// An endpoint's request for timers that are good to a millisecond. Those of Windows fire every 15.6 ms unless somebody asks, which holds
-/// up paced packets, acknowledgements and the batches of groups. Asking costs energy, so it lasts only while there are connections.
-/// Belongs to the owner of the turn.
+/// An endpoint's request for 1 ms timer resolution. Windows defaults to 15.6 ms, which delays paced packets, ACKs and Raft batches. High
+/// resolution costs power, so it is requested only while connections exist. Requires the driver lock.
 /// </summary>
 /// <param name="clock">The clock of the endpoint.</param>
 internal sealed class FineTimers(TimeProvider clock)
 {
     private bool _isRequested;
 
-    /// <summary>Who is asked; null if timers are fine as they are.</summary>
+    /// <summary>The clock that handles the request; null if the default resolution is sufficient.</summary>
     public ICoarseClock? Coarse { get; } =
         OperatingSystem.IsWindows() && ReferenceEquals(clock, TimeProvider.System) ? new WindowsClock() : clock as ICoarseClock;
 
-    /// <summary>Says whether they are needed now.</summary>
     public void Need(bool isNeeded)
     {
         if (isNeeded == _isRequested)

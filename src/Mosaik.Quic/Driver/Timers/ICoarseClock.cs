@@ -1,8 +1,8 @@
 namespace Mosaik.Quic.Driver.Timers;
 
-/// <summary>A clock whose timers are coarse unless somebody asks for fine ones.</summary>
+/// <summary>A clock whose timers have low resolution unless high resolution is requested.</summary>
 internal interface ICoarseClock
 {
-    /// <summary>Makes a request (true) or takes one back (false). Timers are fine while there is any.</summary>
+    /// <summary>Adds (true) or releases (false) a request. The resolution stays high while any request is active.</summary>
     void RequestFineTimers(bool isRequested);
 }

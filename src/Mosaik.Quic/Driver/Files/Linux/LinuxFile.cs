@@ -3,11 +3,10 @@ using Microsoft.Win32.SafeHandles;
 
 namespace Mosaik.Quic.Driver.Files.Linux;
 
-/// <summary>Files that several processes append to, which the base class library does not offer.</summary>
+/// <summary>Opens files for atomic appends by several processes, which the base class library does not support.</summary>
 /// <remarks>
-/// <see cref="FileMode.Append"/> goes to the end once, when it opens the file, and from there on writes at positions
-/// that it counts itself: two processes overwrite each other's lines. With O_APPEND the kernel puts every write at the
-/// end, whatever position is given with it (pwrite(2), "BUGS").
+/// <see cref="FileMode.Append"/> seeks to the end only once and then tracks its own position, so two processes overwrite each other's
+/// lines. With O_APPEND, the kernel appends every write regardless of its offset (pwrite(2), "BUGS").
 /// </remarks>
 internal static partial class LinuxFile
 {
@@ -16,11 +15,11 @@ internal static partial class LinuxFile
     private const int Append = 0x400;
     private const int CloseOnExec = 0x80000;
 
-    /// <summary>Only the owner may read what is written: these are secrets.</summary>
+    /// <summary>Mode 0600, because the file contains secrets.</summary>
     private const int OwnerReadsAndWrites = 0x180;
 
-    /// <summary>Opens or creates a file whose every write goes to its end.</summary>
-    /// <exception cref="IOException">It cannot be opened; the message says why.</exception>
+    /// <summary>Opens or creates a file with O_APPEND.</summary>
+    /// <exception cref="IOException">The file cannot be opened.</exception>
     public static SafeFileHandle OpenToAppend(string path)
     {
         var handle = Open(path, WriteOnly | Create | Append | CloseOnExec, OwnerReadsAndWrites);

@@ -2,10 +2,10 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Quic.Driver.Sockets.Apple;
 
-/// <summary>The calls of macOS that the base class library does not expose, and their layouts.</summary>
+/// <summary>The macOS system calls and structs that the base class library does not expose.</summary>
 internal static unsafe partial class AppleCalls
 {
-    /// <summary>Do not wait.</summary>
+    /// <summary>MSG_DONTWAIT.</summary>
     public const int FlagDontWait = 0x80;
 
     /// <summary>A datagram was longer than the buffer.</summary>
@@ -32,7 +32,7 @@ internal static unsafe partial class AppleCalls
             var descriptors = stackalloc Descriptor[2];
             descriptors[0] = new Descriptor { Number = (int)first.DangerousGetHandle(), Events = Readable };
             descriptors[1] = new Descriptor { Number = (int)second.DangerousGetHandle(), Events = Readable };
-            // Whatever it says: who called it looks for himself.
+            // Ignore the result: the caller attempts a non-blocking receive next.
             _ = Poll(descriptors, 2, Timeout.Infinite);
         }
         finally

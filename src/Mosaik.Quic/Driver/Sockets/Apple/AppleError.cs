@@ -2,7 +2,7 @@ using System.Net.Sockets;
 
 namespace Mosaik.Quic.Driver.Sockets.Apple;
 
-/// <summary>Error numbers.</summary>
+/// <summary>The errno values of macOS.</summary>
 internal static class AppleError
 {
     public const int Interrupted = 4;
@@ -19,11 +19,11 @@ internal static class AppleError
     private const int HostDown = 64;
     private const int HostUnreachable = 65;
 
-    /// <summary>Whether an error when receiving is about a peer or the moment, not about the socket.</summary>
+    /// <summary>Whether a receive error is temporary or concerns one peer, so that the socket remains usable.</summary>
     public static bool IsPassing(int errno) => errno is Interrupted or WouldBlock or MessageSize or NetworkDown or NetworkUnreachable
         or ConnectionReset or NoBuffers or ConnectionRefused or HostDown or HostUnreachable;
 
-    /// <summary>The base class library's name of an error, as far as anybody here asks for it.</summary>
+    /// <summary>Maps the errno values that callers distinguish to <see cref="SocketError"/>.</summary>
     public static SocketError ToSocketError(int errno) => errno switch
     {
         WouldBlock => SocketError.WouldBlock,
@@ -31,7 +31,7 @@ internal static class AppleError
         Invalid => SocketError.InvalidArgument,
         AddressNotAvailable => SocketError.AddressNotAvailable,
         NetworkUnreachable => SocketError.NetworkUnreachable,
-        // The queue of the interface is full: a moment later there is room.
+        // The interface's queue is temporarily full.
         NoBuffers => SocketError.NoBufferSpaceAvailable,
         ConnectionRefused => SocketError.ConnectionRefused,
         _ => SocketError.HostUnreachable,

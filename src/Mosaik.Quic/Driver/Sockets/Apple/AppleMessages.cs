@@ -3,7 +3,7 @@ using System.Net.Sockets;
 
 namespace Mosaik.Quic.Driver.Sockets.Apple;
 
-/// <summary>What macOS says about datagrams, and is told.</summary>
+/// <summary>Reads and writes socket control messages (ancillary data) on macOS.</summary>
 internal static class AppleMessages
 {
     private const int PacketInfoLength = 12;
@@ -29,12 +29,12 @@ internal static class AppleMessages
                     result.Ecn = (Ecn)(data[0] & 3);
                     break;
 
-                // struct in_pktinfo: interface index, address chosen for answers, address of the header.
+                // struct in_pktinfo: interface index, local address for replies, destination address from the IP header.
                 case (AppleOption.LevelIp, AppleOption.PacketInfo) when data.Length >= PacketInfoLength:
                     result.LocalAddress = data.Slice(8, 4);
                     break;
 
-                // Of an IPv4 datagram on a dual-stack socket as well, IPv4-mapped.
+                // On a dual-stack socket this also covers IPv4 datagrams, with an IPv4-mapped address.
                 case (AppleOption.LevelIpv6, AppleOption.Ipv6PacketInfo) when data.Length >= 16:
                     result.LocalAddress = data[..16];
                     break;
@@ -44,7 +44,7 @@ internal static class AppleMessages
         return result;
     }
 
-    /// <summary>Writes the address from which datagrams leave, if one is given, and their mark, if they have one.</summary>
+    /// <summary>Writes the optional source address and ECN mark, and returns the bytes written.</summary>
     public static int Write(Span<byte> buffer, AddressFamily family, IPAddress? source, Ecn ecn)
     {
         var isIpv6 = family == AddressFamily.InterNetworkV6;

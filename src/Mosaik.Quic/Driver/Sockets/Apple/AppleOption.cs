@@ -1,9 +1,9 @@
 namespace Mosaik.Quic.Driver.Sockets.Apple;
 
-/// <summary>Numbers of socket options, and of the control messages of the same names.</summary>
+/// <summary>The macOS constants for socket options and control messages.</summary>
 internal static class AppleOption
 {
-    /// <summary>Neither this host nor a router may cut a datagram (RFC 9000 §14).</summary>
+    /// <summary>Options that disable IP fragmentation (RFC 9000 §14).</summary>
     public static readonly (int Level, int Name, int Value)[] NoFragments = [(LevelIp, DontFragment, 1), (LevelIpv6, Ipv6DontFragment, 1)];
 
     public const int LevelIp = 0;
@@ -15,7 +15,7 @@ internal static class AppleOption
     public const int ReceiveTos = 27;
     private const int DontFragment = 28;
 
-    // LevelIpv6. On a dual-stack socket they serve IPv4 datagrams as well, and those of LevelIp are refused.
+    // LevelIpv6. On a dual-stack socket these also apply to IPv4 datagrams, and LevelIp options are rejected.
     public const int Ipv6ReceiveTrafficClass = 35;
     public const int Ipv6TrafficClass = 36;
     public const int Ipv6PacketInfo = 46;

@@ -6,11 +6,10 @@ using Microsoft.Win32.SafeHandles;
 
 namespace Mosaik.Quic.Driver.Sockets.Apple;
 
-/// <summary>macOS: one datagram per call, with its local address and ECN.</summary>
+/// <summary>The macOS UDP socket: one datagram per system call, with its local address and ECN mark.</summary>
 /// <remarks>
-/// The base class library does not serve here: its calls that tell the local address refuse every dual-stack socket. Closing a
-/// socket wakes nobody who waits for a datagram, so the thread that receives waits for the socket or a pipe. Tests override the
-/// calls themselves, and run the rest on other systems.
+/// The base class library cannot report the local address on a dual-stack socket. Closing a socket does not wake a blocked receiver, so the
+/// receive thread polls both the socket and a shutdown pipe. Tests override the system calls to run this class on other platforms.
 /// </remarks>
 internal unsafe class AppleSocket : MessageSocket
 {
@@ -81,7 +80,7 @@ internal unsafe class AppleSocket : MessageSocket
     {
         if (Interlocked.Exchange(ref _isClosed, 1) != 0)
             return;
-        _close.WriteByte(0); // the thread must be out of its call before the socket can be closed
+        _close.WriteByte(0); // wake the receive thread: the socket cannot close while it is being polled
         _close.Dispose();
         base.Dispose();
         _closed.Dispose();
@@ -90,7 +89,7 @@ internal unsafe class AppleSocket : MessageSocket
     protected override int WriteControl(Span<byte> buffer, AddressFamily family, IPAddress? source, Ecn ecn) =>
         AppleMessages.Write(buffer, family, source, ecn);
 
-    /// <summary>Receives one datagram without waiting: its length, or -1 and the error number.</summary>
+    /// <summary>Receives one datagram without blocking. Returns its length, or -1 on error.</summary>
     protected virtual int ReceiveMessage(AppleCalls.Message* message, out int errno)
     {
         var received = (int)AppleCalls.ReceiveMessage(Socket.SafeHandle, message, AppleCalls.FlagDontWait);
@@ -98,7 +97,7 @@ internal unsafe class AppleSocket : MessageSocket
         return received;
     }
 
-    /// <summary>Sends one datagram: 0 or the error number.</summary>
+    /// <summary>Sends one datagram. Returns 0 or the errno value.</summary>
     protected virtual int SendMessage(AppleCalls.Message* message) =>
         AppleCalls.SendMessage(Socket.SafeHandle, message, 0) < 0 ? Marshal.GetLastPInvokeError() : 0;
 

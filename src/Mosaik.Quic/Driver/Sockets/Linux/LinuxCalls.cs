@@ -11,7 +11,7 @@ internal static unsafe partial class LinuxCalls
     public const int FlagDontWait = 0x40;
     public const int FlagErrorQueue = 0x2000;
 
-    /// <summary>Waits for the first message, and takes what else is there.</summary>
+    /// <summary>MSG_WAITFORONE: blocks only for the first message.</summary>
     public const int FlagWaitForOne = 0x10000;
 
     /// <summary>Returns the number of messages received, or -1.</summary>

@@ -2,7 +2,7 @@ using System.Net.Sockets;
 
 namespace Mosaik.Quic.Driver.Sockets.Linux;
 
-/// <summary>Error numbers.</summary>
+/// <summary>The errno values of Linux.</summary>
 internal static class LinuxError
 {
     public const int Interrupted = 4;
@@ -29,7 +29,7 @@ internal static class LinuxError
         or AccessDenied or NoNetwork or Protocol or NoProtocol or NotSupported;
 
     /// <summary>
-    /// The base class library's name of an error, as far as anybody here asks for it; EIO has the general one there, too.
+    /// Maps the errno values that callers distinguish to <see cref="SocketError"/>. As in .NET, EIO maps to the generic error.
     /// </summary>
     public static SocketError ToSocketError(int errno) => errno switch
     {

@@ -5,7 +5,7 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Quic.Driver.Sockets.Linux;
 
-/// <summary>What Linux (64-bit) says about datagrams, and is told.</summary>
+/// <summary>Reads and writes socket control messages (ancillary data) on 64-bit Linux.</summary>
 internal static class LinuxMessages
 {
     private const int PacketInfoLength = 12;
@@ -17,7 +17,7 @@ internal static class LinuxMessages
     /// <summary>The layout of addresses.</summary>
     public static readonly SocketAddressLayout Addresses = new(Ipv4Head: 2, Ipv6Head: 10);
 
-    /// <summary>Reads the control messages of a datagram, or of several that the kernel has joined.</summary>
+    /// <summary>Reads the control messages of a datagram or of a coalesced (GRO) batch.</summary>
     public static DatagramInfo Read(ReadOnlySpan<byte> control)
     {
         var result = default(DatagramInfo);
@@ -38,7 +38,7 @@ internal static class LinuxMessages
                     result.Ecn = (Ecn)(BinaryPrimitives.ReadInt32LittleEndian(data) & 3);
                     break;
 
-                // struct in_pktinfo: interface index, address chosen for answers, address of the header.
+                // struct in_pktinfo: interface index, local address for replies, destination address from the IP header.
                 case (LinuxOption.LevelIp, LinuxOption.PacketInfo) when data.Length >= PacketInfoLength:
                     result.LocalAddress = data.Slice(8, 4);
                     break;
@@ -64,7 +64,7 @@ internal static class LinuxMessages
         return false;
     }
 
-    /// <summary>Writes the message that names the address from which datagrams leave; the system chooses the interface.</summary>
+    /// <summary>Writes the message that sets the source address. The OS chooses the interface.</summary>
     public static int WriteSource(Span<byte> buffer, IPAddress source)
     {
         Span<byte> data = stackalloc byte[Ipv6PacketInfoLength];

@@ -1,9 +1,9 @@
 namespace Mosaik.Quic.Driver.Sockets.Linux;
 
-/// <summary>Numbers of socket options, and of the control messages of the same names.</summary>
+/// <summary>The Linux constants for socket options and control messages.</summary>
 internal static class LinuxOption
 {
-    /// <summary>Neither this host nor a router may cut a datagram (RFC 9000 §14). An IPv6 socket may serve IPv4, too.</summary>
+    /// <summary>Options that disable IP fragmentation (RFC 9000 §14). A dual-stack socket needs both.</summary>
     public static readonly (int Level, int Name, int Value)[] NoFragments =
         [(LevelIp, MtuDiscover, MtuDiscoverProbe), (LevelIpv6, Ipv6MtuDiscover, MtuDiscoverProbe)];
 

@@ -5,10 +5,10 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Quic.Driver.Sockets.Linux;
 
 /// <summary>
-/// Linux, 64-bit: several messages per call, each with up to a whole batch of datagrams that the kernel has joined (UDP_GRO) or
-/// is to cut (UDP_SEGMENT).
+/// The UDP socket for 64-bit Linux. It receives several messages per system call, and supports receive coalescing (UDP_GRO) and
+/// segmentation offload (UDP_SEGMENT).
 /// </summary>
-/// <remarks>Closing the socket wakes the thread that waits with result 0, which is an empty datagram at any other time.</remarks>
+/// <remarks>Closing the socket wakes a blocked receiver with length 0, which otherwise means an empty datagram.</remarks>
 internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, LinuxMessages.Addresses)
 {
     private const int MessagesPerCall = 4;
@@ -129,7 +129,7 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
     /// <inheritdoc/>
     public override bool SetSegmentSize(int size) => TrySetOption(LinuxOption.LevelUdp, LinuxOption.UdpSegment, size);
 
-    /// <summary>The mark is an option of the socket here: it changes once in a connection's life, if at all.</summary>
+    /// <summary>Sets the ECN mark as a socket option instead of a control message, because it rarely changes.</summary>
     protected override int WriteControl(Span<byte> buffer, AddressFamily family, IPAddress? source, Ecn ecn)
     {
         if (ecn != _ecnInForce)

@@ -3,17 +3,17 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Quic.Driver.Sockets.Windows;
 
-/// <summary>The calls of Windows that the base class library does not expose, and their layouts.</summary>
+/// <summary>The Winsock functions and structs that the base class library does not expose.</summary>
 internal static unsafe partial class WindowsCalls
 {
     private static readonly byte[] ReceiveMessageId = new Guid("f689d7c8-6f1f-436b-8a53-e54fe351c322").ToByteArray();
 
-    /// <summary>Returns 0, or the error is the last one of the system.</summary>
+    /// <summary>Returns 0 on success; otherwise see the last P/Invoke error.</summary>
     [LibraryImport("ws2_32", EntryPoint = "WSASendMsg", SetLastError = true)]
     public static partial int SendMessage(
         SafeHandle socket, Message* message, uint flags, uint* sent, void* overlapped, void* completion);
 
-    /// <summary>The address of WSARecvMsg, which a socket tells.</summary>
+    /// <summary>Queries a socket for the WSARecvMsg function pointer.</summary>
     public static nint FindReceiveMessage(Socket socket)
     {
         var address = new byte[sizeof(nint)];
@@ -21,7 +21,7 @@ internal static unsafe partial class WindowsCalls
         return MemoryMarshal.Read<nint>(address);
     }
 
-    /// <summary>WSARecvMsg: 0 or the error number.</summary>
+    /// <summary>Calls WSARecvMsg through its function pointer.</summary>
     public static SocketError ReceiveMessage(nint call, SafeHandle socket, Message* message, out int length)
     {
         uint received = 0;

@@ -4,7 +4,7 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Quic.Driver.Sockets.Windows;
 
-/// <summary>What Windows (64-bit) says about datagrams, and is told.</summary>
+/// <summary>Reads and writes socket control messages (ancillary data) on 64-bit Windows.</summary>
 internal static class WindowsMessages
 {
     private const int PacketInfoLength = 8;
@@ -44,7 +44,7 @@ internal static class WindowsMessages
         return result;
     }
 
-    /// <summary>Writes the address from which datagrams leave, if one is given, and their mark, if they have one.</summary>
+    /// <summary>Writes the optional source address and ECN mark, and returns the bytes written.</summary>
     public static int Write(Span<byte> buffer, AddressFamily family, IPAddress? source, Ecn ecn)
     {
         var isIpv6 = family == AddressFamily.InterNetworkV6;

@@ -1,12 +1,12 @@
 namespace Mosaik.Quic.Driver.Sockets.Windows;
 
-/// <summary>Numbers of socket options, of the control messages of the same names, and of requests to a socket.</summary>
+/// <summary>The Windows constants for socket options, control messages and ioctls.</summary>
 internal static class WindowsOption
 {
-    /// <summary>Neither this host nor a router may cut a datagram (RFC 9000 §14). An IPv6 socket may serve IPv4, too.</summary>
+    /// <summary>Options that disable IP fragmentation (RFC 9000 §14). A dual-stack socket needs both.</summary>
     public static readonly (int Level, int Name, int Value)[] NoFragments = [(LevelIp, DontFragment, 1), (LevelIpv6, DontFragment, 1)];
 
-    /// <summary>Otherwise another program can bind the same port, and take the datagrams.</summary>
+    /// <summary>Prevents another process from binding the same port and stealing datagrams.</summary>
     public static readonly (int Level, int Name, int Value) Exclusive = (LevelSocket, ExclusiveAddressUse, 1);
 
     public const int LevelIp = 0;
@@ -26,10 +26,10 @@ internal static class WindowsOption
     public const int SendMessageSize = 2;
     public const int CoalescedInfo = 3;
 
-    // Whether an answer by ICMP is an error of the next call.
+    // Ioctls that control whether an ICMP error fails the next socket call.
     public const int ReportPortUnreachable = unchecked((int)0x9800000C);
     public const int ReportTimeToLiveExceeded = unchecked((int)0x9800000F);
 
-    /// <summary>Asks for the address of a call that has no name in the library.</summary>
+    /// <summary>SIO_GET_EXTENSION_FUNCTION_POINTER: looks up a function that ws2_32 does not export.</summary>
     public const int GetCall = unchecked((int)0xC8000006);
 }

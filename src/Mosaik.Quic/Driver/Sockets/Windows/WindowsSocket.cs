@@ -5,16 +5,13 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Quic.Driver.Sockets.Windows;
 
 /// <summary>
-/// Windows, 64-bit: one datagram per call with its local address and, from build 20348 on, ECN; several per call when sending
-/// (from Windows 10 2004 on).
+/// The UDP socket for 64-bit Windows. It receives one datagram per call, with its local address and (since build 20348) ECN mark. Sending
+/// supports segmentation offload since Windows 10 2004.
 /// </summary>
 /// <remarks>
-/// <para>
-/// Joined receiving (UDP_RECV_MAX_COALESCED_SIZE) stays off: on many machines the system joins datagrams without saying where one
-/// ends, and then all of them are lost.
-/// </para>
-/// <para>Closing the socket ends a call that waits, with an error. Tests override the calls themselves, and run the rest on other
-/// systems.</para>
+/// <para>Receive coalescing (UDP_RECV_MAX_COALESCED_SIZE) stays off: many machines coalesce datagrams without reporting their boundaries,
+/// which loses all of them.</para> <para>Closing the socket fails a blocked call. Tests override the system calls to run this class on
+/// other platforms.</para>
 /// </remarks>
 internal unsafe class WindowsSocket(Socket socket) : MessageSocket(socket, WindowsMessages.Addresses)
 {
@@ -31,7 +28,7 @@ internal unsafe class WindowsSocket(Socket socket) : MessageSocket(socket, Windo
     /// <inheritdoc/>
     public override void Prepare()
     {
-        // Otherwise another program can bind the same port, and take the datagrams.
+        // Prevents another process from binding the same port and stealing datagrams.
         Socket.ExclusiveAddressUse = true;
         StopReporting(WindowsOption.ReportPortUnreachable);
         StopReporting(WindowsOption.ReportTimeToLiveExceeded);
@@ -46,7 +43,7 @@ internal unsafe class WindowsSocket(Socket socket) : MessageSocket(socket, Windo
     public override int Receive(ReadOnlySpan<ReceivedDatagrams> buffers, bool mayWait)
     {
         var count = 0;
-        // There is no call that does not wait: the socket is asked first.
+        // Windows has no per-call non-blocking flag, so check for available data first.
         while (count < buffers.Length && ((mayWait && count == 0) || Socket.Available > 0) && TryReceive(buffers[count]))
             count++;
         return count;
@@ -83,7 +80,7 @@ internal unsafe class WindowsSocket(Socket socket) : MessageSocket(socket, Windo
     protected override int WriteControl(Span<byte> buffer, AddressFamily family, IPAddress? source, Ecn ecn) =>
         WindowsMessages.Write(buffer, family, source, (family == AddressFamily.InterNetworkV6 ? _hasEcnIpv6 : _hasEcn) ? ecn : Ecn.NotEct);
 
-    /// <summary>Receives one datagram, and waits for it.</summary>
+    /// <summary>Blocks until one datagram is received.</summary>
     protected virtual SocketError ReceiveMessage(WindowsCalls.Message* message, out int length)
     {
         if (_receiveMessage == 0)
@@ -91,17 +88,17 @@ internal unsafe class WindowsSocket(Socket socket) : MessageSocket(socket, Windo
         return WindowsCalls.ReceiveMessage(_receiveMessage, Socket.SafeHandle, message, out length);
     }
 
-    /// <summary>Sends one datagram, or several of the segment size in force.</summary>
+    /// <summary>Sends one datagram, or several of the current segment size.</summary>
     protected virtual SocketError SendMessage(WindowsCalls.Message* message)
     {
         uint sent;
-        // The error numbers are those of the base class library.
+        // SocketError values equal the Winsock error codes.
         return WindowsCalls.SendMessage(Socket.SafeHandle, message, 0, &sent, null, null) == 0
             ? SocketError.Success
             : (SocketError)Marshal.GetLastPInvokeError();
     }
 
-    /// <summary>What a router or a host without a listener answers is no error of our calls.</summary>
+    /// <summary>Prevents an ICMP error from failing later socket calls.</summary>
     private void StopReporting(int request)
     {
         try
@@ -110,7 +107,7 @@ internal unsafe class WindowsSocket(Socket socket) : MessageSocket(socket, Windo
         }
         catch (Exception e) when (e is SocketException or PlatformNotSupportedException)
         {
-            // An older system, or a stand-in. Then the error is passed over when it comes.
+            // Unsupported on older or emulated systems. TryReceive then ignores the errors.
         }
     }
 
@@ -134,7 +131,7 @@ internal unsafe class WindowsSocket(Socket socket) : MessageSocket(socket, Windo
             case SocketError.MessageSize:
                 datagrams.Length = -1;
                 return true;
-            // What was sent before has reached nobody, or there is nothing after all.
+            // An ICMP error for an earlier send, or no datagram is available.
             case SocketError.ConnectionReset or SocketError.NetworkReset or SocketError.WouldBlock or SocketError.Interrupted:
                 return false;
             case var error:

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Quic.Driver.Timers.Windows;
 
-/// <summary>The resolution of all timers and waits of this process. The system counts the requests.</summary>
+/// <summary>Controls the process-wide timer resolution on Windows. The OS reference-counts the requests.</summary>
 internal sealed partial class WindowsClock : ICoarseClock
 {
     private const uint Milliseconds = 1;
@@ -12,12 +12,12 @@ internal sealed partial class WindowsClock : ICoarseClock
     {
         try
         {
-            // Both fail only for a period that the machine does not have, and then do nothing.
+            // Both calls fail only for an unsupported period, and then have no effect.
             _ = isRequested ? BeginPeriod(Milliseconds) : EndPeriod(Milliseconds);
         }
         catch (DllNotFoundException)
         {
-            // An edition without the library. Timers stay coarse there, which is slower and no fault.
+            // Some Windows editions lack winmm. Timers keep their low resolution, which only affects performance.
         }
     }
 
