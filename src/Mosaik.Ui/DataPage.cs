@@ -2,7 +2,7 @@ using System.Globalization;
 using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Unicode;
-using Mosaik.Collections.Json;
+using Mosaik.Collections.Driver;
 using Mosaik.Collections.Protocol;
 using Mosaik.Monitoring.Driver;
 

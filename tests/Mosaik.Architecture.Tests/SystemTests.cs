@@ -17,7 +17,7 @@ public sealed partial class SystemTests
         ["src/Mosaik.Quic/Driver/Sockets/SystemSockets.cs"] = "chooses how sockets are used",
         ["src/Mosaik.Quic/Driver/Files/KeyLogFile.cs"] = "chooses how a file is opened that several processes write",
         ["src/Mosaik/Networking/Transport/LocalInterfaces.cs"] = "tells bridges from other interfaces, where a folder says so",
-        ["src/Mosaik/Storage/Driver/SystemFiles.cs"] = "chooses how files are flushed, renamed and locked",
+        ["src/Mosaik/FileSystem/Driver/SystemFiles.cs"] = "chooses how files are flushed, renamed and locked",
         ["src/Mosaik.Relay/Driver/RelayCertificate.cs"] = "stores a key where the system serves no other",
         ["src/Mosaik.Relay/Driver/RelayServerCheck.cs"] = "says why a port is denied",
         ["src/Mosaik.Quic/Driver/Timers/FineTimers.cs"] = "chooses how fine timers are asked for",

@@ -4,7 +4,7 @@ using System.Text.Json;
 using Mosaik.Cli;
 using Mosaik.Cli.Collections;
 using Mosaik.Cli.Values;
-using Mosaik.Collections.Json;
+using Mosaik.Codecs.Json;
 using Mosaik.Postcard;
 using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;

@@ -7,7 +7,7 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Mosaik.Collections;
-using Mosaik.Collections.Json;
+using Mosaik.Collections.Driver;
 using Mosaik.Primitives;
 
 namespace Mosaik.Hosting.Tests;

@@ -2,7 +2,7 @@ using System.CommandLine;
 using Mosaik.Cli.Collections;
 using Mosaik.Cli.Commands;
 using Mosaik.Cli.Watching;
-using Mosaik.Collections.Json;
+using Mosaik.Codecs.Json;
 using Mosaik.Groups;
 using Mosaik.Monitoring.Protocol.Operations;
 using Mosaik.Networking;

@@ -1,5 +1,5 @@
 using System.Text.Json;
-using Mosaik.Collections.Json;
+using Mosaik.Codecs.Json;
 using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Collections;

@@ -1,4 +1,4 @@
-using Mosaik.Collections.Json;
+using Mosaik.Codecs.Json;
 using Mosaik.Collections.Protocol;
 using Mosaik.Postcard.Layouts;
 

@@ -1,7 +1,7 @@
 using System.Text;
 using System.Text.Json;
+using Mosaik.Codecs.Json;
 using Mosaik.Collections;
-using Mosaik.Collections.Json;
 using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Collections;

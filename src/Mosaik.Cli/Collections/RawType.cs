@@ -1,6 +1,6 @@
 using System.Text.Json;
 using Mosaik.Cli.Values;
-using Mosaik.Collections.Json;
+using Mosaik.Codecs.Json;
 
 namespace Mosaik.Cli.Collections;
 

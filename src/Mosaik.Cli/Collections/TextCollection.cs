@@ -1,7 +1,7 @@
 using System.Globalization;
 using Mosaik.Collections;
-using Mosaik.Collections.Protocol.Tables;
 using Mosaik.Postcard.Layouts;
+using Mosaik.Tables.Protocol;
 
 namespace Mosaik.Cli.Collections;
 

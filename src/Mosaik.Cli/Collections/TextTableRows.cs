@@ -1,10 +1,10 @@
 using System.Globalization;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
+using Mosaik.Codecs.Json;
 using Mosaik.Collections;
-using Mosaik.Collections.Json;
-using Mosaik.Collections.Protocol.Tables;
 using Mosaik.Postcard.Layouts;
+using Mosaik.Tables.Protocol;
 
 namespace Mosaik.Cli.Collections;
 

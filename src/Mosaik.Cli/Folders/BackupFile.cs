@@ -1,11 +1,11 @@
 using System.Buffers.Binary;
 using System.IO.Hashing;
 using System.Text;
+using Mosaik.FileSystem;
+using Mosaik.FileSystem.Driver;
 using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Primitives;
-using Mosaik.Storage;
-using Mosaik.Storage.Driver;
 
 namespace Mosaik.Cli.Folders;
 

@@ -1,4 +1,4 @@
-using Mosaik.Storage;
+using Mosaik.FileSystem;
 
 namespace Mosaik.Cli.Folders;
 

@@ -1,6 +1,6 @@
+using Mosaik.FileSystem;
+using Mosaik.FileSystem.Driver;
 using Mosaik.Groups.Persistence.Protocol;
-using Mosaik.Storage;
-using Mosaik.Storage.Driver;
 
 namespace Mosaik.Cli.Folders;
 

@@ -1,5 +1,5 @@
-using Mosaik.Storage;
-using Mosaik.Storage.Driver;
+using Mosaik.FileSystem;
+using Mosaik.FileSystem.Driver;
 
 namespace Mosaik.Cli.Folders;
 

@@ -1,7 +1,7 @@
+using Mosaik.FileSystem.Driver;
 using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Primitives;
-using Mosaik.Storage.Driver;
 
 namespace Mosaik.Cli.Folders;
 

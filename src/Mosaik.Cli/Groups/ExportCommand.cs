@@ -2,14 +2,15 @@ using System.CommandLine;
 using Mosaik.Cli.Collections;
 using Mosaik.Cli.Folders;
 using Mosaik.Cli.Values;
-using Mosaik.Collections.Json;
+using Mosaik.Codecs.Json;
+using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Protocol;
-using Mosaik.Collections.Protocol.Tables;
 using Mosaik.Groups;
 using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Tables.Protocol;
 
 namespace Mosaik.Cli.Groups;
 

@@ -2,7 +2,7 @@ using System.CommandLine;
 using Mosaik.Cli.Collections;
 using Mosaik.Cli.Commands;
 using Mosaik.Cli.Groups;
-using Mosaik.Collections.Json;
+using Mosaik.Codecs.Json;
 using Mosaik.Jobs.Driver;
 using Mosaik.Jobs.Protocol;
 using Mosaik.Primitives;

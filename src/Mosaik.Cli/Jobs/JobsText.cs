@@ -1,6 +1,6 @@
 using System.Globalization;
 using Mosaik.Cli.Watching;
-using Mosaik.Collections.Json;
+using Mosaik.Codecs.Json;
 using Mosaik.Jobs;
 using Mosaik.Jobs.Protocol;
 using Mosaik.Monitoring.Protocol.Presentation;

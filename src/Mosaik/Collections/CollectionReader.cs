@@ -1,8 +1,8 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
+using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Protocol;
-using Mosaik.Collections.Protocol.Values;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Protocol.Calls;

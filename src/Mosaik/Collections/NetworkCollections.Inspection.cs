@@ -1,8 +1,8 @@
 using System.Runtime.CompilerServices;
+using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Driver;
-using Mosaik.Collections.Json;
+using Mosaik.Collections.Driver.Merging;
 using Mosaik.Collections.Protocol;
-using Mosaik.Collections.Protocol.Values;
 using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Postcard;
 using Mosaik.Postcard.Layouts;

@@ -1,6 +1,6 @@
+using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Migrating;
-using Mosaik.Collections.Protocol.Values;
 using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Networking;
 using Mosaik.Postcard;

@@ -1,12 +1,11 @@
 using Microsoft.Extensions.Logging;
+using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Driver;
+using Mosaik.Collections.Driver.Merging;
 using Mosaik.Collections.Driver.Migrating;
-using Mosaik.Collections.Driver.Tables;
 using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Merging;
 using Mosaik.Collections.Protocol.Migrating;
-using Mosaik.Collections.Protocol.Tables;
-using Mosaik.Collections.Protocol.Values;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Protocol;
@@ -16,6 +15,8 @@ using Mosaik.Postcard;
 using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
 using Mosaik.Streams;
+using Mosaik.Tables.Driver;
+using Mosaik.Tables.Protocol;
 
 namespace Mosaik.Collections;
 

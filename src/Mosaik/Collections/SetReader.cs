@@ -1,6 +1,7 @@
 using System.Collections;
 using System.Runtime.CompilerServices;
 using Mosaik.Collections.Driver;
+using Mosaik.Collections.Driver.Merging;
 using Mosaik.Collections.Protocol;
 
 namespace Mosaik.Collections;

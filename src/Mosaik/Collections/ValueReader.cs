@@ -1,8 +1,9 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
+using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Driver;
+using Mosaik.Collections.Driver.Merging;
 using Mosaik.Collections.Protocol;
-using Mosaik.Collections.Protocol.Values;
 using Mosaik.Postcard;
 
 namespace Mosaik.Collections;

@@ -1,5 +1,5 @@
+using Mosaik.Codecs.Protocol;
 using Mosaik.Collections;
-using Mosaik.Collections.Protocol.Values;
 using Mosaik.Jobs.Protocol;
 
 namespace Mosaik.Jobs;

@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging;
-using Mosaik.Collections.Json;
-using Mosaik.Collections.Protocol.Values;
+using Mosaik.Codecs.Json;
+using Mosaik.Codecs.Protocol;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Jobs.Driver;

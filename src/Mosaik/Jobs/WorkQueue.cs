@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
-using Mosaik.Collections.Protocol.Values;
+using Mosaik.Codecs.Protocol;
 using Mosaik.Groups;
 using Mosaik.Jobs.Driver;
 using Mosaik.Jobs.Protocol;

@@ -1,5 +1,5 @@
+using Mosaik.FileSystem;
 using Mosaik.Quic;
-using Mosaik.Storage;
 
 namespace Mosaik.Simulation.Disks;
 

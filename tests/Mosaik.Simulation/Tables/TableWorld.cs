@@ -1,10 +1,10 @@
 using System.Net;
 using Mosaik.Collections;
-using Mosaik.Collections.Protocol.Tables;
 using Mosaik.EndToEnd.Member;
 using Mosaik.EndToEnd.Tests.Tables;
 using Mosaik.Quic;
 using Mosaik.Simulation.Deployments;
+using Mosaik.Tables.Protocol;
 
 namespace Mosaik.Simulation.Tables;
 

@@ -1,6 +1,6 @@
+using Mosaik.Codecs.Protocol;
 using Mosaik.Collections;
 using Mosaik.Collections.Protocol;
-using Mosaik.Collections.Protocol.Values;
 using Mosaik.Primitives;
 
 namespace Mosaik.Bench.Workloads.Collections;

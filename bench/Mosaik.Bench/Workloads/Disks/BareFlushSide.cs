@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using Mosaik.Bench.Contracts;
-using Mosaik.Storage.Driver;
+using Mosaik.FileSystem.Driver;
 
 namespace Mosaik.Bench.Workloads.Disks;
 

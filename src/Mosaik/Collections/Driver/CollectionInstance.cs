@@ -1,11 +1,11 @@
+using Mosaik.Codecs.Protocol;
+using Mosaik.Collections.Driver.Merging;
 using Mosaik.Collections.Driver.Migrating;
-using Mosaik.Collections.Driver.Tables;
-using Mosaik.Collections.Json;
 using Mosaik.Collections.Protocol;
-using Mosaik.Collections.Protocol.Values;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Primitives;
+using Mosaik.Tables.Driver;
 
 namespace Mosaik.Collections.Driver;
 

@@ -1,8 +1,8 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
+using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
-using Mosaik.Collections.Protocol.Values;
 using Mosaik.Postcard;
 
 namespace Mosaik.Collections.Driver;

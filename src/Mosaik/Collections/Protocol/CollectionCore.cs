@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Persistent;
 
 namespace Mosaik.Collections.Protocol;

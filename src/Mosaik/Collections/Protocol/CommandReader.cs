@@ -1,6 +1,6 @@
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
-using Mosaik.Collections.Protocol.Values;
+using Mosaik.Codecs.Protocol;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 

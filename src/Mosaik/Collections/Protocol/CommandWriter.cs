@@ -1,5 +1,5 @@
 using System.Runtime.CompilerServices;
-using Mosaik.Collections.Protocol.Values;
+using Mosaik.Codecs.Protocol;
 using Mosaik.Postcard;
 
 namespace Mosaik.Collections.Protocol;

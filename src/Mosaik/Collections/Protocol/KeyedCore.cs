@@ -1,3 +1,5 @@
+using Mosaik.Codecs.Protocol;
+
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>The base class of the state machines of maps and sets, whose items are found by key.</summary>

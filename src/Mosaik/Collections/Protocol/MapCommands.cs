@@ -1,4 +1,4 @@
-using Mosaik.Collections.Protocol.Values;
+using Mosaik.Codecs.Protocol;
 using static Mosaik.Collections.Protocol.MapCore.Command;
 
 namespace Mosaik.Collections.Protocol;

@@ -1,5 +1,5 @@
 using System.Runtime.CompilerServices;
-using Mosaik.Collections.Protocol.Values;
+using Mosaik.Codecs.Protocol;
 
 namespace Mosaik.Collections.Protocol;
 

@@ -1,3 +1,5 @@
+using Mosaik.Codecs.Protocol;
+
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>Orders encoded priorities: first by a 64-bit rank, and then by a tie-breaker.</summary>

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using Mosaik.Codecs.Protocol;
 using Mosaik.Postcard;
 
 namespace Mosaik.Collections.Protocol;

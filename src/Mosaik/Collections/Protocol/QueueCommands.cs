@@ -1,4 +1,4 @@
-using Mosaik.Collections.Protocol.Values;
+using Mosaik.Codecs.Protocol;
 using Mosaik.Postcard;
 using static Mosaik.Collections.Protocol.QueueCore.Command;
 

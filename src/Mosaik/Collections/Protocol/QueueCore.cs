@@ -1,5 +1,5 @@
+using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Persistent;
-using Mosaik.Collections.Protocol.Values;
 
 namespace Mosaik.Collections.Protocol;
 

@@ -1,4 +1,4 @@
-using Mosaik.Collections.Protocol.Values;
+using Mosaik.Codecs.Protocol;
 
 namespace Mosaik.Collections.Protocol;
 

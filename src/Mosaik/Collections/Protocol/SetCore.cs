@@ -1,3 +1,5 @@
+using Mosaik.Codecs.Protocol;
+
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>The deterministic state machine of a replicated set.</summary>

@@ -1,8 +1,8 @@
 using System.Collections;
+using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
-using Mosaik.Collections.Protocol.Values;
 using Mosaik.Postcard;
 
 namespace Mosaik.Collections;

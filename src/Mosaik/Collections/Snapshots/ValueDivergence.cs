@@ -1,6 +1,6 @@
+using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Protocol.Merging;
-using Mosaik.Collections.Protocol.Values;
 using Mosaik.Postcard;
 
 namespace Mosaik.Collections;

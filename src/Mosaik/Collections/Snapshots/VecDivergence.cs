@@ -1,5 +1,5 @@
+using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Protocol.Merging;
-using Mosaik.Collections.Protocol.Values;
 
 namespace Mosaik.Collections;
 

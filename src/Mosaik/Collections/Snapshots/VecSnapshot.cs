@@ -1,9 +1,9 @@
 using System.Collections;
 using System.Diagnostics.CodeAnalysis;
+using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
-using Mosaik.Collections.Protocol.Values;
 
 namespace Mosaik.Collections;
 

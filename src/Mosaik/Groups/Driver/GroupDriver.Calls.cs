@@ -1,5 +1,5 @@
 using Mosaik.Groups.Driver.Calls;
-using Mosaik.Groups.Protocol;
+using Mosaik.Groups.Protocol.Raft.Available;
 using Mosaik.Groups.Protocol.Raft.Leading;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Primitives;

@@ -1,4 +1,4 @@
-using Mosaik.Groups.Driver.Calls;
+using Mosaik.Groups.Driver.Available;
 using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Primitives;

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
-using Mosaik.Collections.Json;
+using Mosaik.Codecs.Json;
+using Mosaik.Collections.Driver;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Jobs.Protocol;

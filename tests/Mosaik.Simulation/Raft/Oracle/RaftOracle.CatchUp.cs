@@ -1,6 +1,7 @@
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Groups.Protocol.Rust;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Primitives;
 using Mosaik.Simulation.Raft.Cluster;

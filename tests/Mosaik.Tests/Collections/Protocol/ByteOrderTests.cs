@@ -1,4 +1,5 @@
 using System.Text;
+using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Protocol;
 
 namespace Mosaik.Tests.Collections.Protocol;

@@ -1,5 +1,5 @@
+using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Protocol;
-using Mosaik.Collections.Protocol.Values;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 

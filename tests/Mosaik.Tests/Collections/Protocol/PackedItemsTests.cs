@@ -1,3 +1,4 @@
+using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Sync;

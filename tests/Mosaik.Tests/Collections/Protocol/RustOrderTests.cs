@@ -1,5 +1,8 @@
 using System.Text.Json;
+using Mosaik.Codecs.Protocol;
+using Mosaik.Codecs.Protocol.Rust;
 using Mosaik.Collections.Protocol;
+using Mosaik.Collections.Protocol.Rust;
 using Mosaik.Collections.Protocol.Sync;
 using Mosaik.Postcard;
 using Mosaik.Primitives;

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.Json;
+using Mosaik.Codecs.Protocol;
 using Mosaik.Collections;
 using Mosaik.Collections.Protocol;
 using Mosaik.Postcard;

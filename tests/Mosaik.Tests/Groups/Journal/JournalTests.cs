@@ -1,7 +1,7 @@
+using Mosaik.FileSystem.Driver;
 using Mosaik.Groups;
 using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Primitives;
-using Mosaik.Storage.Driver;
 using Mosaik.Testing;
 
 namespace Mosaik.Tests.Groups.Journal;

@@ -1,8 +1,8 @@
+using Mosaik.FileSystem;
 using Mosaik.Groups;
 using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Simulation.Disks;
-using Mosaik.Storage;
 using Mosaik.Testing;
 
 namespace Mosaik.Tests.Groups.Journal;

@@ -1,9 +1,9 @@
-using Mosaik.Collections.Protocol.Tables;
 using Mosaik.Groups;
 using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Jobs.Protocol;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
+using Mosaik.Tables.Protocol;
 using Host = Mosaik.Tests.Groups.Keeping.StoredWorld.Host;
 using LinesGroup = Mosaik.Groups.Group<string, Mosaik.Groups.Unit, string>;
 

@@ -1,10 +1,10 @@
 using System.Text;
+using Mosaik.FileSystem;
 using Mosaik.Groups;
 using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Simulation.Disks;
-using Mosaik.Storage;
 using Mosaik.Testing;
 using Mosaik.Tests.Networking;
 using LinesGroup = Mosaik.Groups.Group<string, Mosaik.Groups.Unit, string>;

@@ -1,5 +1,6 @@
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Groups.Protocol.Rust;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Primitives;
 using Mosaik.Simulation.Raft.Cluster;

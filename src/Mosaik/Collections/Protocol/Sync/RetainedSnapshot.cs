@@ -1,4 +1,5 @@
 using Mosaik.Collections.Persistent;
+using Mosaik.Collections.Protocol.Rust;
 using Mosaik.Groups;
 
 namespace Mosaik.Collections.Protocol.Sync;

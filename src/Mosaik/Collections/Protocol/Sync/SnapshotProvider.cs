@@ -1,5 +1,6 @@
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol.Merging;
+using Mosaik.Collections.Protocol.Rust;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Sync;

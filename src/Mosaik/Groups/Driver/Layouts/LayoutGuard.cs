@@ -1,4 +1,5 @@
 using Mosaik.Discovery;
+using Mosaik.FileSystem;
 using Mosaik.Groups.Driver.Bonds;
 using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Bonds;
@@ -6,7 +7,6 @@ using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Primitives;
-using Mosaik.Storage;
 
 namespace Mosaik.Groups.Driver.Layouts;
 

@@ -1,9 +1,9 @@
+using Mosaik.FileSystem;
+using Mosaik.FileSystem.Driver;
 using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 using Mosaik.Quic;
-using Mosaik.Storage;
-using Mosaik.Storage.Driver;
 using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Persistence.Driver;

@@ -1,5 +1,5 @@
+using Mosaik.FileSystem;
 using Mosaik.Groups.Persistence.Protocol;
-using Mosaik.Storage;
 
 namespace Mosaik.Groups.Persistence.Driver;
 

@@ -1,6 +1,6 @@
+using Mosaik.FileSystem;
 using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Primitives;
-using Mosaik.Storage;
 
 namespace Mosaik.Groups.Persistence.Driver;
 

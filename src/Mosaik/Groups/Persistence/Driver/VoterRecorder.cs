@@ -1,7 +1,7 @@
+using Mosaik.FileSystem;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Raft.Voting;
-using Mosaik.Storage;
 
 namespace Mosaik.Groups.Persistence.Driver;
 

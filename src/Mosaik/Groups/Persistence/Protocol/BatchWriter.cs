@@ -1,6 +1,6 @@
 using System.Buffers;
+using Mosaik.FileSystem;
 using Mosaik.Postcard;
-using Mosaik.Storage;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 

@@ -1,7 +1,7 @@
 using System.Buffers.Text;
+using Mosaik.FileSystem;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Primitives;
-using Mosaik.Storage;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 

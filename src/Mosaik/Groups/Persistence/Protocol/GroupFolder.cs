@@ -1,8 +1,8 @@
+using Mosaik.FileSystem;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Primitives;
 using Mosaik.Quic;
-using Mosaik.Storage;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 

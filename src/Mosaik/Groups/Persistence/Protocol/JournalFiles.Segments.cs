@@ -1,5 +1,5 @@
 using System.Buffers;
-using Mosaik.Storage;
+using Mosaik.FileSystem;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 

@@ -1,7 +1,7 @@
 using System.Globalization;
+using Mosaik.FileSystem;
 using Mosaik.Primitives;
 using Mosaik.Quic;
-using Mosaik.Storage;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 

@@ -1,7 +1,7 @@
+using Mosaik.FileSystem;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Primitives;
 using Mosaik.Quic;
-using Mosaik.Storage;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 

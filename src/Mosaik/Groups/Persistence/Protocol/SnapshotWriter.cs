@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 using System.IO.Hashing;
-using Mosaik.Storage;
+using Mosaik.FileSystem;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 

@@ -1,5 +1,5 @@
 using System.Text;
-using Mosaik.Storage;
+using Mosaik.FileSystem;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 

@@ -1,7 +1,7 @@
 using System.Buffers;
+using Mosaik.FileSystem;
 using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Primitives;
-using Mosaik.Storage;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 

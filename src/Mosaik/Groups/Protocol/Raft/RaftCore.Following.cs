@@ -1,5 +1,5 @@
+using Mosaik.Groups.Protocol.Raft.Available;
 using Mosaik.Groups.Protocol.Raft.Messages;
-using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;

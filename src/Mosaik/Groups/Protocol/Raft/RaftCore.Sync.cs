@@ -1,4 +1,5 @@
 using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Groups.Protocol.Rust;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Networking.Frames;
 using Mosaik.Primitives;

@@ -1,8 +1,10 @@
+using Mosaik.Groups.Protocol.Raft.Available;
 using Mosaik.Groups.Protocol.Raft.Durability;
 using Mosaik.Groups.Protocol.Raft.Leading;
 using Mosaik.Groups.Protocol.Raft.Leaving;
 using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Groups.Protocol.Raft.Voting;
+using Mosaik.Groups.Protocol.Rust;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Networking;
 using Mosaik.Primitives;

@@ -1,5 +1,6 @@
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Groups.Protocol.Rust;
 using Mosaik.Primitives;
 using Mosaik.Quic;
 

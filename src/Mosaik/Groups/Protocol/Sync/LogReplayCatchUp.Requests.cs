@@ -1,3 +1,4 @@
+using Mosaik.Groups.Protocol.Rust;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Sync;

@@ -1,4 +1,5 @@
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Rust;
 
 namespace Mosaik.Groups.Protocol.Sync;
 

@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Mosaik.Collections;
 using Mosaik.Collections.Protocol;
-using Mosaik.Collections.Protocol.Tables;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Bonds;
@@ -13,6 +12,7 @@ using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Networking.Protocol;
 using Mosaik.Primitives;
+using Mosaik.Tables.Protocol;
 
 namespace Mosaik.Monitoring.Driver.Operations;
 

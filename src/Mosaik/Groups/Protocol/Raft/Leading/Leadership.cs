@@ -1,3 +1,4 @@
+using Mosaik.Groups.Protocol.Raft.Available;
 using Mosaik.Groups.Protocol.Raft.Leaving;
 using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Groups.Protocol.Raft.Voting;

@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
+using Mosaik.Groups.Protocol.Raft.Available;
 using Mosaik.Groups.Protocol.Raft.Messages;
-using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Networking.Frames;
 using Mosaik.Primitives;
 

@@ -1,3 +1,4 @@
+using Mosaik.Groups.Protocol.Raft.Available;
 using Mosaik.Groups.Protocol.Raft.Leading;
 using Mosaik.Groups.Protocol.Raft.Messages;
 

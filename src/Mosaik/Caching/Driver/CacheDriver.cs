@@ -1,0 +1,328 @@
+using System.Threading.Channels;
+using Microsoft.Extensions.Logging;
+using Mosaik.Caching.Protocol;
+using Mosaik.Codecs.Protocol;
+using Mosaik.Collections;
+using Mosaik.Discovery.Driver.Readiness;
+using Mosaik.Groups.Driver;
+using Mosaik.Networking.Driver;
+using Mosaik.Postcard;
+using Mosaik.Primitives;
+using Mosaik.Streams;
+using Mosaik.Streams.Driver.Broadcasting;
+using Mosaik.Streams.Protocol.Broadcasting;
+using Mosaik.Waiting;
+
+namespace Mosaik.Caching.Driver;
+
+/// <summary>Owns the core of one cache, and connects it to a broadcast and a clock.</summary>
+/// <remarks>
+/// Callers enter the core under a lock, so that a write is immediately visible to reads. A cache hit takes no lock. Lock order: the send
+/// lock, then the core lock.
+/// </remarks>
+internal sealed partial class CacheDriver : IAsyncDisposable
+{
+    private readonly Lock _lock = new(), _sendLock = new();
+    private readonly GroupsContext _context;
+    private readonly ILogger _logger;
+    private readonly CacheCore _core;
+    private readonly Broadcast<CacheMessage> _broadcast;
+    private readonly Signal _sendSignal, _closedSignal;
+    private readonly TaskSet _loops;
+    private readonly LogLimiter _logLimiter;
+    private readonly JoiningPart _readiness;
+    private readonly FailureDetector _detector;
+    private readonly ChunkAssembler _chunks;
+    private readonly int _chunkBytes;
+    private readonly string _displayName;
+    private bool _isSenderAwake = true;
+    private volatile bool _isClosed;
+
+    public CacheDriver(
+        string name, string channel, CacheOptions options, PostcardConverter keys, ValueCodec values,
+        NetworkStreams streams, GroupsContext context, ILogger logger)
+    {
+        (Name, Channel, Options, Values, _context, _logger) = (name, channel, options, values, context, logger);
+        _detector = streams.FailureDetector;
+        var settings = options.ToSettings();
+        MaxEntryBytes = settings.MaxEntryBytes;
+        _core = new CacheCore(context.Random.NextUInt64(), settings, context.TimeProvider.GetUtcNow().UtcTicks - context.Now.Ticks);
+        (_chunks, _chunkBytes, _displayName) = (new ChunkAssembler(_core.Id, MaxEntryBytes), settings.ChunkBytes, SettingText.Visible(name));
+        (_sendSignal, _closedSignal) = (new Signal(context.Scheduler), new Signal(context.Scheduler, context.TimeProvider));
+        (_loops, _logLimiter) = (new TaskSet(context.Scheduler), new LogLimiter(context.TimeProvider, TimeSpan.FromMinutes(1)));
+        Warm = new Completion(context.Scheduler);
+        Metrics = new CacheMetrics(context.Meter, context.NetworkId, _displayName);
+        var codec = new CacheCodec(keys, values, LogUndecodable, LogIncompatible);
+        _broadcast = streams.Broadcast(channel, codec, new BroadcastOptions { Tickets = options.Tickets, AffectsReadiness = false });
+        _broadcast.HasDataToDeliver = HasWritten;
+        SyncWithCatalog();
+        ProcessOutputs();
+        foreach (var loop in (Func<Task>[])[ReceiveAsync, SendAsync, TickLoopAsync])
+            _loops.Start(() => RunAsync(loop));
+        _readiness = new JoiningPart(context.TimeProvider, IsJoining)
+        {
+            Kind = "cache",
+            Name = name,
+            AffectsReadiness = options.AffectsReadiness,
+            HasData = () => Warm.IsCompletedSuccessfully,
+        };
+        context.Discovery.Driver.Readiness.Add(_readiness);
+        CacheLog.Opened(logger, _displayName, channel.Replace(name, _displayName, StringComparison.Ordinal));
+    }
+
+    public string Name { get; }
+
+    /// <summary>The name of the cache's broadcast.</summary>
+    public string Channel { get; }
+
+    public CacheOptions Options { get; }
+
+    public ValueCodec Values { get; }
+
+    public int MaxEntryBytes { get; }
+
+    public CacheMetrics Metrics { get; }
+
+    public Completion Warm { get; }
+
+    /// <summary>The number of open handles, maintained by <see cref="NetworkCollections"/> under its lock.</summary>
+    public int HandleCount { get; set; }
+
+    public int Count => _core.Table.ValueCount;
+
+    public long Bytes => _core.Table.Bytes;
+
+    public IReadOnlyList<PeerId> Members
+    {
+        get
+        {
+            lock (_lock)
+                return _isClosed ? [] : [.. _core.Members];
+        }
+    }
+
+    /// <summary>Whether a peer's catalog entry says that it has opened this cache.</summary>
+    public bool IsOpenOn(PeerId peer) => _context.Discovery.Catalog.PeersOf(_broadcast.StreamId).Any(p => p.Id == peer);
+
+    /// <summary>Sends as many pending writes as the broadcast can buffer, and releases the broadcast before the first await.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        _context.Discovery.Driver.Readiness.Remove(_readiness);
+        var sending = Task.CompletedTask;
+        lock (_sendLock)
+        {
+            while (sending.IsCompleted && HasUnsentWrites())
+                TrySendNext(out sending);
+            Close();
+        }
+
+        ReportUnconfirmed();
+        await _broadcast.DisposeAsync().ConfigureAwait(false);
+        await sending.ConfigureAwait(false);
+        await _loops.WhenEmptyAsync().ConfigureAwait(false);
+    }
+
+    /// <summary>A cache that became warm while its node was isolated must still copy the entries of peers that it discovers later.</summary>
+    private bool IsJoining()
+    {
+        var listed = _context.Discovery.Catalog.PeersOf(_broadcast.StreamId).Select(static p => p.Id).Where(peer => peer != _context.LocalId).ToHashSet();
+        lock (_lock)
+            return _core.IsRefilling || !listed.IsSubsetOf(_core.Members);
+    }
+
+    private bool HasWritten()
+    {
+        lock (_lock)
+            return _core.HasWritten;
+    }
+
+    private bool HasUnsentWrites()
+    {
+        lock (_lock)
+            return !_isClosed && _core.HasUnsentWrites;
+    }
+
+    /// <summary>Closes the cache when any loop exits: after disposal, at node shutdown, or on an error.</summary>
+    private async Task RunAsync(Func<Task> loop)
+    {
+        try
+        {
+            await loop().ConfigureAwait(false);
+        }
+        catch (ChannelClosedException)
+        {
+            // The node has failed and reports that itself.
+        }
+        catch (Exception e)
+        {
+            CacheLog.Failed(_logger, e, _displayName);
+        }
+        finally
+        {
+            Close();
+        }
+    }
+
+    private async Task ReceiveAsync()
+    {
+        await foreach (var message in _broadcast.WithCancellation(CancellationToken.None).ConfigureAwait(false))
+        {
+            if (message.IsGap)
+                _chunks.Discard(message.From);
+            else
+                Assemble(message.From, message.Datum);
+            lock (_lock)
+            {
+                // A gap only means that messages may be lost. The write numbers show whether any were; a killed node usually loses none.
+                if (message.IsGap)
+                    Disconnect(message.From);
+                else
+                    _core.Receive(message.From, message.Datum, _context.Now);
+                if (!_core.HasFoundAllMembers)
+                    SyncWithCatalog();
+                ProcessOutputs();
+            }
+        }
+    }
+
+    /// <summary>Validates a reassembled value outside the lock, as the codec does with all other values.</summary>
+    private void Assemble(PeerId from, CacheMessage message)
+    {
+        if (_chunks.Add(from, message) is not { } record)
+            return;
+        if (Values.CanDecode(record.Value))
+            message.Assembled = record;
+        else
+            LogUndecodable();
+    }
+
+    private async Task SendAsync()
+    {
+        while (!_isClosed)
+        {
+            Task sending;
+            bool hasSent;
+            lock (_sendLock)
+                hasSent = TrySendNext(out sending);
+            await sending.ConfigureAwait(false);
+            if (!hasSent)
+                await _sendSignal.WaitAsync().ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Requires the send lock, which keeps messages in order. Returns false if there is nothing to send.</summary>
+    private bool TrySendNext(out Task sending)
+    {
+        CacheMessage? message;
+        lock (_lock)
+        {
+            message = _isClosed ? null : _core.TakeMessage(_context.Now);
+            CompleteWrites();
+            _isSenderAwake = message is not null;
+        }
+
+        sending = message is null ? Task.CompletedTask : SendAsync(message);
+        return message is not null;
+    }
+
+    private async Task SendAsync(CacheMessage message)
+    {
+        try
+        {
+            await (message.Recipient is { } peer ? _broadcast.SendToAsync(peer, message) : _broadcast.SendAsync(message)).ConfigureAwait(false);
+        }
+        catch (ChannelClosedException)
+        {
+            Close();
+        }
+        catch (DatumTooLargeException e)
+        {
+            if (_logLimiter.TryPass(nameof(CacheLog.TooLarge), out var suppressed))
+                CacheLog.TooLarge(_logger, e, _displayName, suppressed);
+        }
+    }
+
+    private async Task TickLoopAsync()
+    {
+        while (!await _closedSignal.WaitAsync(CacheSettings.TickInterval).ConfigureAwait(false))
+        {
+            CheckQuietMembers();
+            int invalidated, members;
+            lock (_lock)
+            {
+                SyncWithCatalog();
+                invalidated = _core.OnTick(_context.Now);
+                members = _core.Members.Count();
+                ProcessOutputs();
+            }
+
+            ReportUnconfirmed();
+            Metrics.Record(Count, Bytes, members, _core.Table.Evictions, invalidated);
+            if (invalidated > 0 && _logLimiter.TryPass(nameof(CacheLog.Invalidating), out var suppressed))
+                CacheLog.Invalidating(_logger, _displayName, invalidated, Options.InvalidationSpread, suppressed);
+        }
+    }
+
+    /// <summary>Updates the core from the catalog: which members have left, and whether any listed peer has yet to connect.</summary>
+    private void SyncWithCatalog()
+    {
+        var listed = _context.Discovery.Catalog.PeersOf(_broadcast.StreamId).Select(static p => p.Id).ToHashSet();
+        _core.Disconnect(node => !listed.Contains(node), hasLeft: true, _context.Now);
+        listed.Remove(_context.LocalId);
+        if (_core.HasFoundAllMembers || !listed.IsSubsetOf(_core.Members))
+            return;
+
+        // Any peer that has the cache has already reported all other members. Without such a peer, wait for the seed nodes or discovery to
+        // respond.
+        var contacts = _context.Discovery.Driver.Contacts;
+        var isSearching = contacts is { LooksForPeers: true, SinceFirstContact: null };
+        if ((listed.Count > 0 ? TimeSpan.Zero : contacts.TimeLeft()) is { } left && (left == TimeSpan.Zero || !isSearching))
+            _core.Settle(hasFoundAllMembers: left == TimeSpan.Zero, _context.Now);
+    }
+
+    /// <summary>
+    /// The core sees progress only in whole messages. The node's failure detector also sees the bytes of a message that is still in transit,
+    /// such as a large value of a node that sends no chunks.
+    /// </summary>
+    private void CheckQuietMembers()
+    {
+        PeerId[] quiet;
+        lock (_lock)
+            quiet = [.. _core.QuietMembers];
+        foreach (var peer in quiet.Where(peer => _detector.Check(peer) == PeerHealth.Transferring))
+        {
+            lock (_lock)
+                _core.OnTransferring(peer);
+        }
+    }
+
+    private void Disconnect(PeerId peer) => _core.Disconnect(node => node == peer, hasLeft: false, _context.Now);
+
+    private void Close()
+    {
+        lock (_lock)
+        {
+            if (_isClosed)
+                return;
+            _isClosed = true;
+            FailCalls();
+        }
+
+        _sendSignal.Set();
+        _closedSignal.Set();
+    }
+
+    private void LogUndecodable()
+    {
+        if (_logLimiter.TryPass(nameof(CacheLog.Undecodable), out var suppressed))
+            CacheLog.Undecodable(_logger, _displayName, suppressed);
+    }
+
+    private void LogIncompatible(string conflict)
+    {
+        if (_logLimiter.TryPass(nameof(CacheLog.Incompatible), out _))
+            CacheLog.Incompatible(_logger, _displayName, conflict);
+    }
+
+    private CollectionClosedException ClosedError() => new(StoreId.From(Name));
+}

@@ -1,0 +1,84 @@
+using Mosaik.Caching.Driver;
+using Mosaik.Networking;
+using Mosaik.Primitives;
+
+namespace Mosaik.Collections;
+
+/// <content>Opening caches, which do not use groups.</content>
+public sealed partial class NetworkCollections
+{
+    private readonly Dictionary<string, CacheDriver> _caches = new(StringComparer.Ordinal);
+
+    /// <summary>
+    /// Opens a distributed cache, for data that may be lost. A cache needs no leader and is usable immediately. Its
+    /// entries can expire or be evicted.
+    /// </summary>
+    /// <remarks>
+    /// All nodes that open a cache with the same name and types share it. Opening it again on the same node returns
+    /// another handle to the same cache, with the options of the first handle; only <see cref="CacheOptions.Lifetime"/>
+    /// applies per handle.
+    /// </remarks>
+    /// <example>
+    /// <code>
+    /// await using var pages = network.Collections.Cache&lt;string, byte[]&gt;("pages");
+    /// pages.Set("home", [1, 2, 3], lifetime: TimeSpan.FromMinutes(1));
+    /// var page = await pages.GetOrAddAsync("about", RenderAsync);
+    /// </code>
+    /// </example>
+    /// <typeparam name="TKey">The type of the keys. Two keys are equal if their serialized bytes are equal.</typeparam>
+    /// <typeparam name="TValue">The type of the values.</typeparam>
+    /// <param name="name">The name of the cache.</param>
+    /// <param name="options">The options, or null for the defaults.</param>
+    /// <returns>A handle. The method returns without waiting for other nodes.</returns>
+    /// <exception cref="MosaikConfigurationException">
+    /// An option is invalid, or a type cannot be used in this collection.
+    /// </exception>
+    /// <exception cref="NotSupportedException">
+    /// A type, or the field or property that the message names, cannot be serialized.
+    /// </exception>
+    /// <exception cref="NetworkClosedException">The node is shutting down.</exception>
+    public Cache<TKey, TValue> Cache<TKey, TValue>(string name, CacheOptions? options = null)
+        where TKey : notnull
+    {
+        ArgumentException.ThrowIfNullOrEmpty(name);
+        options ??= new CacheOptions();
+        options.Validate();
+        RequireKey<TKey>(nameof(TKey));
+        var values = ValuesOf<TValue>(StoreId.From(name), options.Format);
+        var channel = $"cache/1/{name}/{string.Join('/', NamesOf([typeof(TKey), typeof(TValue)], values))}";
+        lock (_lock)
+        {
+            if (!_caches.TryGetValue(channel, out var driver))
+            {
+                driver = new CacheDriver(name, channel, options, Protocol.ValueForm<TKey>.Instance.Converter, values, _streams, _context, _logger);
+                _caches.Add(channel, driver);
+            }
+            else if (driver.Values.Type != typeof(TValue))
+            {
+                throw new MosaikConfigurationException(
+                    typeof(TValue).Name, "has the same wire name as the type that the cache is already open with, but "
+                        + "is a different type");
+            }
+            else if (!driver.Options.Tickets.Select(static t => t.Class).SequenceEqual(options.Tickets.Select(static t => t.Class)))
+            {
+                throw new MosaikConfigurationException(nameof(options.Tickets), "must be the same as when the cache "
+                    + "was first opened on this node");
+            }
+
+            driver.HandleCount++;
+            return new Cache<TKey, TValue>(this, driver, options.Lifetime);
+        }
+    }
+
+    /// <summary>Closes a handle; the last one leaves the cache.</summary>
+    internal ValueTask ReleaseAsync(CacheDriver driver)
+    {
+        lock (_lock)
+        {
+            if (--driver.HandleCount > 0)
+                return default;
+            _caches.Remove(driver.Channel);
+            return driver.DisposeAsync(); // started under the lock, so that the channel is free for the next open
+        }
+    }
+}

@@ -1,0 +1,191 @@
+using Mosaik.Collections;
+using Mosaik.Primitives;
+
+namespace Mosaik.Caching.Protocol;
+
+/// <content>Handling of incoming messages.</content>
+internal sealed partial class CacheCore
+{
+    /// <summary>Processes a message from another node.</summary>
+    public void Receive(PeerId node, CacheMessage message, TimeSpan now)
+    {
+        if (message.From == _id || (message.To != 0 && message.To != _id))
+            return;
+        var sentAt = now - _clock.Observe(message.Clock, now);
+        var sender = RecordAnnounced(message.From, message.Before);
+        var isNewMember = UpdateSender(sender, node, message);
+        foreach (var status in message.Writers)
+            RecordAnnouncedIndirectly(status.Id, status.Known, status.Known.Stamp, now);
+        if (sender.Known.Number < message.Lost.Number)
+            SkipWrites(sender, message.Lost);
+
+        var arrival = new Arrival(message, sentAt, now);
+        foreach (var record in message.Writes)
+            Merge(record, arrival);
+        if (message.Invalidations.Count > 0)
+            Invalidate(message.Invalidations);
+        if (message.Assembled is { } assembled)
+            Merge(assembled, arrival);
+        AdvanceKnown(sender, message);
+        foreach (var renewal in message.Renewals)
+            Renew(renewal, arrival);
+        HandleAnswers(sender, arrival);
+        HandleQuestions(sender, message);
+        if (isNewMember)
+            _lookups.OnMembersChanged(now);
+        Advance();
+    }
+
+    /// <summary>Records that a writer has made the given writes, and adds the writer if it is new.</summary>
+    private Writer RecordAnnounced(ulong id, WriteMark writes)
+    {
+        if (_writers.Find(id) is not { } writer)
+        {
+            // Writes that are older than all local values cannot affect them, and need not be requested.
+            writer = _writers.Add(id);
+            if (writes.Number > 0 && writes.Stamp < Table.EarliestStamp)
+                SkipWrites(writer, writes);
+        }
+
+        if (writes.Number > writer.Announced.Number)
+            writer.Announced = writes;
+        return writer;
+    }
+
+    /// <summary>Records the writes of a third writer. Ignores this node, and an unknown writer that is old enough to have been pruned.</summary>
+    private void RecordAnnouncedIndirectly(ulong id, WriteMark writes, long writtenAt, TimeSpan now)
+    {
+        if (id != _id && writes.Number > 0 && (_writers.Find(id) is not null || WriterSet.IsRecent(writtenAt, _clock.Read(now))))
+            RecordAnnounced(id, writes);
+    }
+
+    /// <summary>Updates the sender's state from a message.</summary>
+    /// <returns>Whether the sender has just become a member.</returns>
+    private bool UpdateSender(Writer sender, PeerId node, CacheMessage message)
+    {
+        var wasMember = sender.IsMember;
+        if (sender.Node is null)
+            _writers.Disconnect(other => other == node, hasLeft: true); // a new writer id on a known node means a restart
+        var localStatus = message.StatusOf(_id);
+        _isHeartbeatDue |= sender.LastReceivedAt is null;
+
+        // After a long partition, the sender's resent values may be rejected for being older than tombstones that have expired here.
+        if (message.Clock - sender.Clock > TombstoneRetention)
+            sender.IsRefillChecked = false;
+        (sender.Node, sender.LastReceivedAt, sender.HasLeft, sender.ValueCount) = (node, _tick, false, message.ValueCount);
+        (sender.IsExtended, sender.IsTransferring, sender.Clock) = (message.IsExtended, message.IsTransferring, Math.Max(sender.Clock, message.Clock));
+        if (!message.IsBrief || message.To != 0)
+            sender.ReceivesFromUs = localStatus.IsReceiving;
+
+        // Either this node's messages are getting through, or the sender's replies may be queued behind the data that is arriving.
+        if (localStatus.Known.Number > sender.Confirmed || message.Echo > sender.Echo || message.HasData)
+            sender.ProgressAt = _tick;
+        (sender.Confirmed, sender.Echo) = (Math.Max(sender.Confirmed, localStatus.Known.Number), Math.Max(sender.Echo, message.Echo));
+        sender.HasUnacknowledged |= message.After != message.Before;
+        if (message.WantsReceipt || message.Questions.Count > 0)
+            ScheduleReply(sender);
+        if (sender.IsMember && !sender.IsRefillChecked && message.ValueCount > Table.ValidValues)
+            _refill.Schedule();
+        sender.IsRefillChecked |= sender.IsMember;
+        sender.WasMember |= sender.IsMember;
+        return sender.IsMember && !wasMember;
+    }
+
+    /// <summary>Marks the writes of a message as known, or requests a resend if earlier writes are missing.</summary>
+    private void AdvanceKnown(Writer sender, CacheMessage message)
+    {
+        RecordAnnounced(sender.Id, message.After);
+        if (sender.Known.Number < message.Before.Number)
+            RequestResend(sender);
+        else if (sender.Known.Number < message.After.Number)
+            MarkKnown(sender, message.After);
+    }
+
+    private void Renew(CacheRenewal renewal, Arrival arrival)
+    {
+        if (Table.Find(renewal.Key) is not { } entry || entry.Version != renewal.Version || entry.UsedAt >= arrival.SentAt)
+            return;
+        entry.UsedAt = entry.AnnouncedUsedAt = arrival.SentAt;
+        _lookups.OnEntry(entry, arrival.Now); // the renewal may revive an entry that seemed expired
+    }
+
+    private void HandleAnswers(Writer sender, Arrival arrival)
+    {
+        foreach (var answer in arrival.Message.Answers)
+        {
+            if (answer.To != _id)
+                continue;
+            if (answer.Record is { } record)
+                Merge(record, arrival);
+            _lookups.OnAnswer(sender.Id, answer.Id, answer.IsBusy, arrival.Now);
+        }
+
+        if (arrival.Message.Page is not { } page || page.To != _id || !_refill.OnPage(sender, page, IsSenderUpToDate(arrival), _tick))
+            return;
+        foreach (var record in page.Records)
+            Merge(record, arrival);
+    }
+
+    private void HandleQuestions(Writer sender, CacheMessage message)
+    {
+        foreach (var question in message.Questions)
+        {
+            if (_questionCount < CacheSettings.MaxPending && _questionBytes < CacheSettings.MaxValueBytes)
+            {
+                sender.Questions.Enqueue(question);
+                _questionCount++;
+                _questionBytes += question.Key.Length;
+            }
+        }
+
+        foreach (var request in message.Requests)
+        {
+            if (request.To != _id)
+                continue;
+            if (request.IsForPage)
+            {
+                _refillServer.OnRequest(sender, request.Number, _tick);
+                continue;
+            }
+
+            _log.Rewind(request.Number);
+            _isHeartbeatDue = true;
+        }
+    }
+
+    /// <summary>Last write wins. A record with the same version only supplies a value that the local entry lacks.</summary>
+    private void Merge(CacheRecord record, Arrival arrival)
+    {
+        var (version, now) = (record.Version, arrival.Now);
+        if (version.Writer != arrival.Message.From)
+            RecordAnnouncedIndirectly(version.Writer, new WriteMark(version.Number, arrival.Message.Clock), version.Stamp, now);
+        var current = Table.Find(record.Key);
+        var isLater = current is null || version.IsAfter(current.Version);
+        if (!isLater && (version != current!.Version || Table.CanServe(current, now))) // not null, or isLater would be true
+            return;
+
+        var key = current?.Key ?? record.Key;
+        var usedAt = arrival.SentAt - record.Idle;
+        var entry = new CacheEntry(key, version, record.Value)
+        {
+            ExpiresAt = arrival.SentAt + record.Lifetime,
+            Sliding = record.Sliding,
+            UsedAt = usedAt,
+            AnnouncedUsedAt = usedAt,
+        };
+        if (entry.IsLiveAt(now) && key.Length + record.Value!.Length <= _settings.MaxEntryBytes // a live entry has a value
+            && (version.Stamp > _writers.LatestDroppedStamp || IsSenderUpToDate(arrival)))
+        {
+            Put(entry, current, now);
+        }
+        else if (isLater)
+        {
+            Put(new CacheEntry(key, version, null), current, now);
+        }
+    }
+
+    private bool IsSenderUpToDate(Arrival arrival) => _writers.IsSenderUpToDate(arrival.Message, _clock.Read(arrival.Now));
+
+    /// <summary>A received message, with its send and arrival times on this node's clock.</summary>
+    private readonly record struct Arrival(CacheMessage Message, TimeSpan SentAt, TimeSpan Now);
+}

@@ -1,0 +1,213 @@
+using Mosaik.Collections;
+
+namespace Mosaik.Caching.Protocol;
+
+/// <content>Outgoing messages. Nothing is encoded in advance: a message is built from the table when it can be sent.</content>
+internal sealed partial class CacheCore
+{
+    /// <summary>The number of most recent writes that are resent with their values. Older writes only invalidate their keys.</summary>
+    private const int MaxResentValues = 1024;
+
+    /// <summary>
+    /// An older value may predate writes that the receiver has dropped, so the receiver needs the sender's marks to accept it.
+    /// </summary>
+    private const long MaxBriefAge = 100 * TimeSpan.TicksPerMillisecond;
+
+    private readonly Queue<Writer> _replyQueue = [];
+    private readonly Queue<CacheRenewal> _renewals = [];
+    private int _questionCount, _questionBytes;
+    private bool _isHeartbeatDue = true;
+    private bool _asksForReceipts;
+    private bool _prefersUnicast;
+    private long _sentAt;
+    private int _messageNumber;
+
+    public bool HasMessage => HasBroadcast || HasUnicast;
+
+    /// <summary>Whether any local write has never been sent.</summary>
+    public bool HasUnsentWrites => _log.HighestSent < _log.Written.Number;
+
+    /// <summary>Whether this node has written or removed any entry.</summary>
+    public bool HasWritten => _log.Written.Number > 0;
+
+    private bool HasBroadcast => _isHeartbeatDue || _log.HasUnsent || _lookups.HasDue || _renewals.Count > 0 || _refill.Request is not null;
+
+    private bool HasUnicast => _replyQueue.Count > 0 || _transfers.HasDue || _refillServer.Recipient is not null;
+
+    /// <summary>Queues a renewal for a sliding entry, after <see cref="CacheEntry.RecordRead"/> has returned true.</summary>
+    public void QueueRenewal(CacheEntry entry, TimeSpan now)
+    {
+        if (entry.AnnouncedUsedAt >= now || _renewals.Count >= CacheSettings.MaxPending)
+            return;
+        entry.AnnouncedUsedAt = now;
+        _renewals.Enqueue(new CacheRenewal(entry.Key, entry.Version));
+    }
+
+    /// <summary>The next message, or null if there is nothing to send.</summary>
+    public CacheMessage? TakeMessage(TimeSpan now)
+    {
+        if (!HasMessage)
+            return null;
+        var message = new CacheMessage
+        {
+            From = _id,
+            Clock = _clock.Next(now),
+            ValueCount = Table.ValidValues,
+            Lost = _log.Lost,
+            Before = _log.Sent,
+            After = _log.Sent,
+            IsExtended = true,
+        };
+
+        // Broadcasts and replies take turns, so that a burst of this node's writes does not delay the callers on other nodes.
+        _prefersUnicast = HasBroadcast && !(_prefersUnicast && HasUnicast);
+        var isHeartbeat = _prefersUnicast && _isHeartbeatDue;
+        Writer? to = null;
+        if (_prefersUnicast)
+        {
+            FillBroadcast(message, now);
+        }
+        else if (_replyQueue.Count == 0 && _transfers.HasDue)
+        {
+            to = _transfers.Recipient;
+            _transfers.AddChunk(message, _tick, now);
+            _transfers.Advance();
+        }
+        else
+        {
+            to = _replyQueue.TryDequeue(out var next) ? next : _refillServer.Recipient!; // nothing else is due
+            (to.IsDue, to.HasUnacknowledged) = (false, false);
+            AddAnswers(message, to, now);
+            message.Page = _refillServer.TakeDue(to, now);
+        }
+
+        if (to is not null)
+            (message.To, message.Recipient, message.Echo) = (to.Id, to.Node, to.Clock);
+        message.IsTransferring = !_transfers.IsIdle;
+        message.IsBrief = !isHeartbeat && !NeedsMarks(message) && _writers.AreAllExtended;
+        if (!message.IsBrief)
+            _writers.AddStatuses(message.Writers, message.Clock);
+        else if (to is not null)
+            message.Writers.Add(new WriterStatus(to.Id, to.Known, to.LastReceivedAt is not null));
+        if (to is null && !message.IsBrief)
+            _sentAt = _tick;
+        return message;
+    }
+
+    /// <summary>Whether the receiver may have to check the values of a message with <see cref="WriterSet.IsSenderUpToDate"/>.</summary>
+    private static bool NeedsMarks(CacheMessage message)
+    {
+        foreach (var record in message.Writes)
+        {
+            if (record.Value is not null && message.Clock - record.Version.Stamp > MaxBriefAge)
+                return true;
+        }
+
+        return message.Page is not null || message.Chunk is not null || message.Answers.Exists(static a => a.Record is not null);
+    }
+
+    private void ScheduleReply(Writer writer)
+    {
+        if (!writer.IsDue)
+            _replyQueue.Enqueue(writer);
+        writer.IsDue = true;
+    }
+
+    private void FillBroadcast(CacheMessage message, TimeSpan now)
+    {
+        AddInvalidations(message);
+        if (message.Invalidations.Count == 0)
+            AddWrites(message, now);
+        message.After = _log.Sent;
+        for (var bytes = 0; bytes < _settings.MessageBytes && _renewals.TryDequeue(out var renewal); bytes += renewal.Key.Length + CacheRecord.Overhead)
+            message.Renewals.Add(renewal);
+        _lookups.TakeDue(message.Questions);
+        AddRequests(message);
+
+        // Asking in every message would make two nodes that wait for a third acknowledge each other endlessly.
+        message.WantsReceipt = _asksForReceipts || (_receipts.AreAwaited && message.After != message.Before);
+        (_isHeartbeatDue, _asksForReceipts) = (false, false);
+    }
+
+    private void AddInvalidations(CacheMessage message)
+    {
+        for (var bytes = 0; bytes < 4 * _settings.MessageBytes && _log.HasUnsent && message.Invalidations.Count < CacheInvalidation.MaxPerMessage;)
+        {
+            var match = _log.NextMatch;
+            if (match == KeyMatch.Exact)
+                break;
+            var (pattern, stamp, number) = _log.Take();
+            message.Invalidations.Add(new CacheInvalidation(match, pattern, new CacheVersion(stamp, _id, number)));
+            bytes += pattern.Length + CacheRecord.Overhead;
+        }
+    }
+
+    /// <summary>Adds the current entry for the key of each unsent write. The entry may come from a later write.</summary>
+    private void AddWrites(CacheMessage message, TimeSpan now)
+    {
+        _messageNumber = _messageNumber == int.MaxValue ? 1 : _messageNumber + 1;
+        for (var bytes = 0; bytes < _settings.MessageBytes && _log.HasUnsent && _log.NextMatch == KeyMatch.Exact; bytes += CacheRecord.Overhead)
+        {
+            var isResend = _log.Sent.Number < _log.HighestSent;
+            var (key, stamp, number) = _log.Take();
+            var entry = Table.Find(key);
+            if (entry?.SentIn == _messageNumber)
+                continue;
+            var record = new CacheRecord(key, new CacheVersion(stamp, _id, number));
+            if (entry is not null && !record.Version.IsAfter(entry.Version))
+            {
+                var hasValue = number > _log.HighestSent - MaxResentValues && Table.CanServe(entry, now);
+
+                // The record invalidates the old value immediately, and a large value follows in chunks.
+                if (hasValue && entry.Value?.Length > _settings.ChunkBytes && _writers.AreAllExtended)
+                    hasValue = !_transfers.TryAdd(null, entry, write: isResend ? 0 : number);
+                record = hasValue ? CacheRecord.Of(entry, now) : new CacheRecord(key, entry.Version);
+                entry.SentIn = hasValue ? _messageNumber : 0;
+            }
+
+            message.Writes.Add(record);
+            bytes += record.Bytes;
+        }
+    }
+
+    private void AddAnswers(CacheMessage message, Writer to, TimeSpan now)
+    {
+        for (var bytes = 0; bytes < _settings.MessageBytes && to.Questions.TryDequeue(out var question); bytes += CacheRecord.Overhead)
+        {
+            var (id, key, claim) = question;
+            (_questionCount, _questionBytes) = (_questionCount - 1, _questionBytes - key.Length);
+            CacheRecord? record = null;
+            if (Table.Find(key) is { } entry && Table.CanServe(entry, now))
+            {
+                // The asker repeats its question until the chunks have arrived.
+                if (entry.Value?.Length > _settings.ChunkBytes && to.IsExtended
+                    && (_transfers.Contains(to, entry.Version) || _transfers.TryAdd(to, entry, question: id)))
+                {
+                    continue;
+                }
+
+                record = CacheRecord.Of(entry, now);
+            }
+
+            message.Answers.Add(new CacheAnswer(to.Id, id, _lookups.HasPriority(key, claim, to.Id), record));
+            bytes += record?.Bytes ?? 0;
+        }
+
+        if (to.Questions.Count > 0)
+            ScheduleReply(to);
+    }
+
+    private void AddRequests(CacheMessage message)
+    {
+        foreach (var writer in _writers.All)
+        {
+            if (writer.NeedsResendRequest)
+                message.Requests.Add(new CacheRequest(writer.Id, IsForPage: false, writer.Known.Number));
+            writer.NeedsResendRequest = false;
+        }
+
+        if (_refill.Request is { } request)
+            message.Requests.Add(request);
+        _refill.Request = null;
+    }
+}

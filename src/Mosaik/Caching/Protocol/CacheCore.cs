@@ -1,0 +1,278 @@
+using Mosaik.Collections;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.Caching.Protocol;
+
+/// <summary>The cache protocol on one node (docs/protocol/cache.md). It tolerates lost, delayed, duplicated and reordered messages.</summary>
+/// <remarks>
+/// Invariant: a value that is not marked as possibly stale is at least as new as every write of its key that the node reports as known. A
+/// receiver can therefore decide from the sender's known writes whether to trust the sender's values.
+/// </remarks>
+internal sealed partial class CacheCore
+{
+    /// <summary>How long a tombstone is kept unless it is evicted. By then the other nodes have usually received its write.</summary>
+    private const long TombstoneRetention = 10 * TimeSpan.TicksPerSecond;
+
+    private readonly ulong _id;
+    private readonly CacheSettings _settings;
+    private readonly CacheClock _clock;
+    private readonly WriterSet _writers;
+    private readonly WriteLog _log;
+    private readonly LookupSet _lookups;
+    private readonly Receipts _receipts;
+    private readonly Refill _refill;
+    private readonly RefillServer _refillServer;
+    private readonly Transfers _transfers;
+    private long _tick;
+
+    /// <summary>Creates an empty cache.</summary>
+    /// <param name="id">A new random writer id.</param>
+    /// <param name="settings">The limits and timeouts.</param>
+    /// <param name="epoch">The wall-clock ticks at monotonic time zero.</param>
+    public CacheCore(ulong id, CacheSettings settings, long epoch)
+    {
+        (_id, _settings, _clock, _writers) = (id, settings, new CacheClock(epoch), new WriterSet(id));
+        Table = new CacheTable(settings.MaxBytes, _writers.OnDropped);
+        _log = new WriteLog(settings.LoggedWrites);
+        _lookups = new LookupSet(id, settings, _writers, _clock);
+        _receipts = new Receipts(settings, _writers);
+        _refill = new Refill(settings, _writers, Table);
+        _transfers = new Transfers(settings, Table, _writers);
+        _refillServer = new RefillServer(settings, Table, _transfers);
+    }
+
+    /// <summary>This node's id as a writer.</summary>
+    public ulong Id => _id;
+
+    public CacheTable Table { get; }
+
+    /// <inheritdoc cref="Transfers.OldestWrite"/>
+    public long OldestTransfer => _transfers.OldestWrite;
+
+    /// <summary>Lookups that have a result. The driver drains this queue.</summary>
+    public Queue<Lookup> Completed => _lookups.Completed;
+
+    /// <inheritdoc cref="Receipts.Delivered"/>
+    public long Delivered => _receipts.Delivered;
+
+    /// <inheritdoc cref="LookupSet.IsSettled"/>
+    public bool IsSettled => _lookups.IsSettled;
+
+    /// <summary>Whether no further members are expected to appear.</summary>
+    public bool HasFoundAllMembers { get; private set; }
+
+    /// <summary>Whether this node has found all members and copied their entries, or has timed out. Once true, it stays true.</summary>
+    public bool IsWarm { get; private set; }
+
+    public bool IsRefilling => !_refill.IsIdle;
+
+    /// <summary>The nodes that exchange messages with this node in both directions.</summary>
+    public IEnumerable<PeerId> Members => _writers.All.Where(static w => w.IsMember).Select(static w => w.Node.GetValueOrDefault());
+
+    /// <summary>The members that are silent for longer than a heartbeat allows, or that make no progress while a call waits.</summary>
+    public IEnumerable<PeerId> QuietMembers => _writers.All
+        .Where(w => w.IsMember && (_tick - w.LastReceivedAt > CacheSettings.HeartbeatTicks || (IsWaiting && _tick > w.ProgressAt)))
+        .Select(static w => w.Node.GetValueOrDefault());
+
+    private bool IsWaiting => _receipts.AreAwaited || _lookups.IsAsking || !_transfers.IsIdle;
+
+    /// <summary>Reports a bulk transfer to or from a node, whose messages are therefore delayed and not lost.</summary>
+    public void OnTransferring(PeerId node)
+    {
+        foreach (var writer in _writers.All)
+        {
+            if (writer.IsMember && writer.Node == node)
+                (writer.LastReceivedAt, writer.ProgressAt, writer.StalledFor) = (_tick, _tick, 0);
+        }
+    }
+
+    /// <summary>Sets the value of a key, or removes the key if the value is null.</summary>
+    /// <returns>The number of the write.</returns>
+    /// <remarks>If <paramref name="isAwaited"/> is true, the caller waits until <see cref="Delivered"/> reaches that number.</remarks>
+    public long Write(byte[] key, byte[]? value, Expiry expiry, TimeSpan now, bool isAwaited = false) =>
+        Write(key, value, expiry, _clock.Next(now), now, isAwaited);
+
+    /// <summary>Removes all values whose keys match a <see cref="KeyMatch.Prefix">prefix</see>, also those that only other nodes have.</summary>
+    /// <returns>The number of the write, for which the caller waits.</returns>
+    public long RemoveByPrefix(byte[] prefix, TimeSpan now)
+    {
+        var version = new CacheVersion(_clock.Next(now), _id, _log.Written.Number + 1);
+        _log.Append(prefix, version, version.Stamp, KeyMatch.Prefix, isAwaited: true);
+        Invalidate([new CacheInvalidation(KeyMatch.Prefix, prefix, version)]);
+        AwaitReceipts();
+        return version.Number;
+    }
+
+    /// <summary>Returns a node that may be running and has not acknowledged a delivered write, or null if all have.</summary>
+    public PeerId? FindUnconfirmed(long number) => _receipts.FindUnconfirmed(number)?.Node;
+
+    /// <summary>Starts a lookup on the other nodes after a local miss.</summary>
+    /// <param name="key">The key.</param>
+    /// <param name="hasFactory">Whether this node runs a value factory if no node has the value.</param>
+    /// <param name="now">The time.</param>
+    public Lookup StartLookup(byte[] key, bool hasFactory, TimeSpan now) => _lookups.Start(key, hasFactory, _tick, now);
+
+    /// <summary>Stores the result of a value factory, unless the key was written in the meantime.</summary>
+    public void OnComputed(Lookup lookup, byte[] value, Expiry expiry, TimeSpan now)
+    {
+        _lookups.Remove(lookup);
+        if (lookup.State == LookupState.Computing)
+            Write(lookup.Key, value, expiry, lookup.ComputingSince, now, isAwaited: false);
+    }
+
+    /// <summary>Drops a lookup that has no more waiters, or whose value factory has failed.</summary>
+    public void Abandon(Lookup lookup) => _lookups.Remove(lookup);
+
+    /// <summary>Records that all known peers are members, so that calls stop waiting for more.</summary>
+    /// <param name="hasFoundAllMembers">Whether no unknown peers are expected either.</param>
+    /// <param name="now">The time.</param>
+    public void Settle(bool hasFoundAllMembers, TimeSpan now)
+    {
+        HasFoundAllMembers |= hasFoundAllMembers;
+        if (!IsSettled)
+        {
+            _lookups.IsSettled = true;
+            _lookups.OnMembersChanged(now);
+        }
+
+        Advance();
+    }
+
+    /// <summary>Stops waiting for nodes that have left or disconnected, until their next message.</summary>
+    public void Disconnect(Func<PeerId, bool> isGone, bool hasLeft, TimeSpan now)
+    {
+        if (!_writers.Disconnect(isGone, hasLeft))
+            return;
+        _lookups.OnMembersChanged(now);
+        Advance();
+    }
+
+    /// <summary>The timer tick. Call it once per <see cref="CacheSettings.TickInterval"/>.</summary>
+    /// <returns>The number of values that were scheduled for invalidation because of missed writes.</returns>
+    public int OnTick(TimeSpan now)
+    {
+        var clock = _clock.Read(now);
+        if (++_tick == _settings.ResponseTicks || _tick == CacheSettings.DiscoveryTicks)
+            Settle(hasFoundAllMembers: _tick == CacheSettings.DiscoveryTicks, now);
+        foreach (var writer in _writers.All)
+            CheckWriter(writer, clock);
+        _writers.Prune(clock);
+        var invalidated = Table.ExpireStale(now, _settings.InvalidationSpread);
+        if (invalidated > 0)
+            _refill.Schedule();
+        Table.Sweep(now, clock - TombstoneRetention);
+        if (IsSettled)
+            _receipts.OnTick(_tick);
+        _log.Trim();
+        _transfers.OnTick(_tick);
+        _lookups.OnTick(_tick, now);
+        _refillServer.OnTick(_tick);
+        _asksForReceipts = _receipts.AreAwaited || !_transfers.IsIdle;
+        _isHeartbeatDue |= !HasFoundAllMembers || _asksForReceipts || _tick - _sentAt >= CacheSettings.HeartbeatTicks;
+        Advance();
+        return invalidated;
+    }
+
+    private long Write(byte[] key, byte[]? value, Expiry expiry, long stamp, TimeSpan now, bool isAwaited)
+    {
+        var current = Table.Find(key);
+        var version = new CacheVersion(stamp, _id, _log.Written.Number + 1);
+        Invariant.Holds(current is null || version.IsAfter(current.Version), "a local write has a later version than "
+            + "the stored entry");
+        key = current?.Key ?? key;
+        _log.Append(key, version, _clock.Read(now), KeyMatch.Exact, isAwaited);
+        Put(new CacheEntry(key, version, value) { ExpiresAt = now + expiry.Lifetime, Sliding = expiry.Sliding, UsedAt = now, AnnouncedUsedAt = now }, current, now);
+        if (isAwaited)
+            AwaitReceipts();
+        return version.Number;
+    }
+
+    private void AwaitReceipts()
+    {
+        _receipts.Await(_log.Written.Number);
+        AdvanceReceipts();
+    }
+
+    private void AdvanceReceipts()
+    {
+        if (!IsSettled)
+            return;
+        _receipts.Advance();
+        _log.Release(_receipts.Delivered);
+    }
+
+    /// <summary>An invalidation leaves no tombstones, so older values are accepted afterwards only from nodes that know it.</summary>
+    private void Invalidate(List<CacheInvalidation> invalidations)
+    {
+        Table.DropAll(CacheInvalidation.MatcherOf(invalidations));
+        foreach (var invalidation in invalidations)
+            _writers.OnDropped(invalidation.Version);
+        _lookups.OnMissed(invalidations.Max(static i => i.Version.Stamp));
+    }
+
+    private void Put(CacheEntry entry, CacheEntry? replaced, TimeSpan now)
+    {
+        Table.Put(entry, replaced, now);
+        _lookups.OnEntry(entry, now);
+    }
+
+    /// <summary>Detects that a writer is silent, requests its missing writes, and eventually gives up on them.</summary>
+    private void CheckWriter(Writer writer, long clock)
+    {
+        if (_tick - writer.LastReceivedAt > _settings.SilenceTicks)
+            writer.LastReceivedAt = null;
+        _isHeartbeatDue |= writer is { LastReceivedAt: not null, ReceivesFromUs: false };
+        writer.WasResendRequested = false;
+
+        // The writer may be waiting for a later write that is still queued, and has to see that this node makes progress.
+        if (writer.HasUnacknowledged)
+            ScheduleReply(writer);
+        if (writer.Announced.Number <= writer.Known.Number)
+            return;
+
+        // After a long partition, each direction of each link returns separately, and the writer resends only once requests reach it.
+        // Giving up early would make both sides invalidate all their older entries.
+        var isReconnecting = writer is { LastReceivedAt: not null, ReceivesFromUs: false } || (writer.Node is not null && clock - writer.Clock > TombstoneRetention);
+        if (isReconnecting && writer.ReconnectingFor < CacheSettings.ReconnectTicks)
+            writer.ReconnectingFor++;
+        else
+            writer.StalledFor++;
+        if (writer.StalledFor > _settings.SilenceTicks)
+            SkipWrites(writer, writer.Announced);
+        else if ((writer.StalledFor + writer.ReconnectingFor) % 2 == 0)
+            RequestResend(writer);
+    }
+
+    /// <summary>Gives up on missing writes. Every value that is not newer than they are may be stale.</summary>
+    private void SkipWrites(Writer writer, WriteMark writes)
+    {
+        MarkKnown(writer, writes);
+        _writers.OnDropped(new CacheVersion(writes.Stamp, writer.Id, writes.Number));
+        Table.MarkStaleUpTo(writes.Stamp);
+        _lookups.OnMissed(writes.Stamp);
+    }
+
+    private static void MarkKnown(Writer writer, WriteMark writes)
+    {
+        writer.Known = writes;
+        writer.StalledFor = writer.ReconnectingFor = 0;
+        writer.NeedsResendRequest = false;
+    }
+
+    private void RequestResend(Writer writer)
+    {
+        if (!writer.WasResendRequested)
+            writer.WasResendRequested = writer.NeedsResendRequest = _isHeartbeatDue = true;
+    }
+
+    private void Advance()
+    {
+        _transfers.Advance();
+        if (!IsSettled)
+            return;
+        AdvanceReceipts();
+        _refill.Advance(_tick);
+        IsWarm |= (HasFoundAllMembers && _refill.IsIdle) || _tick >= CacheSettings.WarmupTicks;
+    }
+}

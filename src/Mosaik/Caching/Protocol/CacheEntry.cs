@@ -1,0 +1,63 @@
+using Mosaik.Waiting;
+
+namespace Mosaik.Caching.Protocol;
+
+/// <summary>
+/// The local entry of a key. An entry without a value is a tombstone, which rejects older writes. It stands for a removal, or for a value
+/// that this node does not have.
+/// </summary>
+/// <remarks>Readers call <see cref="IsLiveAt"/> and <see cref="RecordRead"/> without a lock. A race only undercounts the reads.</remarks>
+internal sealed class CacheEntry(byte[] key, CacheVersion version, byte[]? value) : IChained<CacheEntry>
+{
+    /// <summary>The bytes used by the entry object, its array headers and its dictionary node.</summary>
+    public const int Overhead = 224;
+
+    private const int MaxUses = 3;
+
+    public byte[] Key => key;
+
+    public CacheVersion Version => version;
+
+    public byte[]? Value => value;
+
+    /// <summary>The absolute expiration time.</summary>
+    public TimeSpan ExpiresAt { get; set; }
+
+    /// <summary>The sliding expiration, or zero for none.</summary>
+    public TimeSpan Sliding { get; init; }
+
+    /// <summary>The time of the last write or read on any node. Maintained only with a sliding expiration.</summary>
+    public TimeSpan UsedAt { get; set; }
+
+    /// <summary>The last use that the other nodes know of.</summary>
+    public TimeSpan AnnouncedUsedAt { get; set; }
+
+    /// <summary>Whether a missed write may have changed the key.</summary>
+    public bool MayBeStale { get; set; }
+
+    /// <summary>The CLOCK counter: how many more eviction passes the entry survives.</summary>
+    public byte Uses { get; set; }
+
+    /// <summary>The number of the last message that included this entry as a write.</summary>
+    public int SentIn { get; set; }
+
+    public CacheEntry? Previous { get; set; }
+
+    public CacheEntry? Next { get; set; }
+
+    public int Bytes => Overhead + key.Length + (value?.Length ?? 0);
+
+    public bool IsLiveAt(TimeSpan now) => value is not null && now < ExpiresAt && (Sliding == TimeSpan.Zero || now - UsedAt < Sliding);
+
+    /// <summary>Counts a read.</summary>
+    /// <returns>Whether to send a renewal, which is due at most four times per sliding lifetime.</returns>
+    public bool RecordRead(TimeSpan now)
+    {
+        if (Uses < MaxUses)
+            Uses++;
+        if (Sliding == TimeSpan.Zero)
+            return false;
+        UsedAt = now;
+        return (now - AnnouncedUsedAt).Ticks >= Sliding.Ticks / 4;
+    }
+}

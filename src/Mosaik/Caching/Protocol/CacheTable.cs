@@ -1,0 +1,187 @@
+using System.Collections.Concurrent;
+using Mosaik.Collections;
+using Mosaik.Collections.Protocol;
+using Mosaik.Waiting;
+
+namespace Mosaik.Caching.Protocol;
+
+/// <summary>
+/// The size-limited entries of one node, with generalized CLOCK eviction: the oldest entry in the queue is evicted unless it was read, in
+/// which case its use count is decremented and it moves to the back. A read therefore changes no data structure. Tombstones have their own
+/// queue, and displace values only up to a small share of the limit.
+/// </summary>
+/// <remarks><see cref="Find"/> and <see cref="Entries"/> are thread-safe. Calls to other methods must be serialized.</remarks>
+internal sealed class CacheTable
+{
+    private const int TicksPerSweep = 40, MinSweptPerTick = 1024, TombstoneShare = 64;
+
+    private readonly ConcurrentDictionary<byte[], CacheEntry> _entries = new(concurrencyLevel: 1, capacity: 31, KeyBytes.Comparer);
+    private readonly ConcurrentDictionary<byte[], CacheEntry>.AlternateLookup<ReadOnlySpan<byte>> _bySpan;
+    private readonly long _maxBytes;
+    private readonly Action<CacheVersion> _onDropped;
+    private Chain<CacheEntry> _values, _tombstones;
+    private CacheEntry? _nextSwept;
+    private long _tombstoneBytes;
+    private long _staleUpTo = -1;
+
+    /// <summary>Creates an empty table.</summary>
+    /// <param name="maxBytes">The memory limit.</param>
+    /// <param name="onDropped">Called for each entry that is removed without a tombstone.</param>
+    public CacheTable(long maxBytes, Action<CacheVersion> onDropped) =>
+        (_bySpan, _maxBytes, _onDropped) = (_entries.GetAlternateLookup<ReadOnlySpan<byte>>(), maxBytes, onDropped);
+
+    public long Bytes { get; private set; }
+
+    /// <summary>The number of entries with a value, including expired entries that are not swept yet.</summary>
+    public int ValueCount { get; private set; }
+
+    /// <summary>The number of values that are not marked as possibly stale. A copy from this node would contain these.</summary>
+    public int ValidValues { get; private set; }
+
+    /// <summary>The total number of live values evicted.</summary>
+    public long Evictions { get; private set; }
+
+    /// <summary>A lower bound on the stamps of the values that are not marked as possibly stale.</summary>
+    public long EarliestStamp { get; private set; } = long.MaxValue;
+
+    public CacheEntry? Find(ReadOnlySpan<byte> key) => _bySpan.TryGetValue(key, out var entry) ? entry : null;
+
+    /// <summary>Whether an entry has a live, trusted value that may be sent to other nodes.</summary>
+    public bool CanServe(CacheEntry entry, TimeSpan now) => entry.IsLiveAt(now) && !entry.MayBeStale && entry.Version.Stamp > _staleUpTo;
+
+    /// <summary>Adds or replaces the entry of a key, and evicts other entries as needed.</summary>
+    public void Put(CacheEntry entry, CacheEntry? replaced, TimeSpan now)
+    {
+        if (replaced is not null)
+        {
+            Unlink(replaced);
+            entry.Uses = entry.Value is null ? default : replaced.Uses;
+        }
+
+        while (Bytes + entry.Bytes > _maxBytes)
+        {
+            var hasTooManyTombstones = _tombstoneBytes + (entry.Value is null ? entry.Bytes : 0) > _maxBytes / TombstoneShare;
+            if ((hasTooManyTombstones ? _tombstones.First ?? _values.First : _values.First ?? _tombstones.First) is not { } oldest)
+                break;
+            if (oldest.Uses > 0 && oldest.IsLiveAt(now))
+            {
+                oldest.Uses--;
+                Unlink(oldest);
+                Link(oldest);
+                continue;
+            }
+
+            Evictions += oldest.IsLiveAt(now) ? 1 : 0;
+            Drop(oldest);
+        }
+
+        Link(entry);
+        _entries[entry.Key] = entry;
+        if (entry.Value is not null)
+            EarliestStamp = Math.Min(EarliestStamp, entry.Version.Stamp);
+    }
+
+    /// <summary>
+    /// Records that writes up to a stamp were missed. Any message can cause this, so the scan is deferred to <see cref="ExpireStale"/>.
+    /// </summary>
+    public void MarkStaleUpTo(long stamp)
+    {
+        if (stamp >= EarliestStamp)
+            _staleUpTo = Math.Max(_staleUpTo, stamp);
+    }
+
+    /// <summary>
+    /// Marks the values that newly missed writes may have changed, and spreads their expiration evenly over <paramref name="within"/>.
+    /// </summary>
+    /// <returns>The number of values marked.</returns>
+    public int ExpireStale(TimeSpan now, TimeSpan within)
+    {
+        const double GoldenRatio = 0.6180339887498949;
+        if (_staleUpTo < 0)
+            return 0;
+        var count = 0;
+        for (var entry = _values.First; entry is not null; entry = entry.Next)
+        {
+            if (entry.MayBeStale || entry.Version.Stamp > _staleUpTo)
+                continue;
+            var end = now + (within * (++count * GoldenRatio % 1));
+            (entry.MayBeStale, entry.ExpiresAt) = (true, end < entry.ExpiresAt ? end : entry.ExpiresAt);
+        }
+
+        ValidValues -= count;
+        (EarliestStamp, _staleUpTo) = (_staleUpTo + 1, -1);
+        return count;
+    }
+
+    /// <summary>Frees the expired values in the next part of the queue, and drops tombstones older than <paramref name="keptFrom"/>.</summary>
+    public void Sweep(TimeSpan now, long keptFrom)
+    {
+        while (_tombstones.First is { } tombstone && tombstone.Version.Stamp < keptFrom)
+            Drop(tombstone);
+        _nextSwept ??= _values.First;
+        for (var left = Math.Max(MinSweptPerTick, ValueCount / TicksPerSweep); left > 0 && _nextSwept is { } entry; left--)
+        {
+            _nextSwept = entry.Next;
+            if (entry.IsLiveAt(now))
+                continue;
+            if (entry.Version.Stamp < keptFrom)
+                Drop(entry);
+            else
+                Put(new CacheEntry(entry.Key, entry.Version, null), entry, now);
+        }
+    }
+
+    /// <summary>Returns the keys that have a value, in eviction order.</summary>
+    public Queue<byte[]> Keys()
+    {
+        var keys = new Queue<byte[]>(ValueCount);
+        for (var entry = _values.First; entry is not null; entry = entry.Next)
+            keys.Enqueue(entry.Key);
+        return keys;
+    }
+
+    /// <summary>All entries, including tombstones. Any thread may enumerate them while the table changes.</summary>
+    public IEnumerable<CacheEntry> Entries() => _entries.Select(static pair => pair.Value);
+
+    /// <summary>Drops the values that match a condition, without leaving tombstones.</summary>
+    public void DropAll(Predicate<CacheEntry> matches)
+    {
+        for (CacheEntry? entry = _values.First, next; entry is not null; entry = next)
+        {
+            next = entry.Next;
+            if (matches(entry))
+                Drop(entry);
+        }
+    }
+
+    private void Drop(CacheEntry entry)
+    {
+        Unlink(entry);
+        _entries.TryRemove(entry.Key, out _);
+        _onDropped(entry.Version);
+    }
+
+    private void Link(CacheEntry entry)
+    {
+        QueueOf(entry).Add(entry);
+        UpdateTotals(entry, 1);
+    }
+
+    private void Unlink(CacheEntry entry)
+    {
+        if (_nextSwept == entry)
+            _nextSwept = entry.Next;
+        QueueOf(entry).Remove(entry);
+        UpdateTotals(entry, -1);
+    }
+
+    private ref Chain<CacheEntry> QueueOf(CacheEntry entry) => ref entry.Value is null ? ref _tombstones : ref _values;
+
+    private void UpdateTotals(CacheEntry entry, int sign)
+    {
+        _tombstoneBytes += entry.Value is null ? sign * entry.Bytes : 0;
+        Bytes += sign * entry.Bytes;
+        ValueCount += entry.Value is null ? 0 : sign;
+        ValidValues += entry.Value is null || entry.MayBeStale ? 0 : sign;
+    }
+}

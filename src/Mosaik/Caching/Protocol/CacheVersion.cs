@@ -1,0 +1,19 @@
+using System.Runtime.InteropServices;
+
+namespace Mosaik.Caching.Protocol;
+
+/// <summary>Identifies and orders the write that produced an entry.</summary>
+/// <param name="Stamp">The time of the write on the <see cref="CacheClock"/>.</param>
+/// <param name="Writer">The id of the writer.</param>
+/// <param name="Number">The writer's sequence number for the write, starting at 1.</param>
+[StructLayout(LayoutKind.Auto)]
+internal readonly record struct CacheVersion(long Stamp, ulong Writer, long Number)
+{
+    public bool IsAfter(CacheVersion other) => Stamp != other.Stamp ? Stamp > other.Stamp : Writer > other.Writer;
+}
+
+/// <summary>A watermark that covers the first writes of one writer.</summary>
+/// <param name="Number">The number of writes covered.</param>
+/// <param name="Stamp">An upper bound on their stamps.</param>
+[StructLayout(LayoutKind.Auto)]
+internal readonly record struct WriteMark(long Number, long Stamp);

@@ -1,0 +1,195 @@
+using Mosaik.Collections;
+using Mosaik.Collections.Protocol;
+
+namespace Mosaik.Caching.Protocol;
+
+/// <summary>
+/// This node's pending lookups. The Ricart-Agrawala algorithm selects the node that runs the value factory: a node proceeds once all
+/// members have declined, and a member does not decline while it is computing the value or has an earlier claim.
+/// </summary>
+/// <remarks>Enumeration is deterministic, because dictionaries enumerate in slot order, which does not depend on hash codes.</remarks>
+internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet writers, CacheClock clock)
+{
+    private readonly Dictionary<long, Lookup> _asking = [];
+    private readonly Dictionary<byte[], Lookup> _reads = new(KeyBytes.Comparer);
+    private readonly Dictionary<byte[], Lookup> _claims = new(KeyBytes.Comparer);
+    private readonly Queue<Lookup> _due = [];
+    private long _lastId;
+
+    /// <summary>The lookups that have left <see cref="LookupState.Asking"/>. The driver drains this queue.</summary>
+    public Queue<Lookup> Completed { get; } = [];
+
+    /// <summary>
+    /// Whether this node has connected to the members that it expects. Until then, a lookup cannot conclude that no node has the value.
+    /// </summary>
+    public bool IsSettled { get; set; }
+
+    public bool IsAsking => _asking.Count > 0;
+
+    public bool HasDue => _due.Count > 0;
+
+    /// <summary>Starts a lookup, or returns the pending lookup for the key.</summary>
+    public Lookup Start(byte[] key, bool hasFactory, long tick, TimeSpan now)
+    {
+        var table = hasFactory ? _claims : _reads;
+        if (table.TryGetValue(key, out var lookup))
+            return lookup;
+        lookup = new Lookup(++_lastId, key, hasFactory ? clock.Next(now) : 0, tick);
+        table.Add(key, lookup);
+        _asking.Add(lookup.Id, lookup);
+        if (_asking.Count > CacheSettings.MaxPending)
+            CompleteAsMiss(lookup, now);
+        else if (!TryCompleteAsMiss(lookup, now))
+            QueueQuestion(lookup);
+        return lookup;
+    }
+
+    /// <summary>Removes a lookup that has finished or has no more waiters.</summary>
+    public void Remove(Lookup lookup)
+    {
+        _asking.Remove(lookup.Id);
+        var table = lookup.Claim == 0 ? _reads : _claims;
+        if (table.TryGetValue(lookup.Key, out var current) && current == lookup)
+            table.Remove(lookup.Key);
+    }
+
+    /// <summary>Whether this node's claim on a key has priority over another node's claim.</summary>
+    public bool HasPriority(byte[] key, long claim, ulong claimant) =>
+        claim != 0 && _claims.TryGetValue(key, out var own)
+        && (own.State == LookupState.Computing || (own.Claim != claim ? own.Claim < claim : self < claimant));
+
+    /// <summary>Completes or supersedes the lookups for the key of a new entry.</summary>
+    public void OnEntry(CacheEntry entry, TimeSpan now)
+    {
+        if (_reads.Count > 0 && _reads.TryGetValue(entry.Key, out var read) && entry.IsLiveAt(now))
+            CompleteWithEntry(read, entry);
+        if (_claims.Count == 0 || !_claims.TryGetValue(entry.Key, out var claim))
+            return;
+        if (claim.State == LookupState.Computing)
+            Supersede(claim, entry.Version.Stamp);
+        else if (entry.IsLiveAt(now))
+            CompleteWithEntry(claim, entry);
+    }
+
+    /// <summary>Supersedes the computations that missed writes up to <paramref name="stamp"/> may affect, whatever their keys.</summary>
+    public void OnMissed(long stamp)
+    {
+        foreach (var claim in _claims.Values)
+        {
+            if (claim.State == LookupState.Computing)
+                Supersede(claim, stamp);
+        }
+    }
+
+    /// <summary>Records an answer that did not supply a value.</summary>
+    public void OnAnswer(ulong from, long id, bool isBusy, TimeSpan now)
+    {
+        if (!_asking.TryGetValue(id, out var lookup) || lookup.Declined.Contains(from))
+            return;
+        var responders = isBusy && lookup.Claim != 0 ? lookup.Busy : lookup.Declined;
+        if (!responders.Contains(from) && responders.Count < WriterSet.MaxWriters)
+            responders.Add(from);
+        TryCompleteAsMiss(lookup, now);
+    }
+
+    /// <summary>
+    /// Re-evaluates all lookups after a membership change: the remaining members may all have answered, and new members have not received
+    /// the questions.
+    /// </summary>
+    public void OnMembersChanged(TimeSpan now)
+    {
+        foreach (var lookup in _asking.Values)
+        {
+            if (!TryCompleteAsMiss(lookup, now))
+                QueueQuestion(lookup);
+        }
+    }
+
+    /// <summary>Resends questions, and times out unresponsive members and remote value factories.</summary>
+    public void OnTick(long tick, TimeSpan now)
+    {
+        foreach (var lookup in _asking.Values)
+        {
+            if (!IsSettled)
+                lookup.RoundStartedAt = tick;
+            else if (tick - lookup.RoundStartedAt > settings.ResponseTicks)
+                EndRound(lookup, tick);
+            if (lookup.Busy.Count > 0 && tick - lookup.StartedAt > settings.FactoryTicks)
+                CompleteAsMiss(lookup, now);
+            else if (!TryCompleteAsMiss(lookup, now) && tick - lookup.StartedAt > 1)
+                QueueQuestion(lookup);
+        }
+    }
+
+    /// <summary>Adds the queued questions to the next message.</summary>
+    public void TakeDue(List<CacheQuestion> questions)
+    {
+        for (var bytes = 0; bytes < settings.MessageBytes && _due.TryDequeue(out var lookup);)
+        {
+            lookup.IsDue = false;
+            if (!_asking.ContainsKey(lookup.Id))
+                continue;
+            questions.Add(new CacheQuestion(lookup.Id, lookup.Key, lookup.Claim));
+            bytes += lookup.Key.Length + CacheRecord.Overhead;
+        }
+    }
+
+    private void EndRound(Lookup lookup, long tick)
+    {
+        foreach (var writer in writers.All)
+        {
+            if (writer.IsMember && !lookup.Declined.Contains(writer.Id) && !lookup.Busy.Contains(writer.Id))
+                writer.SuspectIfStalled(tick, settings.ResponseTicks);
+        }
+
+        lookup.Busy.Clear();
+        lookup.RoundStartedAt = tick;
+    }
+
+    private void QueueQuestion(Lookup lookup)
+    {
+        if (lookup.IsDue || _due.Count >= CacheSettings.MaxPending)
+            return;
+        lookup.IsDue = true;
+        _due.Enqueue(lookup);
+    }
+
+    private bool TryCompleteAsMiss(Lookup lookup, TimeSpan now)
+    {
+        if (!IsSettled || writers.All.Any(w => w.IsMember && !lookup.Declined.Contains(w.Id)))
+            return false;
+        CompleteAsMiss(lookup, now);
+        return true;
+    }
+
+    private void CompleteAsMiss(Lookup lookup, TimeSpan now)
+    {
+        if (lookup.Claim == 0)
+        {
+            lookup.State = LookupState.Missing;
+            Remove(lookup);
+        }
+        else
+        {
+            (lookup.State, lookup.ComputingSince) = (LookupState.Computing, clock.Next(now));
+            _asking.Remove(lookup.Id);
+        }
+
+        Completed.Enqueue(lookup);
+    }
+
+    private void CompleteWithEntry(Lookup lookup, CacheEntry entry)
+    {
+        (lookup.State, lookup.Entry) = (LookupState.Found, entry);
+        Remove(lookup);
+        Completed.Enqueue(lookup);
+    }
+
+    private void Supersede(Lookup lookup, long stamp)
+    {
+        if (stamp < lookup.ComputingSince)
+            return;
+        lookup.State = LookupState.Superseded;
+        Remove(lookup); // later callers must not receive the possibly stale value
+    }
+}

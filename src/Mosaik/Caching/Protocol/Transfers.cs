@@ -1,0 +1,99 @@
+namespace Mosaik.Caching.Protocol;
+
+/// <summary>
+/// The large values that this node sends in chunks, one value at a time. Only a few chunks are unacknowledged at any moment, so other messages
+/// never queue behind a whole value.
+/// </summary>
+internal sealed class Transfers(CacheSettings settings, CacheTable table, WriterSet writers)
+{
+    private const int Window = 8;
+
+    private readonly Queue<Transfer> _queue = [];
+    private readonly HashSet<(Writer? To, CacheVersion Version)> _queued = [];
+    private readonly Queue<long> _writes = [];
+    private readonly Queue<(Writer? To, long Clock, long Tick)> _inFlight = [];
+    private int _offset;
+
+    public bool IsIdle => _queue.Count == 0;
+
+    /// <summary>The first of this node's writes whose value some member still lacks.</summary>
+    public long OldestWrite => _writes.TryPeek(out var number) ? number : long.MaxValue;
+
+    /// <summary>The recipient of the next chunk, or null if it is for all nodes.</summary>
+    public Writer? Recipient => _queue.Peek().To;
+
+    public bool HasDue => _inFlight.Count < Window && _queue.TryPeek(out var transfer) && _offset < transfer.Length;
+
+    /// <summary>Whether a value is about to reach a writer.</summary>
+    public bool Contains(Writer to, CacheVersion version) => _queued.Contains((null, version)) || _queued.Contains((to, version));
+
+    /// <summary>Queues the value of an entry.</summary>
+    /// <param name="to">The recipient, or null for all nodes.</param>
+    /// <param name="entry">The entry, which has a value.</param>
+    /// <param name="write">The write that the value belongs to, or 0.</param>
+    /// <param name="question">The question that the value answers, or 0.</param>
+    /// <returns>False if the queue is full.</returns>
+    public bool TryAdd(Writer? to, CacheEntry entry, long write = 0, long question = 0)
+    {
+        if (_queue.Count >= CacheSettings.MaxPending)
+            return false;
+        if (!_queued.Add((to, entry.Version)))
+            return true;
+        _queue.Enqueue(new Transfer(to, entry.Key, entry.Version, entry.Value!.Length, write, question)); // it has a value
+        if (write != 0)
+            _writes.Enqueue(write);
+        to?.Transfers += 1;
+        return true;
+    }
+
+    /// <summary>Adds the next chunk to a message, or gives up on a value that is no longer valid. <see cref="HasDue"/> must be true.</summary>
+    public void AddChunk(CacheMessage message, long tick, TimeSpan now)
+    {
+        var transfer = _queue.Peek();
+        if (table.Find(transfer.Key) is { } entry && entry.Version == transfer.Version && table.CanServe(entry, now) && transfer.To?.IsMember != false)
+        {
+            var length = Math.Min(settings.ChunkBytes, transfer.Length - _offset);
+            message.Chunk = new CacheChunk(CacheRecord.Of(entry, now) with { Value = entry.Value![_offset..(_offset + length)] }, _offset, transfer.Length); // CanServe implies a value
+            _offset += length;
+        }
+        else
+        {
+            _offset = transfer.Length;
+        }
+
+        // A node that cannot use the value must not ask for it indefinitely.
+        if (_offset == transfer.Length && transfer is { Question: not 0, To: { } asker } && message.Chunk is not null)
+            message.Answers.Add(new CacheAnswer(asker.Id, transfer.Question, IsBusy: false, null));
+        message.WantsReceipt = true;
+        _inFlight.Enqueue((transfer.To, message.Clock, tick));
+    }
+
+    /// <summary>Opens the window for acknowledged chunks, and moves on to the next value.</summary>
+    public void Advance()
+    {
+        while (_inFlight.TryPeek(out var chunk) && !Lagging(chunk.To, chunk.Clock).Any())
+            _inFlight.Dequeue();
+        if (_inFlight.Count > 0 || !_queue.TryPeek(out var transfer) || _offset < transfer.Length)
+            return;
+        _queue.Dequeue();
+        _queued.Remove((transfer.To, transfer.Version));
+        if (transfer.Write != 0)
+            _writes.Dequeue();
+        transfer.To?.Transfers -= 1;
+        _offset = 0;
+    }
+
+    /// <summary>Suspects the members that have stopped acknowledging chunks.</summary>
+    public void OnTick(long tick)
+    {
+        if (!_inFlight.TryPeek(out var chunk) || tick - chunk.Tick <= settings.ResponseTicks)
+            return;
+        foreach (var writer in Lagging(chunk.To, chunk.Clock))
+            writer.SuspectIfStalled(tick, settings.ResponseTicks);
+    }
+
+    private IEnumerable<Writer> Lagging(Writer? to, long clock) =>
+        writers.All.Where(w => w is { IsMember: true, IsExtended: true } && (to is null || to == w) && w.Echo < clock);
+
+    private sealed record Transfer(Writer? To, byte[] Key, CacheVersion Version, int Length, long Write, long Question);
+}

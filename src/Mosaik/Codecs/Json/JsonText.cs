@@ -1,0 +1,63 @@
+using System.Buffers;
+using System.Text;
+using System.Text.Encodings.Web;
+using System.Text.Json;
+
+namespace Mosaik.Codecs.Json;
+
+/// <summary>Writes and parses JSON that fits on one line.</summary>
+internal static class JsonText
+{
+    /// <summary>Postcard nests 64 levels deep, and a union or a map adds up to two levels of JSON to each.</summary>
+    public const int MaxDepth = 256;
+
+    private static readonly JsonWriterOptions Options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping, MaxDepth = MaxDepth };
+
+    public static string Write(Action<Utf8JsonWriter> write)
+    {
+        var buffer = new ArrayBufferWriter<byte>();
+        using (var writer = new Utf8JsonWriter(buffer, Options))
+            write(writer);
+        return Encoding.UTF8.GetString(buffer.WrittenSpan);
+    }
+
+    public static string Quote(string text) => Write(writer => writer.WriteStringValue(text));
+
+    /// <summary>Parses one JSON value.</summary>
+    /// <exception cref="FormatException">The text is not JSON.</exception>
+    public static JsonDocument Parse(ReadOnlyMemory<byte> utf8)
+    {
+        if (!System.Text.Unicode.Utf8.IsValid(utf8.Span))
+            throw new FormatException("the text is not valid UTF-8");
+        try
+        {
+            return JsonDocument.Parse(utf8, new JsonDocumentOptions { MaxDepth = MaxDepth, AllowDuplicateProperties = false });
+        }
+        catch (Exception error) when (error is JsonException or InvalidOperationException)
+        {
+            // The rest of the parser's message is about its own options and line numbers.
+            var reason = error.Message.Split([" LineNumber:", " which is not supported in this mode"], StringSplitOptions.None)[0];
+            throw new FormatException($"the text is not valid JSON: {reason.TrimEnd('.')}", error);
+        }
+    }
+
+    /// <inheritdoc cref="Parse(ReadOnlyMemory{byte})"/>
+    public static JsonDocument Parse(string text) => Parse(Encoding.UTF8.GetBytes(text));
+
+    /// <summary>The text of a JSON string.</summary>
+    /// <exception cref="FormatException">The value is not a string, or escapes half of a surrogate pair.</exception>
+    public static string StringOf(JsonElement json)
+    {
+        try
+        {
+            return json.GetString() ?? throw new FormatException("expected a string, not null");
+        }
+        catch (InvalidOperationException error)
+        {
+            throw new FormatException("expected a string of valid Unicode", error);
+        }
+    }
+
+    /// <summary>The text of a JSON string, or the JSON of any other value.</summary>
+    public static string Unquote(JsonElement json) => json.ValueKind == JsonValueKind.String ? StringOf(json) : json.GetRawText();
+}

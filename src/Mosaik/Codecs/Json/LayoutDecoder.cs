@@ -1,0 +1,186 @@
+using System.Globalization;
+using System.Text.Json;
+using Mosaik.Collections;
+using Mosaik.Postcard;
+using Mosaik.Postcard.Layouts;
+
+namespace Mosaik.Codecs.Json;
+
+/// <summary>Writes one postcard value as JSON by following its layout. The bytes and the layout are untrusted.</summary>
+/// <param name="layout">The layout.</param>
+/// <param name="json">The destination.</param>
+internal sealed class LayoutDecoder(Layout layout, Utf8JsonWriter json)
+{
+    /// <summary>The encoding of a null string inside a sequence or map.</summary>
+    public static ReadOnlySpan<byte> NullString => [0x01, 0xff];
+
+    private long _stepsLeft;
+    private int _depth;
+
+    /// <summary>Whether a node is the given built-in type.</summary>
+    public static bool IsScalar(LayoutNode node, string name) => node.Kind == NodeKind.Scalar && node.Name == name;
+
+    /// <summary>Writes the value.</summary>
+    /// <exception cref="FormatException">The layout does not describe all of the bytes.</exception>
+    public void Decode(ReadOnlySpan<byte> bytes, int type)
+    {
+        // Limits the work, because zero-length elements could otherwise produce unbounded output.
+        _stepsLeft = (4L * PostcardReader.MaxEmptyElements) + (16L * bytes.Length);
+        DecodeAll(bytes, type, isOutermost: true);
+    }
+
+    private static void Require(bool isRead)
+    {
+        if (!isRead)
+            throw new FormatException("The bytes do not match the layout.");
+    }
+
+    private static string? NameOf(LayoutNode node, ulong value)
+    {
+        if (node.Members.FirstOrDefault(member => member.Tag == value) is { } named)
+            return named.Name;
+        var bits = node.Members.Where(member => (member.Tag & value) != 0).ToList();
+        return node.Kind == NodeKind.Flags && value != 0 && bits.Aggregate(0UL, static (all, bit) => all | bit.Tag) == value
+            ? string.Join(", ", bits.Select(static bit => bit.Name))
+            : null;
+    }
+
+    private void DecodeAll(ReadOnlySpan<byte> bytes, int type, bool isOutermost)
+    {
+        var reader = new PostcardReader(bytes);
+        Decode(ref reader, type, isOutermost);
+        Require(reader.IsAtEnd);
+    }
+
+    private void Decode(ref PostcardReader reader, int type, bool isOutermost = false)
+    {
+        Require(--_stepsLeft > 0 && ++_depth < JsonText.MaxDepth);
+        var node = layout.Nodes[type];
+        switch (node.Kind)
+        {
+            case NodeKind.Signed:
+                Require(reader.TryReadInt128(out var signed));
+                json.WriteRawValue(signed.ToString(CultureInfo.InvariantCulture));
+                break;
+            case NodeKind.Unsigned:
+                Require(reader.TryReadUInt128(out var unsigned));
+                json.WriteRawValue(unsigned.ToString(CultureInfo.InvariantCulture));
+                break;
+            case NodeKind.Enum or NodeKind.Flags:
+                Require(reader.TryReadUInt64(out var value));
+                json.WriteStringValue(NameOf(node, value) ?? LayoutText.Number(value));
+                break;
+            case NodeKind.Option:
+                DecodeOption(ref reader, node);
+                break;
+            case NodeKind.Sequence or NodeKind.Set or NodeKind.Array:
+                DecodeElements(ref reader, node);
+                break;
+            case NodeKind.Map:
+                DecodeMap(ref reader, node);
+                break;
+            case NodeKind.Record:
+                DecodeRecord(ref reader, node, isOutermost);
+                break;
+            case NodeKind.Union:
+                DecodeUnion(ref reader, node, isOutermost);
+                break;
+            default:
+                Require(JsonScalar.Of(node) is { } scalar && scalar.TryDecode(ref reader, json));
+                break;
+        }
+
+        _depth--;
+    }
+
+    private void DecodeOption(ref PostcardReader reader, LayoutNode node)
+    {
+        Require(reader.TryReadOption(out var isSome));
+        if (isSome)
+            Decode(ref reader, node.Members[0].Type);
+        else
+            json.WriteNullValue();
+    }
+
+    private void DecodeElement(ref PostcardReader reader, int type)
+    {
+        if (IsScalar(layout.Nodes[type], "string") && reader.Unread.StartsWith(NullString) && reader.TryReadRaw(NullString.Length, out _))
+            json.WriteNullValue();
+        else
+            Decode(ref reader, type);
+    }
+
+    private void DecodeElements(ref PostcardReader reader, LayoutNode node)
+    {
+        var count = (uint)node.Size;
+        Require(node.Kind == NodeKind.Array || (reader.TryReadUInt32(out count) && count <= int.MaxValue));
+        if (node.Kind != NodeKind.Set && IsScalar(layout.Nodes[node.Members[0].Type], "byte"))
+        {
+            Require(reader.TryReadRaw((int)count, out var bytes));
+            json.WriteBase64StringValue(bytes);
+            return;
+        }
+
+        json.WriteStartArray();
+        for (; count > 0; count--)
+            DecodeElement(ref reader, node.Members[0].Type);
+        json.WriteEndArray();
+    }
+
+    private void DecodeMap(ref PostcardReader reader, LayoutNode node)
+    {
+        Require(reader.TryReadUInt32(out var count));
+        if (IsScalar(layout.Nodes[node.Members[0].Type], "string"))
+        {
+            json.WriteStartObject();
+            for (; count > 0; count--)
+            {
+                Require(reader.TryReadUtf8(out var key));
+                json.WritePropertyName(key);
+                DecodeElement(ref reader, node.Members[1].Type);
+            }
+
+            json.WriteEndObject();
+            return;
+        }
+
+        json.WriteStartArray();
+        for (; count > 0; count--)
+        {
+            json.WriteStartArray();
+            Decode(ref reader, node.Members[0].Type);
+            DecodeElement(ref reader, node.Members[1].Type);
+            json.WriteEndArray();
+        }
+
+        json.WriteEndArray();
+    }
+
+    private void DecodeRecord(ref PostcardReader reader, LayoutNode node, bool isOutermost)
+    {
+        json.WriteStartObject();
+        for (var i = 0; i < node.Members.Length; i++)
+        {
+            var member = node.Members[i];
+            if (isOutermost && reader.IsAtEnd && node.Members.Skip(i).All(static rest => rest.IsRemoved))
+                break;
+            json.WritePropertyName(member.Name);
+            if (isOutermost && reader.IsAtEnd && member.Default is { } bytes)
+                DecodeAll(bytes, member.Type, isOutermost: false);
+            else
+                Decode(ref reader, member.Type);
+        }
+
+        json.WriteEndObject();
+    }
+
+    private void DecodeUnion(ref PostcardReader reader, LayoutNode node, bool isOutermost)
+    {
+        Require(reader.TryReadUInt32(out var tag));
+        var member = node.Members.FirstOrDefault(member => member.Tag == tag) ?? throw new FormatException("The layout lacks a case.");
+        json.WriteStartObject();
+        json.WritePropertyName(member.Name);
+        Decode(ref reader, member.Type, isOutermost);
+        json.WriteEndObject();
+    }
+}

@@ -1,0 +1,217 @@
+using System.Globalization;
+using System.Text.Json;
+using Mosaik.Collections;
+using Mosaik.Postcard;
+using Mosaik.Postcard.Layouts;
+
+namespace Mosaik.Codecs.Json;
+
+/// <summary>Encodes JSON as one postcard value by following its layout. It is the inverse of <see cref="LayoutDecoder"/>.</summary>
+/// <param name="layout">The layout, which is untrusted.</param>
+internal sealed class LayoutEncoder(Layout layout)
+{
+    // The members from the root to the current value. It is not unwound on an exception, so that the message can include it.
+    private readonly List<string> _path = [];
+    private int _depth;
+
+    /// <summary>Encodes the value.</summary>
+    /// <exception cref="FormatException">The JSON is not a value of the type. The message names the member.</exception>
+    public byte[] Encode(JsonElement json, int type)
+    {
+        var writer = new PostcardWriter([]);
+        try
+        {
+            Encode(json, type, ref writer, isOutermost: true);
+            return writer.Written.ToArray();
+        }
+        catch (Exception error) when (error is FormatException or PostcardEncodeException or InvalidOperationException)
+        {
+            throw new FormatException(_path.Count > 0 ? $"{string.Join('.', _path)}: {error.Message}" : error.Message, error);
+        }
+        finally
+        {
+            writer.Dispose();
+        }
+    }
+
+    private static LayoutMember Find(LayoutNode node, string name) =>
+        node.Members.FirstOrDefault(member => member.Name == name)
+        ?? node.Members.FirstOrDefault(member => member.Name.Equals(name, StringComparison.OrdinalIgnoreCase))
+        ?? throw new FormatException($"{node.Name} has no member '{name}'; it has {string.Join(", ", node.Members.Select(static member => member.Name))}");
+
+    private static ulong ValueOf(LayoutNode node, string text)
+    {
+        if (!long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number))
+        {
+            return node.Kind == NodeKind.Enum
+                ? Find(node, text).Tag
+                : text.Split(',', StringSplitOptions.TrimEntries).Aggregate(0UL, (all, name) => all | Find(node, name).Tag);
+        }
+
+        var value = unchecked((ulong)number);
+        var isKnown = node.Kind == NodeKind.Enum
+            ? value == 0 || node.Members.Any(member => member.Tag == value)
+            : (value & ~node.Members.Aggregate(0UL, static (all, bit) => all | bit.Tag)) == 0;
+        return isKnown ? value : throw new FormatException($"{node.Name} has no value {text}");
+    }
+
+    private static void EncodeInteger(JsonElement json, LayoutNode node, ref PostcardWriter writer)
+    {
+        var text = JsonText.Unquote(json);
+        if (node.Kind == NodeKind.Signed && Int128.TryParse(text, CultureInfo.InvariantCulture, out var signed)
+            && (signed < 0 ? ~signed : signed) >> (node.Size - 1) == 0)
+            writer.WriteInt128(signed);
+        else if (node.Kind == NodeKind.Unsigned && UInt128.TryParse(text, CultureInfo.InvariantCulture, out var unsigned) && unsigned >> (node.Size - 1) <= 1)
+            writer.WriteUInt128(unsigned);
+        else
+            throw NotA(node.Name, json);
+    }
+
+    private static void EncodeScalar(JsonElement json, LayoutNode node, ref PostcardWriter writer)
+    {
+        var scalar = JsonScalar.Of(node) ?? throw new FormatException($"{node.Name} has a custom converter, so the whole value must be given in Base64");
+        try
+        {
+            scalar.Encode(json, ref writer);
+        }
+        catch (Exception error) when (error is FormatException or OverflowException)
+        {
+            throw NotA(node.Name, json);
+        }
+    }
+
+    private static FormatException NotA(string what, JsonElement json) =>
+        new($"{(json.GetRawText() is { Length: <= 60 } text ? text : "the value")} is not a valid {what}");
+
+    private static JsonElement Expect(JsonValueKind kind, JsonElement json) =>
+        json.ValueKind == kind ? json : throw NotA(kind == JsonValueKind.Array ? "JSON array" : "JSON object", json);
+
+    private void Encode(JsonElement json, int type, ref PostcardWriter writer, bool isOutermost = false)
+    {
+        if (++_depth >= JsonText.MaxDepth)
+            throw new FormatException("the value is nested too deeply");
+        var node = layout.Nodes[type];
+        switch (node.Kind)
+        {
+            case NodeKind.Signed or NodeKind.Unsigned:
+                EncodeInteger(json, node, ref writer);
+                break;
+            case NodeKind.Enum or NodeKind.Flags:
+                writer.WriteUInt64(ValueOf(node, JsonText.Unquote(json)));
+                break;
+            case NodeKind.Option:
+                writer.WriteOption(json.ValueKind != JsonValueKind.Null);
+                if (json.ValueKind != JsonValueKind.Null)
+                    Encode(json, node.Members[0].Type, ref writer);
+                break;
+            case NodeKind.Sequence or NodeKind.Set or NodeKind.Array:
+                EncodeElements(json, node, ref writer);
+                break;
+            case NodeKind.Map:
+                EncodeMap(json, node, ref writer);
+                break;
+            case NodeKind.Record:
+                EncodeRecord(Expect(JsonValueKind.Object, json), node, ref writer, isOutermost);
+                break;
+            case NodeKind.Union:
+                EncodeUnion(Expect(JsonValueKind.Object, json), node, ref writer, isOutermost);
+                break;
+            default:
+                EncodeScalar(json, node, ref writer);
+                break;
+        }
+
+        _depth--;
+    }
+
+    private void EncodeElement(JsonElement json, int type, ref PostcardWriter writer)
+    {
+        if (json.ValueKind == JsonValueKind.Null && LayoutDecoder.IsScalar(layout.Nodes[type], "string"))
+            writer.WriteRaw(LayoutDecoder.NullString);
+        else
+            Encode(json, type, ref writer);
+    }
+
+    private void EncodeElements(JsonElement json, LayoutNode node, ref PostcardWriter writer)
+    {
+        var type = node.Members[0].Type;
+        var bytes = node.Kind == NodeKind.Set || !LayoutDecoder.IsScalar(layout.Nodes[type], "byte") ? null
+            : json.ValueKind == JsonValueKind.String && json.TryGetBytesFromBase64(out var decoded) ? decoded
+            : throw NotA("Base64 string", json);
+        var count = bytes?.Length ?? Expect(JsonValueKind.Array, json).GetArrayLength();
+        if (node.Kind != NodeKind.Array)
+            writer.WriteCount(count);
+        else if (count != node.Size)
+            throw new FormatException(string.Create(CultureInfo.InvariantCulture, $"expected {node.Size} elements, not {count}"));
+        if (bytes is not null)
+        {
+            writer.WriteRaw(bytes);
+            return;
+        }
+
+        foreach (var element in json.EnumerateArray())
+            EncodeElement(element, type, ref writer);
+    }
+
+    private void EncodeMap(JsonElement json, LayoutNode node, ref PostcardWriter writer)
+    {
+        var (key, value) = (node.Members[0].Type, node.Members[1].Type);
+        if (LayoutDecoder.IsScalar(layout.Nodes[key], "string"))
+        {
+            writer.WriteCount(Expect(JsonValueKind.Object, json).GetPropertyCount());
+            foreach (var entry in json.EnumerateObject())
+            {
+                writer.WriteString(entry.Name);
+                EncodeElement(entry.Value, value, ref writer);
+            }
+
+            return;
+        }
+
+        writer.WriteCount(Expect(JsonValueKind.Array, json).GetArrayLength());
+        foreach (var pair in json.EnumerateArray())
+        {
+            if (pair.ValueKind != JsonValueKind.Array || pair.GetArrayLength() != 2)
+                throw NotA("pair of a key and a value", pair);
+            Encode(pair[0], key, ref writer);
+            EncodeElement(pair[1], value, ref writer);
+        }
+    }
+
+    private void EncodeRecord(JsonElement json, LayoutNode node, ref PostcardWriter writer, bool isOutermost)
+    {
+        Dictionary<string, JsonElement> given = new(StringComparer.Ordinal);
+        foreach (var property in json.EnumerateObject())
+        {
+            if (!given.TryAdd(Find(node, property.Name).Name, property.Value))
+                throw new FormatException($"'{property.Name}' is given twice");
+        }
+
+        for (var i = 0; i < node.Members.Length; i++)
+        {
+            var member = node.Members[i];
+            if (isOutermost && given.Count == 0 && node.Members.Skip(i).All(static rest => rest.IsRemoved))
+                break;
+            _path.Add(member.Name);
+            if (given.Remove(member.Name, out var value))
+                Encode(value, member.Type, ref writer);
+            else if (member.Default is { } bytes)
+                writer.WriteRaw(bytes);
+            else if (layout.Nodes[member.Type].Kind == NodeKind.Option)
+                writer.WriteOption(false);
+            else
+                throw new FormatException("this member is required");
+            _path.RemoveAt(_path.Count - 1);
+        }
+    }
+
+    private void EncodeUnion(JsonElement json, LayoutNode node, ref PostcardWriter writer, bool isOutermost)
+    {
+        if (json.GetPropertyCount() != 1)
+            throw new FormatException($"expected an object with one property, which names a case of {node.Name}");
+        var property = json.EnumerateObject().First();
+        var member = Find(node, property.Name);
+        writer.WriteUInt64(member.Tag);
+        Encode(property.Value, member.Type, ref writer, isOutermost);
+    }
+}

@@ -1,0 +1,78 @@
+using System.Collections.Frozen;
+using System.Net;
+using System.Numerics;
+using System.Text;
+using System.Text.Json;
+using Mosaik.Collections;
+using Mosaik.Postcard.Layouts;
+using Mosaik.Primitives;
+
+namespace Mosaik.Codecs.Json;
+
+/// <summary>Derives the layout of a built-in type from its wire name. Collections record no layout for those types.</summary>
+internal static class NamedLayout
+{
+    private const int MaxDepth = 16;
+
+    private static readonly FrozenDictionary<string, Type> Simple = new[]
+    {
+        typeof(bool), typeof(byte), typeof(sbyte), typeof(short), typeof(ushort), typeof(int), typeof(uint), typeof(long), typeof(ulong),
+        typeof(Int128), typeof(UInt128), typeof(float), typeof(double), typeof(decimal), typeof(BigInteger), typeof(string),
+        typeof(Rune), typeof(Guid), typeof(TimeSpan), typeof(DateTime), typeof(DateTimeOffset), typeof(DateOnly), typeof(TimeOnly), typeof(Uri),
+        typeof(Version), typeof(IPAddress), typeof(IPEndPoint), typeof(JsonElement),
+    }.ToFrozenDictionary(WireNames.Of, StringComparer.Ordinal);
+
+    private static readonly FrozenDictionary<string, NodeKind> Generic = new Dictionary<string, NodeKind>(StringComparer.Ordinal)
+    {
+        ["alloc::vec::Vec"] = NodeKind.Sequence,
+        ["core::option::Option"] = NodeKind.Option,
+        ["std::collections::hash::set::HashSet"] = NodeKind.Set,
+        ["alloc::collections::btree::set::BTreeSet"] = NodeKind.Set,
+        ["std::collections::hash::map::HashMap"] = NodeKind.Map,
+        ["alloc::collections::btree::map::BTreeMap"] = NodeKind.Map,
+    }.ToFrozenDictionary(StringComparer.Ordinal);
+
+    /// <summary>A layout with one role; null if the name contains a type that is not built in.</summary>
+    public static Layout? Of(string name)
+    {
+        List<LayoutNode> nodes = [new(NodeKind.Roles, "", [])];
+        if (Add(name, nodes, depth: 0) is not { } type)
+            return null;
+        nodes[0] = new LayoutNode(NodeKind.Roles, "", [new LayoutMember("value", type)]);
+        return new Layout([.. nodes]);
+    }
+
+    /// <summary>Splits a list of wire names at the commas that are outside of brackets.</summary>
+    public static string[] Split(string names)
+    {
+        List<string> parts = [];
+        var (start, depth) = (0, 0);
+        for (var i = 0; i < names.Length; i++)
+        {
+            depth += names[i] is '<' or '(' or '[' ? 1 : names[i] is '>' or ')' or ']' ? -1 : 0;
+            if (depth != 0 || !names.AsSpan(i).StartsWith(", "))
+                continue;
+            parts.Add(names[start..i]);
+            start = i + 2;
+        }
+
+        return [.. parts, names[start..]];
+    }
+
+    private static int? Add(string name, List<LayoutNode> nodes, int depth)
+    {
+        if (Simple.TryGetValue(name, out var simple))
+        {
+            nodes.Add(BuiltInLayouts.Of(simple, new LayoutBuilder()));
+            return nodes.Count - 1;
+        }
+
+        if (depth == MaxDepth || name.Split('<', 2) is not [var outer, [.. var inner, '>']] || !Generic.TryGetValue(outer, out var kind))
+            return null;
+        var arguments = Array.ConvertAll(Split(inner), argument => Add(argument, nodes, depth + 1));
+        if (arguments.Length != (kind == NodeKind.Map ? 2 : 1) || Array.Exists(arguments, static type => type is null))
+            return null;
+        nodes.Add(new LayoutNode(kind, "", [.. arguments.Select(static type => new LayoutMember("", type.GetValueOrDefault()))]));
+        return nodes.Count - 1;
+    }
+}

@@ -1,0 +1,62 @@
+using System.Buffers;
+using System.Diagnostics.CodeAnalysis;
+using Mosaik.Primitives;
+
+namespace Mosaik.Codecs.Protocol;
+
+/// <summary>The value codec for a custom format, whose encoding need not be canonical or even deterministic.</summary>
+/// <param name="format">The format.</param>
+/// <param name="codec">Its codec for the type.</param>
+/// <param name="store">The collection, for error messages.</param>
+internal sealed class CustomValues<T>(DatumFormat format, IDatumCodec<T> codec, StoreId store) : ValueCodec<T>(format, store)
+{
+    /// <inheritdoc/>
+    public override bool TryDecode(ReadOnlySpan<byte> bytes, [MaybeNullWhen(false)] out T value) => DecodeOrExplain(bytes, out value) is null;
+
+    /// <inheritdoc/>
+    protected override byte[] Write(T value)
+    {
+        var bytes = new ArrayBufferWriter<byte>();
+        codec.Encode(value, bytes);
+        return bytes.WrittenSpan.ToArray();
+    }
+
+    /// <inheritdoc/>
+    protected override bool IsEquivalent(T value, ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded)
+    {
+        var expected = Decode(encoded);
+        if (codec is IEqualityComparer<T> comparer)
+            return comparer.Equals(value, expected);
+        var bytes = Write(expected);
+        if (bytes.AsSpan().SequenceEqual(Write(value)))
+            return true;
+
+        // Equals is the last resort, because an entity that compares only its id would make every compare-exchange succeed.
+        if (bytes.AsSpan().SequenceEqual(encoded) && bytes.AsSpan().SequenceEqual(Write(expected)))
+            return false;
+        return EqualityComparer<T>.Default.Equals(expected, Decode(encoded))
+            ? EqualityComparer<T>.Default.Equals(value, expected)
+            : throw new NotSupportedException(
+                $"Values cannot be compared: {codec.GetType().Name} writes different bytes for the same value, and {typeof(T).Name} has no "
+                + $"value equality. Implement IEqualityComparer<{typeof(T).Name}> on the codec, or use UpdateAsync.");
+    }
+
+    /// <inheritdoc/>
+    protected override Exception WhyUndecodable(ReadOnlySpan<byte> bytes) =>
+        DecodeOrExplain(bytes, out _) ?? new InvalidDataException($"{codec.GetType().Name} rejected the bytes once and accepted them on a second attempt.");
+
+    private Exception? DecodeOrExplain(ReadOnlySpan<byte> bytes, out T value)
+    {
+        try
+        {
+            return codec.TryDecode(bytes, out value!) && (typeof(T).IsValueType || value is not null) // not used after a failure
+                ? null
+                : new InvalidDataException($"{codec.GetType().Name} rejected the bytes.");
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            value = default!; // not used after a failure
+            return error;
+        }
+    }
+}

@@ -1,0 +1,64 @@
+namespace Mosaik.Codecs.Protocol;
+
+/// <summary>Finds the stored element from which each element of an updated JSON array was made (docs/codecs.md#two-releases-in-one-collection).</summary>
+internal sealed class ElementOrigins(JsonView[] stored, JsonView[] updated)
+{
+    // Limits the pairwise comparison of edited elements that have no ids.
+    private const long MaxPairs = 1 << 20;
+
+    private readonly JsonView?[] _origins = new JsonView?[updated.Length];
+    private readonly SortedSet<int> _unmatchedStored = [.. Enumerable.Range(0, stored.Length)], _unmatchedUpdated = [.. Enumerable.Range(0, updated.Length)];
+
+    /// <summary>The origin of each element, which is null for a new one. The result is null if unknown properties could end up lost or misplaced.</summary>
+    public JsonView?[]? Find()
+    {
+        if (HaveIds(stored) && HaveIds(updated))
+            return PairEqual(static element => element.Id) ? _origins : null;
+        if (!PairEqual(static element => element.Fingerprint))
+            return null;
+        if (!_unmatchedStored.Any(i => stored[i].HasUnknown))
+            return _origins;
+        if ((long)_unmatchedStored.Count * _unmatchedUpdated.Count > MaxPairs)
+            return null;
+        foreach (var i in _unmatchedStored.Where(IsEditedInPlace).ToArray())
+            Pair(i, i);
+        return _unmatchedStored.Any(i => stored[i].HasUnknown && _unmatchedUpdated.Any(j => MayBeEdit(i, j))) ? null : _origins;
+    }
+
+    private static bool HaveIds(JsonView[] elements) => elements.Select(static element => element.Id).OfType<string>().Distinct(StringComparer.Ordinal).Count() == elements.Length;
+
+    private bool PairEqual(Func<JsonView, string?> keyOf)
+    {
+        var candidates = _unmatchedUpdated.ToLookup(j => keyOf(updated[j]), StringComparer.Ordinal);
+        foreach (var equal in _unmatchedStored.ToLookup(i => keyOf(stored[i]), StringComparer.Ordinal))
+        {
+            int[] from = [.. equal], to = [.. candidates[equal.Key]], stayed = from.Length == to.Length ? [] : [.. from.Intersect(to)];
+
+            // If elements differ only in unknown properties and their number changes, only their positions can identify them.
+            if (to.Length > 0 && from.Length != to.Length && stayed.Length < from.Length && (stored.Length != updated.Length || stayed.Length < to.Length)
+                && Array.Exists(from, i => stored[i].HasUnknown) && (to.Length > from.Length || from.DistinctBy(i => stored[i].Json.GetRawText(), StringComparer.Ordinal).Skip(1).Any()))
+                return false;
+            foreach (var (i, j) in stayed.Union(from).Zip(stayed.Union(to)))
+                Pair(i, j);
+        }
+
+        return true;
+    }
+
+    private void Pair(int i, int j)
+    {
+        _origins[j] = stored[i];
+        _unmatchedStored.Remove(i);
+        _unmatchedUpdated.Remove(j);
+    }
+
+    private int CountEqualMembers(int i, int j) => stored[i].Members.Count(member => member.Value.Fingerprint == updated[j].Members.GetValueOrDefault(member.Key)?.Fingerprint);
+
+    private bool HasSameHead(int i, int j) => stored[i].IsSameCase(updated[j]) && stored[i].Head == updated[j].Head;
+
+    private bool IsEditedInPlace(int i) => _unmatchedUpdated.Contains(i) && HasSameHead(i, i)
+        && !_unmatchedStored.Any(other => other != i && HasSameHead(other, i) && CountEqualMembers(other, i) >= CountEqualMembers(i, i))
+        && !_unmatchedUpdated.Any(other => other != i && HasSameHead(i, other) && CountEqualMembers(i, other) >= CountEqualMembers(i, i));
+
+    private bool MayBeEdit(int i, int j) => stored[i].IsSameCase(updated[j]) && (i == j || HasSameHead(i, j) || 2 * CountEqualMembers(i, j) >= stored[i].Members.Count);
+}

@@ -1,0 +1,116 @@
+using System.Buffers;
+using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
+using Mosaik.Collections;
+using Mosaik.Primitives;
+
+namespace Mosaik.Codecs.Protocol;
+
+/// <summary>Copies the properties that this release does not know from a stored JSON value into its replacement.</summary>
+/// <param name="entersConverters">Whether to do so also within the JSON of custom converters.</param>
+internal sealed class UnknownJsonProperties(bool entersConverters)
+{
+    private readonly Dictionary<JsonView, JsonView> _origins = [];
+
+    /// <summary>Returns the replacement with the unknown properties.</summary>
+    /// <exception cref="InvalidDataException">They cannot be kept.</exception>
+    public byte[] Keep(JsonView stored, JsonView replacement, JsonSerializerOptions options)
+    {
+        if (DescendantsAndSelf(stored).Any(static part => part.Type?.HasProperties() == true && part.Type.Find("$id") is null
+            && part.Json.ValueKind == JsonValueKind.Object && part.Json.TryGetProperty("$id", out _)))
+            throw CannotKeepError(stored, "the ids of ReferenceHandler.Preserve change with every write");
+        Match(stored, replacement);
+
+        // An object that has disappeared in one place and appeared in another has moved.
+        var used = _origins.Values.ToHashSet();
+        var removed = Removed(stored, used).Where(static part => part.HasUnknown)
+            .ToLookup(static part => (part.Type, part.Id ?? part.Head));
+        foreach (var part in DescendantsAndSelf(replacement).Where(part => removed.Count > 0 && !_origins.ContainsKey(part)))
+        {
+            var similar = removed[(part.Type, part.Id ?? part.Head)];
+            var same = similar.Where(other => part.Id is not null || other.Fingerprint == part.Fingerprint).DistinctBy(static other => other.Json.GetRawText(), StringComparer.Ordinal);
+            if (similar.FirstOrDefault() is { } first)
+                Match(same.ToArray() is [var origin] ? origin : throw CannotKeepError(first, "it may have moved an object that has no unique Id property"), part);
+        }
+
+        var output = new ArrayBufferWriter<byte>();
+        using (var writer = new Utf8JsonWriter(output, new JsonWriterOptions { Encoder = options.Encoder }))
+            Write(writer, replacement);
+        return output.WrittenSpan.ToArray();
+    }
+
+    private static IEnumerable<JsonView> DescendantsAndSelf(JsonView value) => value.Children.SelectMany(DescendantsAndSelf).Prepend(value);
+
+    /// <summary>
+    /// Returns the outermost stored objects that match nothing in the replacement. Their nested objects, such as an amount, are left out
+    /// because they can equal new ones by chance.
+    /// </summary>
+    private static IEnumerable<JsonView> Removed(JsonView value, HashSet<JsonView> used) =>
+        value.Type?.Kind == JsonTypeInfoKind.Object && !used.Contains(value) ? [value] : value.Children.SelectMany(child => Removed(child, used));
+
+    private static InvalidDataException CannotKeepError(JsonView stored, string reason)
+    {
+        var owner = DescendantsAndSelf(stored).First(static part => part.Unknown.Length > 0);
+        return new InvalidDataException(
+            $"Another release has stored the property \"{JsonEncodedText.Encode(owner.Unknown[0].Name)}\" in {owner.Type?.Type.Name ?? "the value"}. The update cannot keep it, "
+            + $"because {reason}. Retry on a release that declares the property, or replace the value with SetAsync to discard it.");
+    }
+
+    private void Match(JsonView? stored, JsonView replacement)
+    {
+        if (stored is null || !stored.IsSameCase(replacement) || (stored.Type is null && !entersConverters))
+            return;
+        _origins[replacement] = stored;
+        foreach (var (name, member) in replacement.Members)
+            Match(stored.Members.GetValueOrDefault(name), member);
+        if (stored.Elements.Length == 0)
+            return;
+        var origins = new ElementOrigins(stored.Elements, replacement.Elements).Find()
+            ?? throw CannotKeepError(stored, "the changed array elements have no unique Id property that identifies them");
+        foreach (var (origin, element) in origins.Zip(replacement.Elements))
+            Match(origin, element);
+    }
+
+    private void Write(Utf8JsonWriter writer, JsonView value)
+    {
+        if (value.Json.ValueKind == JsonValueKind.Object)
+        {
+            WriteObject(writer, value, _origins.GetValueOrDefault(value));
+        }
+        else if (value.Json.ValueKind == JsonValueKind.Array)
+        {
+            writer.WriteStartArray();
+            foreach (var element in value.Elements)
+                Write(writer, element);
+            writer.WriteEndArray();
+        }
+        else
+        {
+            value.Json.WriteTo(writer);
+        }
+    }
+
+    private void WriteObject(Utf8JsonWriter writer, JsonView value, JsonView? origin)
+    {
+        var unknown = Array.FindAll(origin?.Unknown ?? [], property => !value.Members.ContainsKey(property.Name));
+
+        // An unknown first property may be a type discriminator, which must stay first, unless this release writes one.
+        var leading = unknown is [var first, ..] && origin?.Json.EnumerateObject().First().Name == first.Name
+            && (value.Members.Count == 0 || value.Type is null || value.Type.Find(value.Members.GetAt(0).Key) is not null) ? 1 : 0;
+        writer.WriteStartObject();
+        foreach (var property in unknown.AsSpan(0, leading))
+            property.WriteTo(writer);
+        foreach (var property in value.Json.EnumerateObject())
+        {
+            writer.WritePropertyName(property.Name);
+            if (value.Members.TryGetValue(property.Name, out var member))
+                Write(writer, member);
+            else
+                property.Value.WriteTo(writer);
+        }
+
+        foreach (var property in unknown.AsSpan(leading))
+            property.WriteTo(writer);
+        writer.WriteEndObject();
+    }
+}

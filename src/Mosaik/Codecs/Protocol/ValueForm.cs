@@ -1,0 +1,139 @@
+using System.Runtime.CompilerServices;
+using Mosaik.Codecs.Protocol.Rust;
+using Mosaik.Postcard;
+using Mosaik.Primitives;
+
+namespace Mosaik.Codecs.Protocol;
+
+/// <summary>Validates and canonicalizes the postcard encoding of a key, priority or value, so that members can compare its bytes.</summary>
+/// <param name="bits">The bit width of an integer type, <see cref="ByteArray"/> for a byte array, or 0 for any other type.</param>
+internal abstract class ValueForm(int bits)
+{
+    /// <summary>The value of <c>bits</c> for a length-prefixed byte array.</summary>
+    protected const int ByteArray = -1;
+
+    private const int MaxVarintLength = 10;
+    private const byte ContinuationBit = 0x80;
+
+    /// <summary>
+    /// A fast check for canonical integers and byte arrays. If it returns false, call <see cref="TryCanonicalize"/>. It is not generic, so
+    /// that it runs optimized right after process start.
+    /// </summary>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
+    public bool IsCanonical(ReadOnlySpan<byte> bytes)
+    {
+        if (bits == 0)
+            return false;
+        var (length, number, part) = (0, 0UL, ContinuationBit);
+        while (part >= ContinuationBit)
+        {
+            if (length == bytes.Length)
+                return false;
+            part = bytes[length];
+            if (length == MaxVarintLength - 1 && part > 1)
+                return false; // more than 64 bits
+            number |= (ulong)(part & (ContinuationBit - 1)) << (7 * length++);
+        }
+
+        if (part == 0 && length > 1)
+            return false; // not the shortest form
+        return bits == ByteArray ? number == (ulong)(bytes.Length - length) : length == bytes.Length && (bits == 64 || number >> bits == 0);
+    }
+
+    /// <summary>
+    /// Converts a received key to its canonical form: shortest varints, and no trailing bytes. Members compare and sort encoded keys, so
+    /// each key must have exactly one encoding.
+    /// </summary>
+    /// <param name="bytes">The bytes from a command or a snapshot.</param>
+    /// <param name="canonical">The same bytes if they are already canonical, or else a canonical copy.</param>
+    /// <returns>False if the bytes are not a valid value of the type.</returns>
+    public abstract bool TryCanonicalize(ReadOnlySpan<byte> bytes, out ReadOnlySpan<byte> canonical);
+
+    /// <summary>
+    /// A value with its known members in canonical form, followed by its other bytes. A value that is canonical already, or that this
+    /// release cannot decode, is returned unchanged. So the result does not depend on the release for any value that .NET has written.
+    /// </summary>
+    public abstract ReadOnlySpan<byte> Normalize(ReadOnlySpan<byte> value);
+
+    /// <summary>Produces the hash input that Rust members use for a value; null if it is unknown.</summary>
+    public abstract HashInputWriter? RustHashInput { get; }
+}
+
+/// <summary>Encodes and canonicalizes the values of one type in the postcard format.</summary>
+/// <typeparam name="T">The type of the values.</typeparam>
+internal sealed class ValueForm<T>() : ValueForm(BitsOf())
+{
+    public static ValueForm<T> Instance { get; } = new();
+
+    /// <summary>
+    /// Whether every encoded value can be decoded. This holds for numbers, strings, bytes and ids, which run no application code.
+    /// </summary>
+    public static bool IsPlain { get; } = typeof(T).IsPrimitive || typeof(T) == typeof(string) || typeof(T) == typeof(byte[])
+        || (typeof(T).IsValueType && typeof(T).Namespace == typeof(PeerId).Namespace);
+
+    public PostcardConverter<T> Converter { get; } = PostcardSerializer.Default.GetConverter<T>();
+
+    /// <inheritdoc/>
+    public override HashInputWriter? RustHashInput => RustKeys.Of<T>();
+
+    /// <inheritdoc/>
+    public override bool TryCanonicalize(ReadOnlySpan<byte> bytes, out ReadOnlySpan<byte> canonical)
+    {
+        canonical = bytes;
+        if (typeof(T) == typeof(string))
+        {
+            // Validate without allocating the string.
+            var reader = new PostcardReader(bytes, PostcardForm.Canonical);
+            if (reader.TryReadUtf8(out _) && reader.IsAtEnd)
+                return true;
+        }
+        else if (typeof(T) == typeof(byte[]))
+        {
+            // Validate without allocating the array.
+            var reader = new PostcardReader(bytes, PostcardForm.Canonical);
+            if (reader.TryReadBytes(out _) && reader.IsAtEnd)
+                return true;
+        }
+        else if (Converter.TryDecode(bytes, out _, PostcardForm.Canonical).IsSuccess)
+        {
+            return true;
+        }
+
+        if (!Converter.TryDecode(bytes, out var value).IsSuccess)
+            return false;
+        try
+        {
+            canonical = Converter.Encode(in value!); // decoding succeeded
+            return true;
+        }
+        catch (PostcardEncodeException)
+        {
+            return false;
+        }
+    }
+
+    /// <inheritdoc/>
+    public override ReadOnlySpan<byte> Normalize(ReadOnlySpan<byte> value) =>
+        Converter.TryDecode(value, out _) is { IsSuccess: true, Offset: var known }
+        && TryCanonicalize(value[..known], out var canonical) && !canonical.SequenceEqual(value[..known])
+            ? (byte[])[.. canonical, .. value[known..]]
+            : value;
+
+    public T Decode(ReadOnlySpan<byte> bytes) => Converter.Decode(bytes);
+
+    /// <summary>Encodes a value and verifies that it decodes, because a constructor that rejects it would fail on every node.</summary>
+    public byte[] Encode(T value)
+    {
+        var bytes = Converter.Encode(in value);
+        if (!IsPlain)
+            Decode(bytes);
+        return bytes;
+    }
+
+    private static int BitsOf() =>
+        typeof(T) == typeof(ulong) || typeof(T) == typeof(long) ? 64
+        : typeof(T) == typeof(uint) || typeof(T) == typeof(int) ? 32
+        : typeof(T) == typeof(ushort) || typeof(T) == typeof(short) ? 16
+        : typeof(T) == typeof(byte[]) ? ByteArray
+        : 0;
+}

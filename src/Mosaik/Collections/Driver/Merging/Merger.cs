@@ -1,0 +1,109 @@
+using Microsoft.Extensions.Logging;
+using Mosaik.Collections.Protocol.Merging;
+using Mosaik.Groups;
+using Mosaik.Groups.Driver;
+using Mosaik.Groups.Driver.Calls;
+using Mosaik.Groups.Driver.Reporting;
+using Mosaik.Networking.Driver;
+using Mosaik.Primitives;
+
+namespace Mosaik.Collections.Driver.Merging;
+
+/// <summary>Proposes the commands of a collection's merges, and publishes their reports. A merge is accessed only on the group's loop.</summary>
+internal sealed class Merger(CollectionInstance instance, GroupsContext context, ILogger logger)
+{
+    private readonly TaskSet _tasks = new(context.Scheduler);
+    private int _running;
+
+    public DivergenceHub<MergeReport> Reports { get; } = new(context.Scheduler);
+
+    /// <summary>Whether rolled-back changes are still being merged.</summary>
+    public bool IsMerging => Volatile.Read(ref _running) > 0;
+
+    /// <summary>Starts the driver once the group exists.</summary>
+    public void Start() => _tasks.Start(WatchGroupAsync);
+
+    /// <summary>Waits for the background tasks, which stop with the group.</summary>
+    public ValueTask WhenStoppedAsync() => _tasks.WhenEmptyAsync();
+
+    /// <summary>Drives a merge in the background until it finishes.</summary>
+    public void Run(Merge merge)
+    {
+        Interlocked.Increment(ref _running);
+        _tasks.Start(() => RunAsync(merge));
+    }
+
+    private async Task WatchGroupAsync()
+    {
+        var group = instance.Group;
+        try
+        {
+            await group.When.Online().WaitAsync().ConfigureAwait(false);
+            if (group.Bonds.Count == 0 && group.Options.Safety.Digest is null)
+                CollectionsLog.BootstrappedAlone(logger, instance.StoreId);
+            await GroupCondition.On(group.When.Status, static _ => false).WaitAsync().ConfigureAwait(false);
+        }
+        catch (MosaikException)
+        {
+            // The group has stopped, so no further report follows.
+            Reports.End();
+        }
+    }
+
+    private async Task RunAsync(Merge merge)
+    {
+        try
+        {
+            if (!await new Submitter(merge, instance, context).RunAsync(instance.Group.Loop, context).ConfigureAwait(false))
+            {
+                if (merge is { HasWork: true, IsFinished: false })
+                    CollectionsLog.LeftWhileMerging(logger, instance.StoreId);
+            }
+            else if (merge.Report is { IsEmpty: false } report)
+            {
+                CollectionsLog.Merged(logger, instance.StoreId, report.Merged, report.ConflictCount);
+                if (!report.IsComplete)
+                    CollectionsLog.MergeIncomplete(logger, instance.StoreId);
+                instance.Metrics.Merged(report.Merged, report.ConflictCount);
+                Reports.Post(report);
+            }
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _running);
+        }
+    }
+
+    private sealed class Submitter(Merge merge, CollectionInstance instance, GroupsContext context) : BatchSubmitter
+    {
+        protected override bool IsFinished => merge.IsFinished;
+
+        private int Rank => instance.Group.Bonds.Count(bond => bond.PeerId.CompareTo(context.LocalId) < 0);
+
+        protected override Task<BatchOutcome> TrySubmit() =>
+            instance.Group.IsOnline && merge.NextCommands(context.Now, Rank) is { Count: > 0 } commands ? ExecuteAsync(commands) : NotSubmitted;
+
+        protected override void OnBatchCompleted(BatchOutcome outcome)
+        {
+            if (outcome == BatchOutcome.TooLarge)
+                merge.Abandon();
+            else if (outcome != BatchOutcome.NotSubmitted)
+                merge.OnProposalEnded(outcome == BatchOutcome.Executed);
+            else if (!instance.Group.IsOnline)
+                merge.PostponeTakeover();
+        }
+
+        private async Task<BatchOutcome> ExecuteAsync(IEnumerable<byte[]> commands)
+        {
+            try
+            {
+                await instance.Group.ExecuteManyAsync(commands).ConfigureAwait(false);
+                return BatchOutcome.Executed;
+            }
+            catch (Exception e) when (e is MosaikException or ObjectDisposedException)
+            {
+                return e is DatumTooLargeException or GroupOfflineException { Reason: OfflineReason.TooLarge } ? BatchOutcome.TooLarge : BatchOutcome.Failed;
+            }
+        }
+    }
+}

@@ -1,0 +1,57 @@
+using System.Runtime.InteropServices;
+using System.Runtime.Versioning;
+using Microsoft.Win32.SafeHandles;
+
+namespace Mosaik.FileSystem.Driver.Apple;
+
+/// <summary>The macOS system calls with which the storage layer makes files durable.</summary>
+[UnsupportedOSPlatform("windows")]
+internal sealed partial class AppleFiles : UnixFiles
+{
+    private const int CloseOnExec = 0x1000000;
+
+    // F_FULLFSYNC is needed because fsync does not flush the drive's write cache (see fsync(2)).
+    private const int FullFsync = 51;
+
+    // ENOTTY, ENOTSUP and EOPNOTSUPP.
+    private const int NoSuchControl = 25, NotSupported = 45, OperationNotSupported = 102;
+
+    protected override int WouldBlock => 35;
+
+    protected override int OverQuota => 69;
+
+    // open returns an int. If it were marshaled directly as a handle, -1 would not be recognized as an error.
+    protected override SafeFileHandle OpenFolder(string path) => Open(path, CloseOnExec) is >= 0 and var number
+        ? new SafeFileHandle(number, ownsHandle: true)
+        : new SafeFileHandle(-1, ownsHandle: false);
+
+    protected override int FlushContent(SafeFileHandle file) => FlushFully(file);
+
+    protected override int SyncDirectory(SafeFileHandle folder) => FlushFully(folder);
+
+    protected override int Lock(SafeFileHandle file, int operation) => LockFile(file, operation);
+
+    /// <summary>
+    /// Uses F_FULLFSYNC, or fsync on file systems that lack it. There is no fallback after an I/O error, because a second flush may report
+    /// success for lost data.
+    /// </summary>
+    private static int FlushFully(SafeFileHandle file)
+    {
+        var result = Control(file, FullFsync);
+        return result < 0 && Marshal.GetLastPInvokeError() is InvalidArgument or NoSuchControl or NotSupported or OperationNotSupported
+            ? Sync(file)
+            : result;
+    }
+
+    [LibraryImport("libc", EntryPoint = "fsync", SetLastError = true)]
+    private static partial int Sync(SafeFileHandle file);
+
+    [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
+    private static partial int Open(string path, int flags);
+
+    [LibraryImport("libc", EntryPoint = "fcntl", SetLastError = true)]
+    private static partial int Control(SafeFileHandle file, int command);
+
+    [LibraryImport("libc", EntryPoint = "flock", SetLastError = true)]
+    private static partial int LockFile(SafeFileHandle file, int operation);
+}

@@ -1,0 +1,34 @@
+using Microsoft.Win32.SafeHandles;
+
+namespace Mosaik.FileSystem.Driver;
+
+/// <summary>
+/// The platform-specific file operations of durable storage: create, fsync, rename, delete and lock. They throw <see cref="IOException"/>
+/// or <see cref="UnauthorizedAccessException"/>.
+/// </summary>
+internal abstract class FileCalls
+{
+    /// <summary>Creates a directory and its parents, with owner-only permissions on Unix.</summary>
+    public abstract void CreateFolder(string path);
+
+    /// <summary>Creates or truncates a file. On Unix, a new file gets owner-only permissions.</summary>
+    public abstract void CreateFile(string path);
+
+    /// <summary>Makes the content and length of a file durable.</summary>
+    public abstract void Flush(SafeFileHandle file, string path);
+
+    /// <summary>Makes the entries of a directory durable.</summary>
+    public abstract void FlushDirectory(string folder);
+
+    /// <summary>Renames a file, replacing any existing target.</summary>
+    public abstract void Rename(string from, string to);
+
+    /// <summary>Deletes a file, if it exists.</summary>
+    public abstract void Delete(string path);
+
+    /// <summary>Opens a file and locks it exclusively until the handle is closed. Returns null if it is already locked.</summary>
+    public abstract SafeFileHandle? TryLock(string path);
+
+    /// <summary>Whether an exception means that the disk is full.</summary>
+    public abstract bool IsFull(IOException error);
+}

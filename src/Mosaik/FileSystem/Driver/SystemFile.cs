@@ -1,0 +1,39 @@
+using Microsoft.Win32.SafeHandles;
+
+namespace Mosaik.FileSystem.Driver;
+
+/// <summary>A real file with positional reads, writes and fsync. The simulation replaces it with a file in memory.</summary>
+internal sealed class SystemFile(string path, FileAccess access) : IDiskFile
+{
+    // Files are renamed while they are open, which Windows allows only with FileShare.Delete.
+    private readonly SafeFileHandle _handle = File.OpenHandle(path, FileMode.Open, access, FileShare.ReadWrite | FileShare.Delete);
+
+    /// <inheritdoc/>
+    public long Length => RandomAccess.GetLength(_handle);
+
+    /// <inheritdoc/>
+    public void Read(long at, Span<byte> into)
+    {
+        while (!into.IsEmpty)
+        {
+            var read = RandomAccess.Read(_handle, into, at);
+            if (read == 0)
+            {
+                into.Clear();
+                return;
+            }
+
+            into = into[read..];
+            at += read;
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Write(long at, ReadOnlySpan<byte> bytes) => RandomAccess.Write(_handle, bytes, at);
+
+    /// <inheritdoc/>
+    public void Flush() => SystemFiles.Calls.Flush(_handle, path);
+
+    /// <inheritdoc/>
+    public void Dispose() => _handle.Dispose();
+}

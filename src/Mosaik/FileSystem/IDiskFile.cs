@@ -1,0 +1,18 @@
+namespace Mosaik.FileSystem;
+
+/// <summary>An open file of an <see cref="IDisk"/>. Calls block.</summary>
+internal interface IDiskFile : IDisposable
+{
+    /// <summary>The file's size in bytes.</summary>
+    long Length { get; }
+
+    /// <summary>Reads at an offset. Bytes beyond the end of the file read as zeros.</summary>
+    void Read(long at, Span<byte> into);
+
+    /// <summary>Writes at an offset, extending the file if necessary.</summary>
+    void Write(long at, ReadOnlySpan<byte> bytes);
+
+    /// <summary>Makes all writes durable (fsync).</summary>
+    /// <exception cref="IOException">The flush has failed, and the file's content can no longer be trusted.</exception>
+    void Flush();
+}

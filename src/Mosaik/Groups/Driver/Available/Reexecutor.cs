@@ -1,0 +1,157 @@
+using Microsoft.Extensions.Logging;
+using Mosaik.Groups.Driver.Calls;
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Available;
+using Mosaik.Networking.Driver;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver.Available;
+
+/// <summary>
+/// Re-executes, in their order, the commands that were rolled back on this node. Every member that had them may do so: a command has the same
+/// deduplication id on all members, so the group applies it once.
+/// </summary>
+internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, GroupMachine<TCommand, TQuery, TResult> machine, RaftDivergence divergence)
+    : BatchSubmitter
+{
+    private const int MaxBatchCommands = 1024;
+    private const int MaxBatchBytes = 256 * 1024;
+
+    private readonly GroupContext _context = driver.Context;
+
+    // How many commands are handled and how many of those were skipped: so far, and once the submitted batch is executed.
+    private (int Count, int Skipped) _done, _submitted;
+
+    // Whether other members may have re-executed many of the commands already, because this node was offline.
+    private bool _mayLag = true;
+
+    protected override bool IsFinished => _done.Count >= divergence.Lost.Count;
+
+    /// <summary>Starts the background task, which handles one rollback after another until the group stops.</summary>
+    public static void Start(GroupDriver driver, GroupMachine<TCommand, TQuery, TResult> machine)
+    {
+        var divergences = driver.Divergences.ReadAsync(static (next, missed) => (next, missed), CancellationToken.None);
+        new TaskSet(driver.Context.Scheduler).Start(async () =>
+        {
+            await foreach (var (next, missed) in divergences.ConfigureAwait(false))
+            {
+                if (!next.IsRebuilt)
+                    continue; // this node stays offline
+                if (missed > 0 || next.From.Index.Value - next.To.Index.Value > (ulong)next.Lost.Count)
+                    ReexecutionLog.NotKept(driver.Context.Logger, driver.GroupId);
+                var work = new Reexecutor<TCommand, TQuery, TResult>(driver, machine, next);
+                if (!await work.RunAsync(driver.Loop, driver.Context.Node).ConfigureAwait(false))
+                    return;
+                ReexecutionLog.Reexecuted(driver.Context.Logger, driver.GroupId, next.Lost.Count - work._done.Skipped, work._done.Skipped);
+            }
+        });
+    }
+
+    private static async Task<BatchOutcome> OutcomeOf(CommandCall? call)
+    {
+        try
+        {
+            return call is null || (await call.Result.WaitAsync().ConfigureAwait(false)).IsDone ? BatchOutcome.Executed : BatchOutcome.Failed;
+        }
+        catch (MosaikException)
+        {
+            return BatchOutcome.Failed; // the group has stopped, which the next step detects
+        }
+    }
+
+    /// <summary>Submits the next batch. It has a single command if the state machine reconsiders each command against the current state.</summary>
+    protected override Task<BatchOutcome> TrySubmit()
+    {
+        if (!driver.IsOnline)
+            return NotSubmitted;
+        var (lost, commands, bytes, leftOut) = (divergence.Lost, new List<ReadOnlyMemory<byte>>(), 0L, 0);
+        var at = _mayLag ? FirstPending() : _done.Count;
+        var last = Math.Min(lost.Count, at + MaxBatchCommands);
+        for (; at < last && bytes < MaxBatchBytes && (commands.Count == 0 || machine.Reconsidering is null); at++)
+        {
+            if (!machine.TryDecode(lost[at].Bytes.Span, out var own, out var command))
+                throw new MosaikDecodeException($"an applied command is not a valid {typeof(TCommand).Name}", 0);
+            var id = own ?? IdOf(at);
+            if (IsApplied(id))
+                continue;
+            if (Encode(command, id) is not { } encoded)
+            {
+                leftOut++;
+                continue;
+            }
+
+            commands.Add(encoded);
+            bytes += encoded.Length;
+        }
+
+        var call = commands.Count > 0 ? new CommandCall([.. commands], bytes, SubmitMode.Execute, _context.Scheduler) : null;
+        if (call is not null)
+            driver.Calls.Add(call);
+        _submitted = (at, _done.Skipped + leftOut);
+        return OutcomeOf(call);
+    }
+
+    protected override void OnBatchCompleted(BatchOutcome outcome)
+    {
+        _mayLag = outcome != BatchOutcome.Executed;
+        if (!_mayLag)
+            _done = _submitted;
+    }
+
+    /// <summary>Skips past the last applied command. Another member has handled all earlier ones, even if their ids were evicted.</summary>
+    private int FirstPending()
+    {
+        var at = divergence.Lost.Count;
+        while (at > _done.Count && !machine.Deduplication!.Contains(IdOf(at - 1))) // re-execution requires deduplication
+            at--;
+        return at;
+    }
+
+    private bool IsApplied(UniqueId id) => machine.Deduplication!.Contains(id) || driver.HasOriginalOf(id); // re-execution requires deduplication
+
+    private UniqueId IdOf(int at)
+    {
+        var (from, lost) = (divergence.From.Index.Value, divergence.Lost);
+        var entry = new LogCursor(lost[at].Term, new LogIndex(from - (ulong)(lost.Count - 1 - at)));
+        return ReexecutionId.Of(driver.GroupId, entry, divergence.Lineage);
+    }
+
+    /// <summary>Lets the state machine reconsider a command, and encodes the result. Returns null if the command is skipped.</summary>
+    private ReadOnlyMemory<byte>? Encode(TCommand command, UniqueId id)
+    {
+        try
+        {
+            if (machine.Reconsidering?.Reconsider(command) is { } verdict)
+            {
+                if (!verdict.HasValue)
+                    return null;
+                command = verdict.Value!; // HasValue was checked
+            }
+
+            return CommandEncoder.Encode(machine.Commands, [command], _context.Options, id).Commands[0];
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            ReexecutionLog.Failed(_context.Logger, error, driver.GroupId);
+            return null;
+        }
+    }
+}
+
+/// <summary>Log messages about re-execution.</summary>
+internal static partial class ReexecutionLog
+{
+    [LoggerMessage(4070, LogLevel.Warning,
+        "Group {Group:N}: re-executing {Executed} commands that were rolled back; {LeftOut} others were skipped.")]
+    public static partial void Reexecuted(ILogger logger, GroupId group, int executed, int leftOut);
+
+    [LoggerMessage(4071, LogLevel.Warning,
+        "Group {Group:N}: more commands were rolled back than this node retains, so the oldest of them cannot be "
+        + "re-executed. Raise SnapshotSync.RetainedCommands and RetainedBytes.")]
+    public static partial void NotKept(ILogger logger, GroupId group);
+
+    [LoggerMessage(4072, LogLevel.Error,
+        "Group {Group:N}: a rolled-back command is not re-executed, because Reconsider threw an exception or the "
+        + "command cannot be serialized.")]
+    public static partial void Failed(ILogger logger, Exception error, GroupId group);
+}

@@ -1,0 +1,98 @@
+using Mosaik.Groups.Protocol.Raft.Leading;
+using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Protocol.Raft.Available;
+
+/// <summary>Available: tracks the match index of every bonded member that has not abstained, including the leader itself.</summary>
+/// <param name="self">The leader.</param>
+/// <param name="elected">The last entry of the leader's log at its election.</param>
+internal sealed class AvailableProgressTracker(PeerId self, LogCursor elected) : ProgressTracker
+{
+    private readonly List<(PeerId Peer, ulong Index)> _members = [];
+    private ulong[] _sorted = [];
+    private ulong _quorumIndex;
+    private ulong _commonIndex;
+    private bool _isStale = true;
+
+    public override int Count => _members.Count;
+
+    public override ulong CommonIndex
+    {
+        get
+        {
+            Recalculate();
+            return _commonIndex;
+        }
+    }
+
+    public override ulong QuorumIndex(ulong own)
+    {
+        Acknowledge(self, own);
+        Recalculate();
+        return _quorumIndex;
+    }
+
+    public override ulong? MatchIndexOf(BondView bond) => IndexOf(bond.Peer) is >= 0 and var at ? _members[at].Index : null;
+
+    public override void OnResponse(BondView bond, Vote vote, ulong index, ulong round)
+    {
+        if (vote == Vote.Granted)
+            Acknowledge(bond.Peer, index);
+        else if (vote == Vote.Abstained)
+            Remove(bond.Peer);
+    }
+
+    public override void OnLateVote(BondView bond, Vote vote) => OnResponse(bond, vote, elected.Index.Value, 0);
+
+    public override void OnBondDown(BondView bond) => Remove(bond.Peer);
+
+    /// <summary>Adds a member, or raises its match index.</summary>
+    public void Acknowledge(PeerId peer, ulong index)
+    {
+        var at = IndexOf(peer);
+        if (at < 0)
+            _members.Add((peer, index));
+        else if (index > _members[at].Index)
+            _members[at] = (peer, index);
+        else
+            return;
+        _isStale = true;
+    }
+
+    /// <summary>Stops counting a member that has disconnected or abstained.</summary>
+    private void Remove(PeerId peer)
+    {
+        var at = IndexOf(peer);
+        if (at < 0)
+            return;
+        _members.RemoveAt(at);
+        _isStale = true;
+    }
+
+    private void Recalculate()
+    {
+        if (!_isStale)
+            return;
+        var count = _members.Count;
+        if (_sorted.Length < count)
+            _sorted = new ulong[Math.Max(8, count * 2)];
+        for (var i = 0; i < count; i++)
+            _sorted[i] = _members[i].Index;
+        _sorted.AsSpan(0, count).Sort();
+        _quorumIndex = count == 0 ? 0 : _sorted[count - ((count / 2) + 1)];
+        _commonIndex = count == 0 ? 0 : _sorted[0];
+        _isStale = false;
+    }
+
+    private int IndexOf(PeerId peer)
+    {
+        for (var i = 0; i < _members.Count; i++)
+        {
+            if (_members[i].Peer == peer)
+                return i;
+        }
+
+        return -1;
+    }
+}

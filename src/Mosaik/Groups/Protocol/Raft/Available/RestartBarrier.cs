@@ -1,0 +1,68 @@
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Protocol.Raft.Available;
+
+/// <summary>
+/// Available: keeps a restarted member out of elections until enough of its last known peers are back. The higher term wins, so if the member with
+/// the oldest disk started first and accepted a write, it would roll back the others' entries (docs/protocol/groups.md#restarting-in-available).
+/// </summary>
+internal sealed class RestartBarrier(RaftSettings settings, StepContext step, BondTable bonds)
+{
+    private TimeSpan _until;
+    private bool _hasFollowed;
+    private bool _isChanged;
+    private bool _hasRaisedEvent;
+
+    /// <summary>The other members with a disk at the last commit, in ascending order. The list is replaced when it changes.</summary>
+    public IReadOnlyList<PeerId> KnownPeers { get; private set; } = [];
+
+    /// <summary>Whether this node still waits for a majority of its last known members. It neither campaigns nor votes meanwhile.</summary>
+    public bool IsWaiting => step.Now < _until && 1 + KnownPeers.Count(bonds.Contains) <= (1 + KnownPeers.Count) / 2;
+
+    /// <summary>Whether this node may campaign with a log that ends at the given entry. The first refusal raises an event.</summary>
+    public bool Allows(LogCursor last)
+    {
+        var isWaiting = IsWaiting;
+        if (!isWaiting && (settings.AllowBootstrap || _hasFollowed || !last.Index.IsZero))
+            return true;
+        if (!_hasRaisedEvent)
+            step.Raise(isWaiting ? new RaftEvent.WaitsForKnownPeers([.. KnownPeers.Where(peer => !bonds.Contains(peer))]) : new RaftEvent.WaitsForData());
+        _hasRaisedEvent = true;
+        return false;
+    }
+
+    public void Restore(IReadOnlyList<PeerId> knownPeers)
+    {
+        KnownPeers = knownPeers;
+        _until = settings.RejoinTimeout < TimeSpan.Zero ? TimeSpan.MaxValue : step.Now + settings.RejoinTimeout;
+    }
+
+    /// <summary>Lifts the barrier, because this node's log matches a leader's.</summary>
+    public void OnVerified() => (_until, _hasFollowed) = (TimeSpan.Zero, true);
+
+    /// <summary>Lifts the barrier, because this node leads.</summary>
+    public void OnElected() => (_until, _isChanged) = (TimeSpan.Zero, true);
+
+    public void OnBondsChanged() => _isChanged = true;
+
+    /// <summary>
+    /// Updates the known peers. Only a commit does so: a node that outlives its peers without committing has nothing that they lack, and they may
+    /// have more.
+    /// </summary>
+    public void OnCommitted()
+    {
+        if (!_isChanged || settings.IsMajority)
+            return;
+        _isChanged = false;
+        List<PeerId> present = [];
+        foreach (var bond in bonds)
+        {
+            // A peer without a disk is not worth waiting for: it is either running and will connect soon, or has lost its state.
+            if (bond.IsDurable)
+                present.Add(bond.Peer);
+        }
+
+        if (!present.SequenceEqual(KnownPeers))
+            KnownPeers = present;
+    }
+}

@@ -1,0 +1,42 @@
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Protocol.Rust;
+
+/// <summary>Limits the entries per request to a legacy peer, which sends them in one message of any size.</summary>
+/// <remarks>
+/// The limit starts small and doubles while responses stay small. An oversized message closes the bond, so the loss of a bond during a
+/// request halves the limit until a catch-up completes.
+/// </remarks>
+internal sealed class LegacyBatchLimit(long responseBytes)
+{
+    internal const int First = 16;
+
+    private readonly Dictionary<PeerId, int> _open = [];
+    private int _next = First;
+    private int _max = int.MaxValue / 2;
+
+    /// <summary>The current limit.</summary>
+    public int Count => Math.Min(_next, _max);
+
+    /// <summary>Starts small again, because a new catch-up may need larger entries.</summary>
+    public void Begin() => _next = First;
+
+    public void OnRequest(PeerId member, ulong count) => _open[member] = (int)Math.Min(count, int.MaxValue);
+
+    public void OnResponse(PeerId member, int count, long bytes)
+    {
+        _open.Remove(member);
+        if (count == 0)
+            return;
+        var fitting = Math.Clamp(responseBytes * count / Math.Max(bytes, 1), 1, int.MaxValue / 2);
+        _next = (int)Math.Min(fitting, Math.Max(_next, count) * 2L);
+    }
+
+    public void OnBondDown(PeerId member)
+    {
+        if (_open.Remove(member, out var count))
+            _max = Math.Max(1, Math.Min(_max, count) / 2);
+    }
+
+    public void OnCatchUpCompleted() => _max = int.MaxValue / 2;
+}

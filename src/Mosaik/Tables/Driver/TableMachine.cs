@@ -1,0 +1,51 @@
+using Mosaik.Collections;
+using Mosaik.Collections.Driver;
+using Mosaik.Collections.Protocol;
+using Mosaik.Groups;
+using Mosaik.Groups.Driver;
+using Mosaik.Primitives;
+using Mosaik.Tables.Protocol;
+
+namespace Mosaik.Tables.Driver;
+
+/// <summary>A table as the state machine of a group. Callers find their outcomes in the session table, so the replies are unused.</summary>
+[WireName("mosaik::collections::Table")]
+internal sealed class TableMachine(UniqueId signature, TableDriver driver)
+    : IStateMachine<byte[], Unit, Unit, bool>, ISnapshotable, IResettable, IHousekeeping, IFeatureLevels<byte[]>
+{
+    public UniqueId Signature => signature;
+
+    public int MaxFeatureLevel => 1;
+
+    public IStateSync StateSync { get; } = CollectionKind.TableSync with { RetainedCommands = driver.Limits.RetainedCommands };
+
+    public bool RequiresExtendedPeers => true;
+
+    public IDatumCodec<byte[]> CommandCodec => Driver.CommandCodec.Instance;
+
+    public bool Apply(byte[] command, in ApplyContext context)
+    {
+        driver.Apply([command], context);
+        return false;
+    }
+
+    public void ApplyBatch(ReadOnlySpan<byte[]> commands, Span<bool> replies, in ApplyContext context) => driver.Apply(commands, context);
+
+    public Unit Query(Unit query) => query; // readers use the published state
+
+    public bool IsWellFormed(ReadOnlySpan<byte> command) => TableCommand.Decode(command) is not null;
+
+    public bool IsHousekeeping(ReadOnlySpan<byte> command) => TableCommand.Decode(command) switch
+    {
+        TableCommand.Batch batch => Array.TrueForAll(batch.Proposals, static proposal => proposal.Writes.Length == 0),
+        var other => other is TableCommand.Expire or TableCommand.Revoke or TableCommand.Release,
+    };
+
+    public IEnumerable<ReadOnlyMemory<byte>> Save() => driver.Read(static core => core.Save());
+
+    public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => Consume(new(pieces));
+
+    public void Consume(Queue<ReadOnlyMemory<byte>> pieces) => driver.Replace(pieces);
+
+    public void Reset() => driver.Replace(snapshot: null);
+}

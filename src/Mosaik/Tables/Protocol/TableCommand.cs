@@ -1,0 +1,49 @@
+using Mosaik.Collections;
+using Mosaik.Groups.Protocol.Calls;
+using Mosaik.Postcard;
+using PolyType;
+
+namespace Mosaik.Tables.Protocol;
+
+/// <summary>
+/// An entry of a table's log (docs/protocol/tables.md#commands). The tags and the field order are part of the wire and storage formats.
+/// </summary>
+[GenerateShape]
+[DerivedTypeShape(typeof(Batch), Tag = 0)]
+[DerivedTypeShape(typeof(Expire), Tag = 1)]
+[DerivedTypeShape(typeof(Revoke), Tag = 2)]
+[DerivedTypeShape(typeof(Release), Tag = 3)]
+[DerivedTypeShape(typeof(Copy), Tag = 4)]
+[DerivedTypeShape(typeof(Clear), Tag = 5)]
+internal abstract partial record TableCommand
+{
+    /// <summary>Decodes a command, or returns null if it is malformed or exceeds a limit.</summary>
+    public static TableCommand? Decode(ReadOnlySpan<byte> bytes) =>
+        PostcardSerializer.Default.TryDecode<TableCommand>(bytes, out var command, PostcardForm.Canonical).IsSuccess && command switch
+        {
+            Batch batch => batch.Number.Session != 0 && batch.Proposals.Length <= TableLimits.BatchProposals
+                && Array.TrueForAll(batch.Proposals, static proposal => proposal.IsValid()),
+            Copy copy => copy.Write is { Kind: WriteKind.Set, Lifetime: LifetimeKind.Unlimited } && copy.Write.IsValid(),
+            _ => true,
+        } ? command : null;
+
+    public byte[] Encode() => PostcardSerializer.Default.Encode(this);
+
+    /// <summary>Independent transactions of one process. Every batch renews the lease of that process.</summary>
+    internal sealed record Batch(CommandNumber Number, Proposal[] Proposals) : TableCommand;
+
+    /// <summary>Removes rows whose time to live has passed.</summary>
+    internal sealed record Expire : TableCommand;
+
+    /// <summary>Suspends rows of a silent process, unless it has renewed its lease after <paramref name="Renewal"/>.</summary>
+    internal sealed record Revoke(ulong Owner, ulong Renewal) : TableCommand;
+
+    /// <summary>Removes rows of a process that closes the table.</summary>
+    internal sealed record Release(ulong Owner) : TableCommand;
+
+    /// <summary>Adds a row for a migration.</summary>
+    internal sealed record Copy(RowWrite Write) : TableCommand;
+
+    /// <summary>Discards the rows of an incomplete migration.</summary>
+    internal sealed record Clear : TableCommand;
+}

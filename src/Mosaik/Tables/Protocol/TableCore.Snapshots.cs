@@ -1,0 +1,80 @@
+using Mosaik.Collections;
+using Mosaik.Collections.Persistent;
+using Mosaik.Collections.Protocol;
+using Mosaik.Postcard;
+using PolyType;
+
+namespace Mosaik.Tables.Protocol;
+
+/// <content>Snapshots (docs/protocol/tables.md#snapshots).</content>
+internal sealed partial class TableCore
+{
+    private const int ChunkBytes = 64 * 1024;
+
+    /// <summary>Takes a snapshot. It copies no row, and later commands do not change it.</summary>
+    public IEnumerable<ReadOnlyMemory<byte>> Save()
+    {
+        var header = new SavedTable(
+            Revision, _horizon, Time, (uint)(Count + _tombstones.Count), [.. _epochs], [.. _leases.Select(static lease => (lease.Key, lease.Value))]);
+        return Sessions.Save().Append(PostcardSerializer.Default.Encode(header))
+            .Concat(ChunksOf(_rows.Tree.Freeze())).Concat(ChunksOf(_tombstonesByAge.Tree.Freeze()));
+    }
+
+    /// <summary>Loads a snapshot into a new core, and releases each chunk that it has read.</summary>
+    /// <exception cref="InvalidDataException">The snapshot is malformed.</exception>
+    public void Load(Queue<ReadOnlyMemory<byte>> pieces)
+    {
+        try
+        {
+            for (var read = Sessions.Load([.. pieces]); read > 0; read--)
+                pieces.Dequeue();
+            var header = PostcardSerializer.Default.Decode<SavedTable>(pieces.TryDequeue(out var first) ? first.Span : [], PostcardForm.Canonical);
+            (Revision, _horizon, Time, _epochs) = (header.Revision, header.Horizon, header.Time, [.. header.Epochs]);
+            foreach (var row in Enumerable.Range(0, pieces.Count)
+                .SelectMany(_ => PostcardSerializer.Default.Decode<SavedRows>(pieces.Dequeue().Span, PostcardForm.Canonical).Rows))
+            {
+                Require(row.Kind != TableChangeKind.Reset && row.Revision > 0 && row.Revision <= Revision
+                    && new RowWrite(WriteKind.Set, row.SortKey, row.Content, LifetimeKind.Until, row.ExpiresAt).IsValid());
+                Store(row);
+            }
+
+            foreach (var (owner, renewal) in header.Leases)
+                _leases[owner] = renewal;
+            Require(_epochs.Length > 0 && header.Items == Count + _tombstones.Count && _leases.Keys.All(owner => _byOwner.FirstOf(owner) is not null));
+        }
+        catch (PostcardDecodeException error)
+        {
+            throw new InvalidDataException($"The snapshot of the table is malformed: {error.Message}", error);
+        }
+    }
+
+    private static void Require(bool isValid)
+    {
+        if (!isValid)
+            throw new InvalidDataException("The snapshot of the table is incomplete, or has an invalid row.");
+    }
+
+    private static IEnumerable<ReadOnlyMemory<byte>> ChunksOf(Tree<StoredItem> items)
+    {
+        var (rows, bytes, left) = (new List<SavedRow>(), 0, items.Count);
+        foreach (var item in items)
+        {
+            var row = (TableItem)item;
+            rows.Add(row.Saved);
+            bytes += row.Size + Proposal.OverheadBytes;
+            if (--left > 0 && bytes < ChunkBytes)
+                continue;
+            yield return PostcardSerializer.Default.Encode(new SavedRows([.. rows]));
+            rows.Clear();
+            bytes = 0;
+        }
+    }
+}
+
+/// <summary>The chunk of a snapshot that precedes the rows and the tombstones.</summary>
+[GenerateShape]
+internal sealed partial record SavedTable(ulong Revision, ulong Horizon, long Time, uint Items, Epoch[] Epochs, (ulong Owner, ulong Renewal)[] Leases);
+
+/// <summary>A chunk of rows or tombstones.</summary>
+[GenerateShape]
+internal sealed partial record SavedRows(SavedRow[] Rows);

@@ -1,0 +1,218 @@
+using System.Buffers.Binary;
+using System.Collections.Immutable;
+using Mosaik.Collections;
+using Mosaik.Collections.Protocol;
+using Mosaik.Groups.Protocol;
+using Mosaik.Groups.Protocol.Calls;
+using Mosaik.Waiting;
+
+namespace Mosaik.Tables.Protocol;
+
+/// <summary>
+/// The state machine of a table (docs/protocol/tables.md). It treats keys and values as opaque bytes, so it behaves the same in every
+/// release.
+/// </summary>
+internal sealed partial class TableCore(TableLimits limits)
+{
+    private readonly RowIndex _rows = RowIndex.ByKey();
+    private readonly RowIndex _byExpiry = new(static row => row.ExpiresAt == 0 ? null : (ulong)row.ExpiresAt);
+    private readonly RowIndex _byOwner = new(OwnerOf);
+    private readonly Dictionary<byte[], TableItem> _tombstones = new(KeyBytes.Comparer);
+    private readonly RowIndex _tombstonesByAge = new(static row => row.Revision);
+    private readonly RowIndex _suspended = new(OwnerOf);
+    private readonly SortedDictionary<ulong, ulong> _leases = [];
+    private ImmutableArray<Epoch> _epochs = [Epoch.First];
+    private ulong _horizon, _term;
+    private long _tombstoneBytes;
+
+    public SessionTable Sessions { get; } = new();
+
+    /// <summary>Is called for each rejected transaction, with the condition that failed.</summary>
+    public Action<Proposal, ReadCondition>? Rejected { get; init; }
+
+    public ulong Revision { get; private set; }
+
+    public int Count => _rows.Count;
+
+    /// <summary>The agreed Unix time of the last command, in milliseconds.</summary>
+    public long Time { get; private set; }
+
+    /// <summary>How many rows this instance has expired. It is not part of the replicated state.</summary>
+    public long ExpiredRows { get; private set; }
+
+    /// <summary>The earliest time at which a row expires, or <see cref="long.MaxValue"/>.</summary>
+    public long NextExpiry => _byExpiry.Count == 0 ? long.MaxValue : _byExpiry[0].ExpiresAt;
+
+    /// <summary>The sessions that own rows, each with the number of its last batch.</summary>
+    public IReadOnlyDictionary<ulong, ulong> Leases => _leases;
+
+    /// <summary>Reads the reply to a batch: null if a transaction was rejected, 0 if it changed nothing, and otherwise its revision.</summary>
+    public static ulong? OutcomeOf(byte[] reply, int proposal) =>
+        BinaryPrimitives.ReadUInt64LittleEndian(reply.AsSpan(proposal * sizeof(ulong))) is > 0 and var outcome ? outcome - 1 : null;
+
+    public bool HasSuspendedRows(ulong session) => _suspended.FirstOf(session) is not null;
+
+    public TableState Freeze() => new(Revision, _rows.Tree.Freeze(), _tombstonesByAge.Tree.Freeze(), _horizon, _epochs);
+
+    /// <exception cref="InvalidDataException">The command is malformed.</exception>
+    public void Apply(ReadOnlySpan<byte> command, ulong term, long time)
+    {
+        (_term, Time) = (term, Math.Max(Time, time));
+        switch (TableCommand.Decode(command))
+        {
+            case TableCommand.Batch batch when Sessions.IsNew(batch.Number):
+                Apply(batch);
+                break;
+            case TableCommand.Expire:
+                Sweep(() => NextExpiry <= Time ? _byExpiry[0] : null, Expire);
+                break;
+            case TableCommand.Revoke revoke when _leases.GetValueOrDefault(revoke.Owner) == revoke.Renewal:
+                Sweep(() => _byOwner.FirstOf(revoke.Owner), row => Store(row.Saved with { Kind = TableChangeKind.Expired, Revision = NextRevision() }));
+                break;
+            case TableCommand.Release release:
+                Sweep(() => _byOwner.FirstOf(release.Owner), Expire);
+                break;
+            case TableCommand.Copy copy:
+                Commit(new Proposal([], [copy.Write]), session: 0);
+                break;
+            case TableCommand.Clear:
+                while (Count > 0)
+                    Store(TombstoneOf(_rows[0], TableChangeKind.Removed) with { Revision = NextRevision() });
+                break;
+            case null:
+                throw new InvalidDataException("A committed command of the table is malformed.");
+        }
+
+        while (_tombstones.Count > limits.Tombstones || _tombstoneBytes > TableLimits.TombstoneBytes)
+        {
+            _horizon = _tombstonesByAge[0].Revision;
+            RemoveTombstone(_tombstonesByAge[0]);
+        }
+
+        Invariant.Holds(_tombstones.Count == _tombstonesByAge.Count && _byExpiry.Count + _byOwner.Count <= Count && _leases.Count <= _byOwner.Count);
+    }
+
+    private static ulong? OwnerOf(TableItem row) => row.Owner == 0 ? null : row.Owner;
+
+    private static SavedRow TombstoneOf(TableItem row, TableChangeKind kind) => new(row.SortKey, TableItem.ContentOf(row.Part(0), []), 0, 0, 0, kind);
+
+    private void Apply(TableCommand.Batch batch)
+    {
+        var session = batch.Number.Session;
+        Sweep(() => _suspended.FirstOf(session), row => Store(row.Saved with { Kind = TableChangeKind.Set, Revision = NextRevision() }));
+        var reply = new byte[batch.Proposals.Length * sizeof(ulong)];
+        for (var i = 0; i < batch.Proposals.Length; i++)
+            BinaryPrimitives.WriteUInt64LittleEndian(reply.AsSpan(i * sizeof(ulong)), (Commit(batch.Proposals[i], session) + 1) ?? 0);
+        Sessions.Record(batch.Number, reply);
+        if (_byOwner.FirstOf(session) is not null)
+            _leases[session] = batch.Number.Number;
+    }
+
+    private ulong? Commit(Proposal proposal, ulong session)
+    {
+        if (NextExpiry <= Time)
+            ExpireRowsOf(proposal);
+        foreach (var condition in proposal.Conditions)
+        {
+            if (_rows.Tree.Current.Satisfies(condition))
+                continue;
+            Rejected?.Invoke(proposal, condition);
+            return null;
+        }
+
+        ulong? revision = null;
+        foreach (var write in proposal.Writes)
+        {
+            if (ResultOf(write, session) is { } row)
+                Store(row with { Revision = revision ??= NextRevision() });
+        }
+
+        return revision ?? 0;
+    }
+
+    /// <summary>The leader's sweep may lag, but a transaction must never depend on a row whose time has passed.</summary>
+    private void ExpireRowsOf(Proposal proposal)
+    {
+        foreach (var keys in proposal.Conditions.Concat(proposal.Writes.Select(static write => ReadCondition.OfKey(write.SortKey, 0))))
+            _rows.Tree.Current.Overdue(keys, Time).ToList().ForEach(Expire);
+    }
+
+    private SavedRow? ResultOf(RowWrite write, ulong session)
+    {
+        var old = write is { Kind: WriteKind.Set, Lifetime: not LifetimeKind.Unchanged } ? null : _rows.Find(write.SortKey);
+        if (write.Kind == WriteKind.Remove)
+        {
+            // A suspended row that is removed must not be restored when its process reconnects.
+            old ??= _tombstones.GetValueOrDefault(write.SortKey) is { Owner: not 0 } suspended ? suspended : null;
+            return old is null ? null : TombstoneOf(old, TableChangeKind.Removed);
+        }
+
+        var (expiresAt, owner) = write.Lifetime switch
+        {
+            LifetimeKind.Duration => (Math.Clamp(Time + write.Milliseconds, 1, AgreedClock.MaxTimestamp), 0UL),
+            LifetimeKind.Until => (Math.Max(1, write.Milliseconds), 0UL),
+            LifetimeKind.Process => (0L, session),
+            LifetimeKind.Unchanged when old is not null => (old.ExpiresAt, old.Owner),
+            _ => (0L, 0UL),
+        };
+        var content = write.Kind == WriteKind.Set ? write.Content : old?.Saved.Content;
+        return content is null ? null : new SavedRow(write.SortKey, content, 0, expiresAt, owner, TableChangeKind.Set);
+    }
+
+    private void Sweep(Func<TableItem?> next, Action<TableItem> change)
+    {
+        for (var i = 0; i < limits.SweepRows && next() is { } row; i++)
+            change(row);
+    }
+
+    private void Expire(TableItem row) => Store(TombstoneOf(row, TableChangeKind.Expired) with { Revision = NextRevision() });
+
+    private ulong NextRevision()
+    {
+        // A recreated or twice restored table repeats terms, but not at the same millisecond.
+        if (_epochs[^1].Term != _term)
+            _epochs = [.. _epochs.TakeLast(TableLimits.Epochs - 1), new Epoch((_term << 48) ^ (ulong)Time, _term, Revision)];
+        return ++Revision;
+    }
+
+    /// <summary>Replaces the row or the tombstone of a key in all indexes.</summary>
+    private void Store(SavedRow saved)
+    {
+        var (row, isLive) = (new TableItem(saved), saved.Kind == TableChangeKind.Set);
+        var old = isLive ? _rows.Put(row) : _rows.Remove(row);
+        if (old is not null)
+        {
+            _byExpiry.Remove(old);
+            _byOwner.Remove(old);
+            ExpiredRows += saved.Kind == TableChangeKind.Expired ? 1 : 0;
+        }
+        else if (_tombstones.TryGetValue(row.SortKey, out var tombstone))
+        {
+            RemoveTombstone(tombstone);
+        }
+
+        if (isLive)
+        {
+            _byExpiry.Put(row);
+            _byOwner.Put(row);
+        }
+        else
+        {
+            _tombstones[row.SortKey] = row;
+            _tombstonesByAge.Put(row);
+            _suspended.Put(row);
+            _tombstoneBytes += row.Size;
+        }
+
+        if (old is { Owner: not 0 } && _byOwner.FirstOf(old.Owner) is null)
+            _leases.Remove(old.Owner);
+    }
+
+    private void RemoveTombstone(TableItem tombstone)
+    {
+        _tombstones.Remove(tombstone.SortKey);
+        _tombstonesByAge.Remove(tombstone);
+        _suspended.Remove(tombstone);
+        _tombstoneBytes -= tombstone.Size;
+    }
+}

@@ -1,0 +1,70 @@
+using Mosaik.Groups;
+
+namespace Mosaik.Tables.Protocol;
+
+/// <summary>Decides when this process renews its lease, and when it expires rows and leases as the leader (docs/protocol/tables.md#expiration).</summary>
+/// <param name="session">The session of this process.</param>
+internal sealed class UpkeepCore(ulong session)
+{
+    // The shortest interval batches rows that expire one after another. The longest one notices a jump of the wall clock.
+    private static readonly TimeSpan MinInterval = TimeSpan.FromMilliseconds(10), MaxInterval = TimeSpan.FromSeconds(5);
+
+    private readonly LeaseTracker _tracker = new(session: 0, TableLimits.Lease);
+    private (long Time, TimeSpan At) _agreed;
+    private TimeSpan _sweepAt, _renewAt;
+    private ulong? _term;
+
+    /// <summary>Whether this process should send an empty transaction now, and otherwise when to ask again.</summary>
+    public bool TakeRenewal(TableCore table, TimeSpan now, out TimeSpan next)
+    {
+        var hasRows = table.Leases.ContainsKey(session) || table.HasSuspendedRows(session);
+        var isDue = hasRows && now >= _renewAt;
+        if (isDue)
+            _renewAt = now + (TableLimits.Lease / 10);
+        next = hasRows ? _renewAt : TimeSpan.MaxValue;
+        return isDue;
+    }
+
+    /// <summary>The command that the leader should execute now, or null.</summary>
+    /// <param name="table">The leader's replica.</param>
+    /// <param name="term">Its term.</param>
+    /// <param name="wall">Its Unix time in milliseconds.</param>
+    /// <param name="now">Its monotonic time.</param>
+    /// <param name="next">When to ask again, unless the table changes.</param>
+    public TableCommand? TakeCommand(TableCore table, ulong term, long wall, TimeSpan now, out TimeSpan next)
+    {
+        // No process could renew its lease while there was no leader.
+        if (_term != term)
+            _tracker.Clear();
+        _term = term;
+
+        // Owners do not rely on their leases for mutual exclusion, so a batch number can stand in for the time of a renewal.
+        foreach (var (owner, renewal) in table.Leases)
+            _tracker.OnRenewed(owner, new TimeSpan((long)renewal), TableLimits.Lease, now);
+        next = now;
+        foreach (var (owner, renewal) in _tracker.GetExpired(now).ToArray())
+        {
+            if (table.Leases.ContainsKey(owner))
+                return new TableCommand.Revoke(owner, (ulong)renewal.Ticks);
+            _tracker.Remove(owner);
+        }
+
+        next = _tracker.NextExpiration;
+        if (table.NextExpiry == long.MaxValue)
+            return null;
+        if (table.Time != _agreed.Time)
+            _agreed = (table.Time, now);
+
+        // The agreed time also advances under a leader whose clock is behind.
+        var left = table.NextExpiry - Math.Max(wall, _agreed.Time + (long)(now - _agreed.At).TotalMilliseconds);
+        if (table.NextExpiry <= table.Time || (left <= 0 && now >= _sweepAt))
+        {
+            _sweepAt = now + MinInterval;
+            return new TableCommand.Expire();
+        }
+
+        var due = left <= 0 ? _sweepAt : now + TimeSpan.FromMilliseconds(Math.Min(left, MaxInterval.TotalMilliseconds));
+        next = due < next ? due : next;
+        return null;
+    }
+}

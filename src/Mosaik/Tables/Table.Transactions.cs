@@ -1,0 +1,133 @@
+using System.Runtime.ExceptionServices;
+using Mosaik.Tables.Driver;
+using Mosaik.Tables.Protocol;
+using Mosaik.Waiting;
+
+namespace Mosaik.Collections;
+
+/// <content>Optimistic transactions.</content>
+public sealed partial class Table<TKey, TValue>
+{
+    /// <summary>
+    /// Runs a serializable transaction. The function runs on this node, and its writes are committed atomically if nothing that it has read has
+    /// changed meanwhile. Otherwise the function runs again.
+    /// </summary>
+    /// <param name="transaction">
+    /// A synchronous function without side effects. If it throws on current data, nothing is written and the caller gets the exception.
+    /// </param>
+    /// <param name="cancellationToken">Cancels the wait and further attempts. An attempt that is in flight may still be applied.</param>
+    /// <returns>The revision of the transaction's writes, or the table's revision if it changed nothing.</returns>
+    /// <exception cref="TableLimitException">The transaction reads or writes more than 10,000 rows, or is too large.</exception>
+    /// <exception cref="TableConflictException">The transaction kept conflicting for <see cref="CollectionOptions.WriteTimeout"/>.</exception>
+    /// <exception cref="CollectionOfflineException">No leader committed the transaction in time.</exception>
+    /// <exception cref="CollectionClosedException">The table was closed or has failed, or the node is shutting down.</exception>
+    public async ValueTask<Revision> TransactAsync(Action<TableTransaction<TKey, TValue>> transaction, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(transaction);
+        var deadline = _context.Now + _timeout;
+        Contention.Turn? turn = null;
+
+        // A state is current if it has all writes that were acknowledged before this call.
+        var isCurrent = false;
+        Proposal? rejected = null;
+        try
+        {
+            for (var conflicts = 0u; ; conflicts++)
+            {
+                if (!Instance.Group.IsOnline || Instance.IsMigrating)
+                    await ConfirmAsync().ConfigureAwait(false);
+                var discarded = _driver.Discarded;
+                var (state, proposal, error) = Attempt(transaction, conflicts);
+                if (proposal.Writes.Length == 0 && !isCurrent)
+                {
+                    await ConfirmAsync().ConfigureAwait(false);
+                    if (Instance.State.Revision != state.Revision || discarded.IsCancellationRequested)
+                        (state, proposal, error) = Attempt(transaction, conflicts);
+                }
+
+                var contended = _driver.Contention.FindContendedKey(proposal, hasTurn: turn is not null);
+                if (contended is null)
+                {
+                    var outcome = NeedsLog(state, proposal, rejected) ? await CommitAsync(proposal, Remaining(), discarded, cancellationToken).ConfigureAwait(false) : 0;
+                    if (outcome is { } revision)
+                    {
+                        error?.Throw();
+                        return revision == 0 ? Revision : new Revision(revision);
+                    }
+
+                    (isCurrent, rejected) = (true, proposal);
+                    Instance.Metrics.Conflicted();
+                }
+
+                if (conflicts > 0 && _context.Now >= deadline)
+                    throw new TableConflictException(StoreId, _timeout);
+                if (contended is { Pause.Ticks: > 0 } yielding)
+                    await new Signal(_context.Scheduler, _context.TimeProvider).WaitAsync(yielding.Pause, cancellationToken).ConfigureAwait(false);
+                turn ??= _driver.Contention.Join(contended?.Key ?? FindStaleKey(proposal) ?? proposal.Conditions[0].From);
+                await turn.Place.Value.WaitAsync(cancellationToken).ConfigureAwait(false);
+            }
+        }
+        finally
+        {
+            if (turn is not null)
+                _driver.Contention.Leave(turn);
+        }
+
+        TimeSpan Remaining() => new(Math.Max(0, (deadline - _context.Now).Ticks));
+
+        async ValueTask ConfirmAsync()
+        {
+            ThrowIfDisposed();
+
+            // Without a leader, an empty write waits or fails exactly as the transaction's own write would.
+            if (Instance.Group.IsOnline && !Instance.IsMigrating)
+                await Instance.Barrier.WaitAsync(Remaining(), cancellationToken).ConfigureAwait(false);
+            else
+                await CommitAsync(new Proposal([], []), Remaining(), cancellationToken).ConfigureAwait(false);
+            isCurrent = true;
+        }
+    }
+
+    /// <typeparam name="TResult">The type of the function's result, which must not be a task.</typeparam>
+    /// <returns>The result of the attempt that was committed.</returns>
+    /// <inheritdoc cref="TransactAsync(Action{TableTransaction{TKey, TValue}}, CancellationToken)"/>
+    public async ValueTask<TResult> TransactAsync<TResult>(Func<TableTransaction<TKey, TValue>, TResult> transaction, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(transaction);
+        var type = typeof(TResult);
+        if (type.IsAssignableTo(typeof(Task)) || type == typeof(ValueTask) || (type.IsGenericType && type.GetGenericTypeDefinition() == typeof(ValueTask<>)))
+            throw new ArgumentException("The function of a transaction must be synchronous. Await other work before or after TransactAsync.", nameof(transaction));
+        var result = default(TResult);
+        await TransactAsync(attempt => { result = transaction(attempt); }, cancellationToken).ConfigureAwait(false);
+        return result!; // the last attempt has set it
+    }
+
+    /// <summary>Runs the function once. Its exception may be due to stale data, so it is thrown only after the reads have been validated.</summary>
+    private (TableState State, Proposal Proposal, ExceptionDispatchInfo? Error) Attempt(Action<TableTransaction<TKey, TValue>> function, uint conflicts)
+    {
+        var state = TableState.Of(State);
+        var transaction = new TableTransaction<TKey, TValue>(state, Codec, _maxBytes);
+        try
+        {
+            function(transaction);
+            return (state, transaction.Close(conflicts, hasFailed: false), null);
+        }
+        catch (Exception error) when (error is not (TableLimitException or OutOfMemoryException))
+        {
+            return (state, transaction.Close(conflicts, hasFailed: true), ExceptionDispatchInfo.Capture(error));
+        }
+    }
+
+    /// <summary>A read of a current state needs no log entry, unless the leader has to decide whether one of its rows has expired.</summary>
+    /// <remarks>
+    /// The leader has already decided this for the keys of a rejected attempt. Asking again could repeat forever while rows keep expiring.
+    /// </remarks>
+    private bool NeedsLog(TableState state, Proposal proposal, Proposal? rejected) => proposal.Writes.Length > 0 || Array.Exists(proposal.Conditions, read =>
+        state.Items.Overdue(read, WallTime).Any(row => rejected is not { } earlier || !Array.Exists(earlier.Conditions, decided => decided.Covers(row.SortKey))));
+
+    private byte[]? FindStaleKey(Proposal proposal)
+    {
+        var rows = Instance.State.Items;
+        return proposal.Conditions.Where(read => !rows.Satisfies(read)).Select(static read => read.From).FirstOrDefault();
+    }
+}

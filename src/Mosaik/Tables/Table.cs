@@ -1,0 +1,207 @@
+using System.Collections;
+using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
+using Mosaik.Collections.Driver;
+using Mosaik.Groups.Driver;
+using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Tables.Driver;
+using Mosaik.Tables.Protocol;
+
+namespace Mosaik.Collections;
+
+/// <summary>
+/// A replicated key-value store with ordered keys, a time to live (TTL) and a revision for each row, serializable transactions and a change feed.
+/// </summary>
+/// <remarks>
+/// Synchronous reads use this node's replica, which may be stale; <see cref="GetAsync"/> and <see cref="CollectionReader.CatchUpAsync"/> make
+/// them linearizable. A write is applied once, even across a leader change. The handle is thread-safe.
+/// </remarks>
+/// <typeparam name="TKey">The type of the keys.</typeparam>
+/// <typeparam name="TValue">The type of the values.</typeparam>
+public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCollection<TableRow<TKey, TValue>>
+    where TKey : notnull
+{
+    private readonly TableDriver _driver;
+    private readonly GroupsContext _context;
+    private readonly TimeSpan _timeout;
+    private readonly int _maxBytes;
+
+    internal Table(CollectionHandle handle)
+        : base(handle)
+    {
+        const int BatchHeaderBytes = 64;
+        _driver = Instance.TableDriver!; // always set for a table
+        (_context, _timeout) = (handle.Collections.Context, handle.Options.WriteTimeout);
+        _maxBytes = Math.Min(handle.Options.MaxCommandBytes, RaftWire.MaxCommand - BatchHeaderBytes);
+        Codec = new RowCodec<TKey, TValue>(StoreId, ValuesOf<TValue>());
+    }
+
+    internal RowCodec<TKey, TValue> Codec { get; }
+
+    private long WallTime => _context.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds();
+
+    /// <summary>Returns all rows of this node's replica, for several reads of one state. The call copies nothing.</summary>
+    /// <returns>The snapshot.</returns>
+    public TableSnapshot<TKey, TValue> Snapshot()
+    {
+        var state = TableState.Of(State);
+        return new(state.Items, (0, state.Items.Count), Codec, state.Checkpoint, isPrivate: false);
+    }
+
+    /// <inheritdoc cref="TableSnapshot{TKey, TValue}.Find"/>
+    public TableRow<TKey, TValue>? Find(TKey key) => State.Items.Find(Codec.SortKeyOf(key)) is { } item ? new(item, Codec.Values, isPrivate: false) : null;
+
+    /// <inheritdoc cref="TableTransaction{TKey, TValue}.ContainsKey"/>
+    public bool ContainsKey(TKey key) => Find(key) is not null;
+
+    /// <inheritdoc cref="TableTransaction{TKey, TValue}.TryGetValue"/>
+    public bool TryGetValue(TKey key, [MaybeNullWhen(false)] out TValue value)
+    {
+        var row = Find(key);
+        value = row is null ? default : row.Value;
+        return row is not null;
+    }
+
+    /// <inheritdoc cref="TableSnapshot{TKey, TValue}.Range"/>
+    public TableSnapshot<TKey, TValue> Range(TKey from, TKey to) => Snapshot().Range(from, to);
+
+    /// <inheritdoc cref="TableSnapshot{TKey, TValue}.StartingWith"/>
+    public TableSnapshot<TKey, TValue> StartingWith<TPrefix>(TPrefix prefix) => Snapshot().StartingWith(prefix);
+
+    /// <summary>Reads a row linearizably: the result reflects every write that was acknowledged before the call, on any node.</summary>
+    /// <param name="key">The key.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>The row, or null if there is none.</returns>
+    /// <exception cref="CollectionOfflineException">No leader confirmed the state in time.</exception>
+    public async ValueTask<TableRow<TKey, TValue>?> GetAsync(TKey key, CancellationToken cancellationToken = default)
+    {
+        var sortKey = Codec.SortKeyOf(key);
+        var item = (await CurrentStateAsync(cancellationToken).ConfigureAwait(false)).Items.Find(sortKey);
+        return item is null ? null
+            : item.IsOverdue(WallTime) ? await TransactAsync(transaction => transaction.Find(key), cancellationToken).ConfigureAwait(false)
+            : new(item, Codec.Values, isPrivate: true);
+    }
+
+    /// <summary>Adds or replaces a row.</summary>
+    /// <param name="key">The key.</param>
+    /// <param name="value">The value, which must not be null.</param>
+    /// <param name="lifetime">When the row expires. By default it never does; <see cref="RowLifetime.Unchanged"/> keeps its time to live.</param>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>The new revision of the row.</returns>
+    /// <exception cref="TableLimitException">The key or the value is too large.</exception>
+    /// <exception cref="CollectionEncodingException">The value cannot be serialized.</exception>
+    /// <exception cref="CollectionOfflineException">No leader committed the write within <see cref="CollectionOptions.WriteTimeout"/>.</exception>
+    /// <exception cref="CollectionClosedException">The table was closed or has failed, or the node is shutting down.</exception>
+    public async ValueTask<Revision> SetAsync(TKey key, TValue value, RowLifetime lifetime = default, CancellationToken cancellationToken = default) =>
+        new(await WriteAsync(Codec.Set(Codec.SortKeyOf(key), key, value, lifetime), expected: null, cancellationToken).ConfigureAwait(false) ?? 0);
+
+    /// <summary>Adds a row unless its key already has one.</summary>
+    /// <returns>True if the row was added.</returns>
+    /// <inheritdoc cref="SetAsync"/>
+    public async ValueTask<bool> TryAddAsync(TKey key, TValue value, RowLifetime lifetime = default, CancellationToken cancellationToken = default) =>
+        await CompareAndSetAsync(key, expected: default, value, lifetime, cancellationToken).ConfigureAwait(false) is not null;
+
+    /// <summary>Sets a row if it still has a revision (compare-and-swap). The value keeps the members that only another release knows.</summary>
+    /// <param name="key">The key.</param>
+    /// <param name="expected">The revision that the row must have. With the default value, 0, the row must not exist.</param>
+    /// <param name="value">The value, which must not be null.</param>
+    /// <param name="lifetime">When the row expires. By default it never does; <see cref="RowLifetime.Unchanged"/> keeps its time to live.</param>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>The new revision of the row, or null if the comparison failed.</returns>
+    /// <inheritdoc cref="SetAsync" path="/exception"/>
+    public async ValueTask<Revision?> CompareAndSetAsync(
+        TKey key, Revision expected, TValue value, RowLifetime lifetime = default, CancellationToken cancellationToken = default)
+    {
+        // The unknown members come from the expected row, which the caller may have read on another node.
+        var sortKey = Codec.SortKeyOf(key);
+        var state = expected > Revision ? await CurrentStateAsync(cancellationToken).ConfigureAwait(false) : Instance.State;
+        var original = state.Items.Find(sortKey) is { } row && row.Revision == expected.Value ? row : null;
+        var revision = await WriteAsync(Codec.Set(sortKey, key, value, lifetime, original), expected, cancellationToken).ConfigureAwait(false);
+        return revision is null ? null : new Revision(revision.Value);
+    }
+
+    /// <summary>Removes a row.</summary>
+    /// <param name="key">The key.</param>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>True if the row existed, or was an ephemeral row that could still have been restored.</returns>
+    /// <inheritdoc cref="SetAsync" path="/exception"/>
+    public async ValueTask<bool> RemoveAsync(TKey key, CancellationToken cancellationToken = default) =>
+        await WriteAsync(Codec.Change(WriteKind.Remove, key), expected: null, cancellationToken).ConfigureAwait(false) > 0;
+
+    /// <summary>Removes a row if it still has a revision.</summary>
+    /// <param name="key">The key.</param>
+    /// <param name="expected">The revision that the row must have. With the default value, 0, the row must not exist.</param>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>False if the comparison failed.</returns>
+    /// <inheritdoc cref="SetAsync" path="/exception"/>
+    public async ValueTask<bool> CompareAndRemoveAsync(TKey key, Revision expected, CancellationToken cancellationToken = default) =>
+        await WriteAsync(Codec.Change(WriteKind.Remove, key), expected, cancellationToken).ConfigureAwait(false) is not null;
+
+    /// <summary>Renews or replaces the lifetime of a row. The row keeps its value, and gets a new revision.</summary>
+    /// <param name="key">The key.</param>
+    /// <param name="lifetime">The new lifetime.</param>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>False if the row does not exist or has already expired.</returns>
+    /// <inheritdoc cref="SetAsync" path="/exception"/>
+    public async ValueTask<bool> TouchAsync(TKey key, RowLifetime lifetime, CancellationToken cancellationToken = default) =>
+        await WriteAsync(Codec.Change(WriteKind.Touch, key, lifetime), expected: null, cancellationToken).ConfigureAwait(false) > 0;
+
+    /// <summary>
+    /// Watches the table. The feed delivers the latest change of each key after a checkpoint, in the order of revisions, and then waits for
+    /// more. It is not a history: several changes of one key may arrive as the last of them.
+    /// </summary>
+    /// <param name="after">
+    /// Where to resume. If the checkpoint is the default value, is too old, or is ahead of a restored backup, the feed starts with
+    /// <see cref="TableChangeKind.Reset"/> and all rows. A reader that falls too far behind also gets a reset.
+    /// </param>
+    /// <param name="cancellationToken">Stops the feed.</param>
+    /// <returns>The changes. The feed waits through outages.</returns>
+    /// <exception cref="CollectionClosedException">The table was closed or has failed, or the node is shutting down.</exception>
+    public async IAsyncEnumerable<TableChange<TKey, TValue>> ChangesAsync(
+        TableCheckpoint after = default, [EnumeratorCancellation] CancellationToken cancellationToken = default)
+    {
+        ThrowIfDisposed();
+
+        // On a replica that lags, a checkpoint of another member would look like one from before a restore.
+        await When.Online().WaitAsync(cancellationToken).ConfigureAwait(false);
+        await Instance.Barrier.WaitAsync(TimeSpan.FromDays(1), cancellationToken).ConfigureAwait(false);
+        await foreach (var (before, current) in WatchStatesAsync(cancellationToken).ConfigureAwait(false))
+        {
+            var state = TableState.Of(current);
+            foreach (var (item, checkpoint) in state.ChangesAfter(after, before as TableState))
+            {
+                cancellationToken.ThrowIfCancellationRequested();
+                yield return new(item is null ? null : new TableRow<TKey, TValue>(item, Codec.Values, isPrivate: true), checkpoint);
+            }
+
+            after = state.Checkpoint;
+        }
+    }
+
+    /// <summary>Enumerates a snapshot of this node's replica, in key order.</summary>
+    /// <returns>The enumerator.</returns>
+    public IEnumerator<TableRow<TKey, TValue>> GetEnumerator() => Snapshot().GetEnumerator();
+
+    IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
+
+    /// <summary>Submits a transaction that is within the limits.</summary>
+    /// <inheritdoc cref="TableWriter.SubmitAsync" path="/summary"/>
+    internal ValueTask<ulong?> CommitAsync(Proposal proposal, TimeSpan timeout, CancellationToken cancellationToken) =>
+        CommitAsync(proposal, timeout, _driver.Discarded, cancellationToken);
+
+    private ValueTask<ulong?> CommitAsync(Proposal proposal, TimeSpan timeout, CancellationToken discarded, CancellationToken cancellationToken)
+    {
+        ThrowIfDisposed();
+        cancellationToken.ThrowIfCancellationRequested();
+        return Instance.Gate is { IsOpen: false } gate ? gate.PassAsync(default(Groups.Unit), Submit, timeout, cancellationToken) : Submit();
+
+        ValueTask<ulong?> Submit() => _driver.Writer.SubmitAsync(proposal, timeout, discarded, cancellationToken);
+    }
+
+    private ValueTask<ulong?> WriteAsync(RowWrite write, Revision? expected, CancellationToken cancellationToken)
+    {
+        var proposal = new Proposal(expected is { } revision ? [ReadCondition.OfKey(write.SortKey, revision.Value)] : [], [write]);
+        Codec.RequireCommand(proposal.CountBytes(), _maxBytes);
+        return CommitAsync(proposal, _timeout, cancellationToken);
+    }
+}

@@ -1,0 +1,44 @@
+using Mosaik.Codecs.Protocol;
+using Mosaik.Collections.Driver;
+using Mosaik.Tables.Protocol;
+
+namespace Mosaik.Collections;
+
+/// <summary>One version of a row of a table.</summary>
+/// <typeparam name="TKey">The type of the key.</typeparam>
+/// <typeparam name="TValue">The type of the value.</typeparam>
+public sealed class TableRow<TKey, TValue>
+    where TKey : notnull
+{
+    private readonly ValueCodec<TValue> _values;
+
+    // An item caches its decoded value. A caller that is likely to modify the value gets a private copy of the item.
+    internal TableRow(TableItem item, ValueCodec<TValue> values, bool isPrivate) => (Item, _values) = (isPrivate ? new TableItem(item.Saved) : item, values);
+
+    /// <summary>Gets the key.</summary>
+    public TKey Key => StoredItems.Key<TKey>(Item, 0);
+
+    /// <summary>Gets the value. Local reads share this object, so modify it only if it came from a transaction or from <c>GetAsync</c>.</summary>
+    /// <exception cref="CollectionDecodingException">This release cannot decode the value.</exception>
+    public TValue Value => StoredItems.TryGetValue(Item, 1, _values, out var value) ? value : throw _values.Undecodable(Item.Part(1), Key);
+
+    /// <summary>Gets the revision of the row's last write, for compare-and-swap. It is 0 for a write that its transaction has not committed yet.</summary>
+    public Revision Revision => new(Item.Revision);
+
+    /// <summary>Gets the time at which the row expires, or null if it has no time to live or is not committed yet.</summary>
+    public DateTimeOffset? ExpiresAt => Item.ExpiresAt == 0 ? null : DateTimeOffset.FromUnixTimeMilliseconds(Item.ExpiresAt);
+
+    /// <summary>Gets whether the row was committed with <see cref="RowLifetime.ThisProcess"/>, by any process.</summary>
+    public bool IsEphemeral => Item.Owner != 0;
+
+    internal TableItem Item { get; }
+
+    /// <summary>Deconstructs the row into its key and its value.</summary>
+    /// <param name="key">The key.</param>
+    /// <param name="value">The value.</param>
+    public void Deconstruct(out TKey key, out TValue value) => (key, value) = (Key, Value);
+
+    /// <summary>Returns the key and the value.</summary>
+    /// <returns>The string representation.</returns>
+    public override string ToString() => $"[{Key}, {Value}]";
+}

@@ -1,0 +1,103 @@
+using System.Collections;
+using Mosaik.Collections.Persistent;
+using Mosaik.Collections.Protocol;
+using Mosaik.Tables.Protocol;
+
+namespace Mosaik.Collections;
+
+/// <summary>The rows of a table, or of a range of its keys, at one revision and in key order. A snapshot is immutable and copies no rows.</summary>
+/// <typeparam name="TKey">The type of the keys.</typeparam>
+/// <typeparam name="TValue">The type of the values.</typeparam>
+public sealed class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TValue>>
+    where TKey : notnull
+{
+    private readonly Tree<StoredItem> _rows;
+    private readonly RowCodec<TKey, TValue> _codec;
+    private readonly int _start;
+    private readonly bool _isPrivate;
+
+    internal TableSnapshot(Tree<StoredItem> rows, (int Start, int Count) range, RowCodec<TKey, TValue> codec, TableCheckpoint checkpoint, bool isPrivate) =>
+        (_rows, (_start, Count), _codec, Checkpoint, _isPrivate) = (rows, range, codec, checkpoint, isPrivate);
+
+    /// <summary>Gets the number of rows, without enumerating them.</summary>
+    public int Count { get; }
+
+    /// <summary>Gets the revision of the table.</summary>
+    public Revision Revision => new(Checkpoint.Observed);
+
+    /// <summary>Gets the checkpoint from which the change feed continues this snapshot.</summary>
+    public TableCheckpoint Checkpoint { get; }
+
+    /// <summary>Finds the row of a key.</summary>
+    /// <param name="key">The key.</param>
+    /// <returns>The row, or null if there is none.</returns>
+    public TableRow<TKey, TValue>? Find(TKey key)
+    {
+        var bound = _codec.BoundOf(key);
+        var position = _rows.PositionOf(RowProbe.Of(bound.SortKey), out var isFound);
+        var index = bound.SignedEnums.Length == 0 ? position : _rows.IndexOf(bound);
+        return isFound && index >= _start && index < _start + Count ? RowOf(_rows[position]) : null;
+    }
+
+    /// <summary>Returns the rows in a range of keys.</summary>
+    /// <param name="from">The first key, inclusive.</param>
+    /// <param name="to">The end of the range, exclusive. The range is empty unless this key is after the first.</param>
+    /// <returns>The rows, in key order.</returns>
+    public TableSnapshot<TKey, TValue> Range(TKey from, TKey to) => Slice(PositionOf(from), PositionOf(to));
+
+    /// <summary>Returns the rows after a key, for example the last key of the previous page.</summary>
+    /// <param name="key">The key, exclusive.</param>
+    /// <returns>The rows, in key order.</returns>
+    public TableSnapshot<TKey, TValue> After(TKey key)
+    {
+        var bound = _codec.BoundOf(key);
+        return Slice(_rows.IndexOf(bound with { SortKey = [.. bound.SortKey, 0] }), int.MaxValue);
+    }
+
+    /// <summary>Returns the rows before a key.</summary>
+    /// <param name="key">The key, exclusive.</param>
+    /// <returns>The rows, in key order.</returns>
+    public TableSnapshot<TKey, TValue> Before(TKey key) => Slice(0, PositionOf(key));
+
+    /// <summary>Returns the rows whose keys start with a prefix.</summary>
+    /// <typeparam name="TPrefix">The type of the prefix.</typeparam>
+    /// <param name="prefix">
+    /// For string and byte array keys, the start of the key. For tuple and record keys, the whole first member, or a tuple of the first members.
+    /// </param>
+    /// <returns>The rows, in key order.</returns>
+    /// <exception cref="ArgumentException">The prefix does not have the types of the key's first members.</exception>
+    public TableSnapshot<TKey, TValue> StartingWith<TPrefix>(TPrefix prefix)
+    {
+        var (from, to) = _codec.Order.RangeOf(prefix);
+        return Slice(_rows.IndexOf(from), _rows.IndexOf(to));
+    }
+
+    /// <summary>Enumerates the rows from the last to the first, without buffering them.</summary>
+    /// <returns>The rows, in descending key order.</returns>
+    public IEnumerable<TableRow<TKey, TValue>> Reverse() => Walk(_start + Count - 1, step: -1);
+
+    /// <inheritdoc/>
+    public IEnumerator<TableRow<TKey, TValue>> GetEnumerator() => Walk(_start, step: 1).GetEnumerator();
+
+    IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
+
+    private int PositionOf(TKey key) => _rows.IndexOf(_codec.BoundOf(key));
+
+    private TableRow<TKey, TValue> RowOf(StoredItem item) => new((TableItem)item, _codec.Values, _isPrivate);
+
+    private TableSnapshot<TKey, TValue> Slice(int start, int end)
+    {
+        start = Math.Clamp(start, _start, _start + Count);
+        return new(_rows, (start, Math.Clamp(end, start, _start + Count) - start), _codec, Checkpoint, _isPrivate);
+    }
+
+    private IEnumerable<TableRow<TKey, TValue>> Walk(int first, int step) => _codec.Order.HasSignedEnums
+        ? Enumerable.Range(0, Count).Select(i => RowOf(_rows.RowAt(first + (i * step), _codec.Order)))
+        : WalkAsStored(first, step);
+
+    private IEnumerable<TableRow<TKey, TValue>> WalkAsStored(int first, int step)
+    {
+        foreach (var item in new TreeRange<StoredItem>(_rows, first, Count, step))
+            yield return RowOf(item);
+    }
+}

@@ -1,0 +1,142 @@
+using System.Diagnostics.CodeAnalysis;
+using Mosaik.Collections.Protocol;
+using Mosaik.Tables.Protocol;
+
+namespace Mosaik.Collections;
+
+/// <summary>
+/// One attempt of a transaction. Its reads see one state of the table and its own writes. It is valid only while the transaction's function
+/// runs, and is not thread-safe.
+/// </summary>
+/// <typeparam name="TKey">The type of the keys.</typeparam>
+/// <typeparam name="TValue">The type of the values.</typeparam>
+public sealed class TableTransaction<TKey, TValue>
+    where TKey : notnull
+{
+    private readonly TableState _state;
+    private readonly RowCodec<TKey, TValue> _codec;
+    private readonly int _maxBytes;
+    private readonly List<ReadCondition> _conditions = [];
+    private readonly List<RowWrite> _writes = [];
+
+    // The row that the transaction sees for each key that it has read or written.
+    private readonly Dictionary<byte[], TableItem?> _known = new(KeyBytes.Comparer);
+
+    // The table with the first writes applied. Only a transaction that reads a range needs it.
+    private RowIndex? _overlay;
+    private int _overlaid;
+    private long _rowsRead, _bytes;
+    private bool _isClosed;
+
+    internal TableTransaction(TableState state, RowCodec<TKey, TValue> codec, int maxBytes) => (_state, _codec, _maxBytes) = (state, codec, maxBytes);
+
+    /// <inheritdoc cref="TableSnapshot{TKey, TValue}.Find"/>
+    public TableRow<TKey, TValue>? Find(TKey key) => Read(_codec.SortKeyOf(key)) is { } item ? new(item, _codec.Values, isPrivate: true) : null;
+
+    /// <summary>Returns whether a key has a row.</summary>
+    /// <param name="key">The key.</param>
+    /// <returns>True if the row exists.</returns>
+    public bool ContainsKey(TKey key) => Read(_codec.SortKeyOf(key)) is not null;
+
+    /// <summary>Reads the value of a key.</summary>
+    /// <param name="key">The key.</param>
+    /// <param name="value">The value, if the row exists.</param>
+    /// <returns>True if the row exists.</returns>
+    public bool TryGetValue(TKey key, [MaybeNullWhen(false)] out TValue value)
+    {
+        var item = Read(_codec.SortKeyOf(key));
+        value = item is null ? default : _codec.Values.Decode(item.Part(1), key);
+        return item is not null;
+    }
+
+    /// <summary>Reads a range of keys. The transaction runs again if any row in the range is added, changed or removed before it commits.</summary>
+    /// <inheritdoc cref="TableSnapshot{TKey, TValue}.Range"/>
+    public TableSnapshot<TKey, TValue> Range(TKey from, TKey to) => Read((_codec.BoundOf(from), _codec.BoundOf(to)));
+
+    /// <summary>Reads the keys with a prefix. The transaction runs again if any such row is added, changed or removed before it commits.</summary>
+    /// <inheritdoc cref="TableSnapshot{TKey, TValue}.StartingWith"/>
+    public TableSnapshot<TKey, TValue> StartingWith<TPrefix>(TPrefix prefix) => Read(_codec.Order.RangeOf(prefix));
+
+    /// <summary>Adds or replaces a row. If the transaction has read the row, the value keeps the members that only another release knows.</summary>
+    /// <param name="key">The key.</param>
+    /// <param name="value">The value, which must not be null.</param>
+    /// <param name="lifetime">When the row expires. By default it never does; <see cref="RowLifetime.Unchanged"/> keeps its time to live.</param>
+    public void Set(TKey key, TValue value, RowLifetime lifetime = default)
+    {
+        var sortKey = _codec.SortKeyOf(key);
+        if (!_known.TryGetValue(sortKey, out var original) && _overlay is not null && _conditions.Exists(read => read.Covers(sortKey)))
+            original = _state.Items.Find(sortKey);
+        Write(_codec.Set(sortKey, key, value, lifetime, original));
+    }
+
+    /// <summary>Removes a row if it exists.</summary>
+    /// <param name="key">The key.</param>
+    public void Remove(TKey key) => Write(_codec.Change(WriteKind.Remove, key));
+
+    /// <summary>Ends the attempt. An attempt that has thrown keeps only its reads.</summary>
+    internal Proposal Close(uint conflicts, bool hasFailed)
+    {
+        _isClosed = true;
+        return new Proposal([.. _conditions], hasFailed ? [] : [.. _writes], conflicts);
+    }
+
+    private TableItem? Read(byte[] sortKey)
+    {
+        ThrowIfClosed();
+        if (_known.TryGetValue(sortKey, out var item))
+            return item;
+        item = _state.Items.Find(sortKey);
+        Require(ReadCondition.OfKey(sortKey, item?.Revision ?? 0));
+        return _known[sortKey] = item;
+    }
+
+    private TableSnapshot<TKey, TValue> Read((KeyBound From, KeyBound To) range)
+    {
+        ThrowIfClosed();
+        foreach (var (from, to) in SignedEnumOrder.StoredRanges(range.From, range.To))
+        {
+            var condition = new ReadCondition(from, to, 0, _state.Revision);
+            Require(condition with { Count = (uint)_state.Items.Locate(condition).Count });
+        }
+
+        if (_overlay is null)
+            (_overlay = RowIndex.ByKey()).Tree.Reset(_state.Items);
+        for (; _overlaid < _writes.Count; _overlaid++)
+        {
+            var sortKey = _writes[_overlaid].SortKey;
+            if (_known[sortKey] is { } written)
+                _overlay.Put(written);
+            else if (_overlay.Find(sortKey) is { } removed)
+                _overlay.Remove(removed);
+        }
+
+        var rows = _overlay.Tree.Freeze();
+        var start = rows.IndexOf(range.From);
+        return new TableSnapshot<TKey, TValue>(rows, (start, Math.Max(0, rows.IndexOf(range.To) - start)), _codec, _state.Checkpoint, isPrivate: true);
+    }
+
+    private void Require(ReadCondition condition)
+    {
+        var (rows, bytes) = (_rowsRead + Math.Max(1, condition.Count), _bytes + condition.CountBytes());
+        _codec.Require(rows, TableLimits.TransactionRows, "rows read in a transaction", "Read a smaller range, or read a snapshot outside the transaction");
+        _codec.RequireCommand(bytes, _maxBytes);
+        (_rowsRead, _bytes) = (rows, bytes);
+        _conditions.Add(condition);
+    }
+
+    private void Write(RowWrite write)
+    {
+        ThrowIfClosed();
+        _codec.Require(_writes.Count + 1, TableLimits.TransactionRows, "writes in a transaction", "Use several transactions");
+        _codec.RequireCommand(_bytes + write.CountBytes(), _maxBytes);
+        _bytes += write.CountBytes();
+        _writes.Add(write);
+        _known[write.SortKey] = write.Kind == WriteKind.Set ? new TableItem(new SavedRow(write.SortKey, write.Content, 0, 0, 0, TableChangeKind.Set)) : null;
+    }
+
+    private void ThrowIfClosed()
+    {
+        if (_isClosed)
+            throw new InvalidOperationException("A transaction must be used only inside the function that was passed to TransactAsync.");
+    }
+}

@@ -1,0 +1,321 @@
+using System.Buffers;
+using Mosaik.Caching.Protocol;
+using Mosaik.Primitives;
+using Mosaik.Testing;
+
+namespace Mosaik.Tests.Caching;
+
+/// <summary>The rules of a cache, one by one.</summary>
+public sealed class CacheCoreTests
+{
+    private static readonly CacheSettings Tiny = CoreNet.Usual with { MaxBytes = 4 * (CacheEntry.Overhead + 8) };
+
+    [Fact]
+    public void What_is_read_least_makes_room()
+    {
+        var net = new CoreNet(Tiny).With(1);
+        net.Write(0, 0, 0);
+        for (var key = 1; key < 20; key++)
+        {
+            net[0].Table.Find(CoreNet.Key(0))!.RecordRead(net.Now); // it is to stay
+            net.Write(0, key, key);
+        }
+
+        Assert.Equal([0, 17, 18, 19], Enumerable.Range(0, 20).Where(key => net.Peek(0, key) is not null));
+        Assert.Equal(16, net[0].Table.Evictions);
+    }
+
+    [Fact]
+    public void What_has_expired_gives_its_memory_back()
+    {
+        var net = new CoreNet(CoreNet.Usual).With(2);
+        net.Write(0, 1, 1, new Expiry(TimeSpan.FromSeconds(1)));
+        net.Write(0, 2, null);
+        net.Run(11);
+        Assert.Equal((0, 0), (net[0].Table.Bytes, net[1].Table.Bytes));
+    }
+
+    [Fact]
+    public void A_write_that_is_late_lives_no_longer_for_it()
+    {
+        var net = new CoreNet(CoreNet.Usual).With(2);
+        net.Delays = static (_, _) => [700];
+        net.Write(0, 1, 1, new Expiry(TimeSpan.FromSeconds(1)));
+        net.Run(0.9);
+        Assert.Equal(1, net.Peek(1, 1));
+        net.Run(0.11);
+        Assert.Null(net.Peek(1, 1));
+    }
+
+    [Theory]
+    [InlineData(0, 1), InlineData(1, 0)]
+    public void Of_nodes_that_have_met_the_later_write_wins_whatever_their_clocks_say(int first, int second)
+    {
+        var net = new CoreNet(CoreNet.Usual);
+        net.Start(0, TimeSpan.FromDays(400));
+        net.Start(1);
+        net.Run(4);
+        net.Delays = static (_, _) => [];
+        net.Run(20);
+        net.Write(first, 1, 1);
+        net.Run(0.01);
+        net.Write(second, 1, 2, new Expiry(TimeSpan.FromMinutes(1)));
+        net.Delays = static (_, _) => [1];
+        net.Run(3);
+        Assert.Equal((2, 2), (net.Peek(0, 1), net.Peek(1, 1)));
+    }
+
+    [Fact]
+    public void A_removal_that_has_made_room_is_not_undone_by_a_node_that_has_not_heard_it()
+    {
+        var net = new CoreNet(Tiny).With(3);
+        net.Write(0, 1, 1);
+        net.Run(0.1);
+        net.Delays = static (from, to) => (from, to) == (0, 2) ? [] : [1];
+        net.Write(0, 1, null);
+        for (var key = 2; key < 8; key++)
+            net.Write(0, key, key);
+        net.Run(0.1);
+        Assert.Null(net[1].Table.Find(CoreNet.Key(1)));
+
+        var lookup = net.Ask(1, 1);
+        net.Run(0.1);
+        Assert.Equal((1, LookupState.Missing), (net.Peek(2, 1), lookup.State));
+    }
+
+    [Fact]
+    public void Writes_that_were_missed_are_repeated_and_nothing_is_forgotten()
+    {
+        var net = new CoreNet(CoreNet.Usual).With(2);
+        net.Write(0, 1, 1);
+        net.Write(0, 2, 2);
+        net.Run(0.1);
+        net.Delays = static (_, _) => [];
+        net.Write(0, 1, null);
+        net.Write(1, 3, 3);
+        net.Run(600);
+        net.Delays = static (_, _) => [1];
+        net.Run(1.1);
+        Assert.Equal((null, 2, 3, 0), (net.Peek(1, 1), net.Peek(1, 2), net.Peek(0, 3), net.Forgotten));
+    }
+
+    [Theory]
+    [InlineData(11, false)]
+    [InlineData(30, true)]
+    public void A_link_that_returns_in_one_direction_first_costs_entries_only_if_the_other_stays_down(int seconds, bool losesEntries)
+    {
+        var net = new CoreNet(CoreNet.Usual).With(2);
+        net.Write(0, 1, 1);
+        net.Write(0, 2, 2);
+        net.Run(0.1);
+        net.Delays = static (_, _) => [];
+        net.Write(0, 1, null);
+        net.Run(40);
+        net.Delays = static (from, _) => from == 0 ? [1] : [];
+        net.Run(seconds);
+        Assert.Equal(losesEntries ? null : 2, net.Peek(1, 2));
+        net.Delays = static (_, _) => [1];
+        net.Run(10);
+        Assert.Equal((null, 2, losesEntries), (net.Peek(1, 1), net.Peek(0, 2), net.Forgotten > 0));
+    }
+
+    [Fact]
+    public void Nodes_that_miss_the_same_write_copy_from_the_node_that_has_it()
+    {
+        var net = new CoreNet(CoreNet.Usual).With(4);
+        net.Write(0, 1, 1);
+        net.Write(0, 2, 2);
+        net.Run(0.1);
+        net.Delays = static (from, to) => from == 3 && to != 2 ? [] : [1];
+        net.Write(3, 1, null);
+        net.Cores.Remove(3);
+        net.Run(15);
+        Assert.True(net.Forgotten > 0);
+        Assert.All(net.Cores.Keys, place => Assert.Equal((null, 2), (net.Peek(place, 1), net.Peek(place, 2))));
+    }
+
+    [Fact]
+    public void Links_that_return_one_by_one_after_a_partition_cost_no_entry()
+    {
+        var net = new CoreNet(CoreNet.Usual).With(3);
+        net.Write(0, 1, 1);
+        net.Write(0, 2, 2);
+        net.Run(0.1);
+        net.Delays = static (from, to) => from == 2 || to == 2 ? [] : [1];
+        net.Write(0, 1, null);
+        net.Run(40);
+        net.Delays = static (from, to) => from + to == 2 ? [] : [1];
+        net.Run(11);
+        net.Delays = static (_, _) => [1];
+        net.Run(2);
+        Assert.Equal((null, 2, 0), (net.Peek(2, 1), net.Peek(2, 2), net.Forgotten));
+    }
+
+    [Fact]
+    public void What_cannot_be_repeated_makes_all_that_is_older_go_bit_by_bit()
+    {
+        var net = new CoreNet(CoreNet.Usual).With(3);
+        for (var key = 0; key < 1000; key++)
+            net.Write(0, key, key);
+        net.Run(0.1);
+
+        // Node 1 tells node 2 that there was a write. Then both who have it are gone.
+        net.Delays = static (from, to) => (from, to) == (0, 2) ? [] : [1];
+        net.Write(0, 7, null);
+        net.Run(1.1);
+        net.Cores.Remove(0);
+        net.Cores.Remove(1);
+        net.Write(2, 1000, 1000);
+        while (net.Forgotten == 0 && net.Now < TimeSpan.FromSeconds(20))
+            net.Run(0.01);
+        for (var left = 800; left >= 0; left -= 200)
+        {
+            net.Run(1);
+            Assert.InRange(Enumerable.Range(0, 1000).Count(key => net.Peek(2, key) is not null), left - 20, left == 0 ? 0 : left + 20);
+        }
+
+        Assert.Equal(1000, net.Peek(2, 1000));
+    }
+
+    [Fact]
+    public void A_removal_that_was_missed_is_undone_neither_by_an_answer_nor_by_a_maker()
+    {
+        var net = new CoreNet(CoreNet.Usual with { LoggedWrites = 1, InvalidationSpread = TimeSpan.Zero }).With(3);
+        net.Write(0, 1, 1);
+        var making = net.Ask(1, 2, makes: true);
+        net.Run(0.1);
+        Assert.Equal(LookupState.Computing, making.State);
+
+        net.Delays = static (from, _) => from == 0 ? [] : [1];
+        net.Write(0, 1, null);
+        net.Write(0, 2, null);
+        net.Delays = static (from, to) => (from, to) == (0, 2) ? [] : [1];
+        net.Write(0, 3, 3);
+        net.Run(0.3);
+        var lookup = net.Ask(1, 1);
+        net.Run(0.1);
+        Assert.Equal((1, LookupState.Missing, LookupState.Superseded), (net.Peek(2, 1), lookup.State, making.State));
+    }
+
+    [Fact]
+    public void Who_has_to_forget_copies_what_another_node_has()
+    {
+        var net = new CoreNet(CoreNet.Usual with { MessageBytes = 256 }).With(3);
+        for (var key = 0; key < 100; key++)
+            net.Write(0, key, key);
+        net.Run(0.1);
+        net.Delays = static (from, to) => (from, to) == (0, 2) ? [] : [1];
+        net.Write(0, 7, null);
+        net.Cores.Remove(0);
+        net.Run(15);
+        Assert.Equal(100, net.Forgotten);
+        Assert.Equal([7], Enumerable.Range(0, 100).Where(key => net.Peek(2, key) is null));
+    }
+
+    [Fact]
+    public void A_read_elsewhere_does_not_bring_back_what_was_removed()
+    {
+        var net = new CoreNet(CoreNet.Usual).With(2);
+        net.Write(0, 1, 1, CoreNet.Forever with { Sliding = TimeSpan.FromSeconds(4) });
+        net.Run(2);
+        net.Write(0, 1, null);
+        net.Run(0.0005);
+        var entry = net[1].Table.Find(CoreNet.Key(1))!; // the removal is on its way
+        Assert.True(entry.RecordRead(net.Now));
+        net[1].QueueRenewal(entry, net.Now);
+        net.Flush(1);
+        net.Run(0.1);
+        Assert.Equal((null, null), (net.Peek(0, 1), net.Peek(1, 1)));
+    }
+
+    [Fact]
+    public void Writers_that_have_ended_are_forgotten_and_cost_newcomers_nothing()
+    {
+        var net = new CoreNet(CoreNet.Usual).With(2);
+        net.Write(1, 1, 1);
+        net.Run(0.1);
+        net.Cores.Remove(1);
+        net.Run(2.1 * 3600);
+        var told = 0;
+        net.Received = (_, message) => told = Math.Max(told, message.Writers.Count);
+        net.Start(2);
+        net.Run(10);
+        Assert.Equal((1, 1, 0), (told, net.Peek(2, 1), net.Forgotten));
+    }
+
+    [Fact]
+    public void A_write_that_a_silent_member_has_not_acknowledged_is_unconfirmed_until_that_member_has_left()
+    {
+        var net = new CoreNet(CoreNet.Usual).With(2);
+        var first = net[0].Write(CoreNet.Key(1), null, default, net.Now, isAwaited: true);
+        net.Run(0.3);
+        net.Delays = static (_, _) => [];
+        var second = net[0].Write(CoreNet.Key(1), null, default, net.Now, isAwaited: true);
+        net.Run(2);
+        Assert.Equal((second, false, true), (net[0].Delivered, net[0].FindUnconfirmed(first) is not null, net[0].FindUnconfirmed(second) is not null));
+        net[0].Disconnect(static _ => true, hasLeft: true, net.Now);
+        Assert.Null(net[0].FindUnconfirmed(second));
+    }
+
+    [Fact]
+    public void A_node_of_the_first_releases_gets_whole_values_and_obeys_a_clear()
+    {
+        var net = new CoreNet(CoreNet.Usual with { ChunkBytes = 1 }) { Legacy = { 2 } }.With(3);
+        net.Write(0, 1, 1_000_000);
+        net.Write(2, 2, 2);
+        net.Run(0.1);
+        Assert.Equal((1_000_000, 2, 2), (net.Peek(2, 1), net.Peek(0, 2), net[2].Members.Count()));
+
+        net[0].RemoveByPrefix([], net.Now);
+        net.Flush(0);
+        net.Run(0.1);
+        var lookup = net.Ask(1, 1);
+        net.Run(6);
+        Assert.Equal(LookupState.Missing, lookup.State);
+        Assert.All(net.Cores.Keys, place => Assert.Equal((null, null), (net.Peek(place, 1), net.Peek(place, 2))));
+    }
+
+    [Fact]
+    public void No_bytes_make_a_core_fail()
+    {
+        var (random, samples) = (new SimulationRandom(1), new List<byte[]>());
+        var net = new CoreNet(CoreNet.Usual with { ChunkBytes = 1 }).With(1);
+        net.Received = (_, message) =>
+        {
+            var bytes = new ArrayBufferWriter<byte>();
+            CacheWire.Encode(message, bytes);
+            samples.Add(bytes.WrittenSpan.ToArray());
+        };
+        net.Write(0, 1, 1, new Expiry(TimeSpan.FromHours(1), TimeSpan.FromMinutes(1)));
+        net.Start(1);
+        net.Ask(1, 1, makes: true);
+        net.Run(3.1);
+        net.Write(1, 2, null);
+        net.Write(1, 3, 1_000_000);
+        net.Run(0.1);
+        net[1].RemoveByPrefix([1], net.Now);
+        net.Run(0.3);
+        var chunks = new ChunkAssembler(1, 1024);
+
+        var (core, taken, node) = (net[0], 0, SecretKey.FromText("stranger").PeerId);
+        for (var i = 0; i < 100_000; i++)
+        {
+            var bytes = samples[random.NextBelow(samples.Count)].ToArray();
+            for (var changes = 1 + random.NextBelow(3); changes > 0; changes--)
+                bytes[random.NextBelow(bytes.Length)] = (byte)random.NextBelow(256);
+            if (!CacheWire.TryDecode(bytes, CoreNet.Values, out var message, out _))
+                continue;
+            var now = net.Now + TimeSpan.FromMilliseconds(i);
+            if (++taken % 50 == 0)
+                core = new CacheCore(1, CoreNet.Usual, 0);
+            message.Assembled = chunks.Add(node, message);
+            core.Receive(node, message, now);
+            core.OnTick(now);
+            core.Write(CoreNet.Key(1), CoreNet.Value(1), CoreNet.Forever, now);
+            while (core.TakeMessage(now) is not null)
+                Assert.True(core.Table.Bytes > 0);
+        }
+
+        Assert.InRange(taken, 1000, 99_000);
+    }
+}

@@ -1,0 +1,259 @@
+using System.Globalization;
+using Mosaik.Caching.Protocol;
+using Mosaik.Testing;
+
+namespace Mosaik.Tests.Caching;
+
+/// <summary>
+/// Cores that write, remove, ask and make at random, with little room and clocks that differ. <c>MOSAIK_CACHE_SEEDS=5000</c> runs many;
+/// <c>MOSAIK_CACHE_SEED</c> names the first.
+/// </summary>
+public sealed class CacheSeedTests
+{
+    public enum Weather
+    {
+        /// <summary>Messages are late, repeated and out of order.</summary>
+        Calm,
+
+        /// <summary>Some are lost, too.</summary>
+        Lossy,
+
+        /// <summary>Many are lost or seconds late, links are cut one way or both, nodes are killed and start again.</summary>
+        Stormy,
+    }
+
+    [Theory]
+    [InlineData(Weather.Calm), InlineData(Weather.Lossy), InlineData(Weather.Stormy)]
+    public void Nothing_old_comes_back_and_all_agree_in_the_end(Weather weather)
+    {
+        var first = Setting("MOSAIK_CACHE_SEED", 1);
+        for (var seed = first; seed < first + Setting("MOSAIK_CACHE_SEEDS", weather == Weather.Stormy ? 100UL : 25); seed++)
+        {
+            if (Record.Exception(new Story(seed, weather).Run) is { } failure)
+                Assert.Fail($"MOSAIK_CACHE_SEED={seed} MOSAIK_CACHE_SEEDS=1: {failure}");
+        }
+    }
+
+    private static ulong Setting(string name, ulong usual) =>
+        Environment.GetEnvironmentVariable(name) is { } text ? ulong.Parse(text, CultureInfo.InvariantCulture) : usual;
+
+    /// <summary>One seed. Its books are kept from the calls and the messages, not from the tables.</summary>
+    private sealed class Story
+    {
+        private const int Keys = 8, LongestCalmDelay = 40;
+
+        private readonly SimulationRandom _random;
+        private readonly Weather _weather;
+        private readonly CacheSettings _settings;
+        private readonly CoreNet _net;
+        private readonly int _places;
+        private readonly bool _hasRoom;
+        private readonly HashSet<(int From, int To)> _cuts = [];
+        private readonly Dictionary<(CacheCore Core, int Key), CacheVersion> _seen = [];
+        private readonly Dictionary<long, CacheVersion> _versionOf = [];
+        private readonly Dictionary<int, (CacheVersion Version, TimeSpan At, long? Value)> _latest = [];
+        private readonly List<(CacheCore Core, Lookup Lookup)> _lookups = [];
+        private readonly List<(CacheCore Core, int Key, CacheVersion Version)> _awaited = [];
+        private bool _isOver;
+
+        public Story(ulong seed, Weather weather)
+        {
+            (_random, _weather) = (new SimulationRandom(seed), weather);
+            (_places, _hasRoom) = (2 + Below(3), Below(3) == 0);
+            _settings = CoreNet.Usual with
+            {
+                MaxBytes = _hasRoom ? 1 << 20 : (2 + Below(5)) * (CacheEntry.Overhead + 8),
+                LoggedWrites = _hasRoom ? 65_536 : 1 << Below(6),
+                MessageBytes = 1 << (5 + Below(5)),
+                ChunkBytes = _hasRoom || Below(2) == 0 ? 1024 : 1,
+                InvalidationSpread = TimeSpan.FromSeconds(Below(6)),
+            };
+            _net = new CoreNet(_settings) { Delays = Delays, Received = OnReceived, Stepped = Check };
+        }
+
+        public void Run()
+        {
+            for (var place = 0; place < _places; place++)
+                Start(place);
+            _net.Run(_weather == Weather.Stormy ? 0 : 3.1);
+            for (var step = 0; step < 150; step++)
+            {
+                Step(Below(_places), Below(Keys));
+                _net.Run(Below(Below(8) == 0 ? 1500 : 60) / 1000.0);
+            }
+
+            _isOver = true;
+            _cuts.Clear();
+            _net.Run(25);
+            Assert.DoesNotContain(_lookups, l => _net.Cores.ContainsValue(l.Core) && l.Lookup.State == LookupState.Asking);
+            Assert.DoesNotContain(_awaited, a => _net.Cores.ContainsValue(a.Core));
+            for (var key = 0; key < Keys; key++)
+                CheckAgreement(key);
+        }
+
+        private int Below(int bound) => _random.NextBelow(bound);
+
+        private void Start(int place) => _net.Start(place, TimeSpan.FromSeconds(Below(600)));
+
+        private int[] Delays(int from, int to)
+        {
+            var weather = _isOver ? Weather.Calm : _weather;
+            if (_cuts.Contains((from, to)) || Below(100) < weather switch { Weather.Calm => 0, Weather.Lossy => 3, _ => 15 })
+                return [];
+            var delay = 1 + Below(weather == Weather.Stormy && Below(10) == 0 ? 4000 : LongestCalmDelay);
+            return Below(20) == 0 ? [delay, 1 + Below(LongestCalmDelay)] : [delay];
+        }
+
+        private void Step(int place, int key)
+        {
+            var core = _net[place];
+            switch (Below(_weather == Weather.Stormy ? 24 : 20))
+            {
+                case < 9:
+                    var value = Below(3) == 0 ? null : (long?)_versionOf.Count;
+                    var isAwaited = Below(2) == 0;
+                    core.Write(CoreNet.Key(key), value is { } number ? CoreNet.Value(number) : null, Expiry(), _net.Now, isAwaited);
+                    var version = OnWritten(core, key, value, _net.Now);
+                    if (isAwaited)
+                        _awaited.Add((core, key, version));
+                    _net.Flush(place);
+                    break;
+                case < 15:
+                    Read(place, key, makes: false);
+                    break;
+                case < 20:
+                    for (var each = 0; each < _places; each++)
+                        Read(each, key, makes: true);
+                    break;
+                case < 22:
+                    Cut(place, Below(_places), isWhole: Below(2) == 0);
+                    break;
+                case 22:
+                    _cuts.Clear();
+                    break;
+                default:
+                    Start(place);
+                    break;
+            }
+        }
+
+        private Expiry Expiry() => _hasRoom || Below(4) > 0
+            ? CoreNet.Forever
+            : new Expiry(TimeSpan.FromMilliseconds(1 + Below(5000)), TimeSpan.FromMilliseconds(Below(2) * Below(2000)));
+
+        private void Cut(int place, int other, bool isWhole)
+        {
+            _cuts.Add((place, other));
+            for (var each = 0; isWhole && each < _places; each++)
+                _cuts.UnionWith([(place, each), (each, place)]);
+        }
+
+        private void Read(int place, int key, bool makes)
+        {
+            var core = _net[place];
+            if (core.Table.Find(CoreNet.Key(key)) is not { } entry || !entry.IsLiveAt(_net.Now))
+                _lookups.Add((core, core.StartLookup(CoreNet.Key(key), makes, _net.Now)));
+            else if (entry.RecordRead(_net.Now))
+                core.QueueRenewal(entry, _net.Now);
+            _net.Flush(place);
+        }
+
+        private CacheVersion OnWritten(CacheCore core, int key, long? value, TimeSpan countsFrom)
+        {
+            var version = core.Table.Find(CoreNet.Key(key))!.Version; // it was just put there
+            if (value is { } number)
+                _versionOf[number] = version;
+            var hasEarlier = _latest.TryGetValue(key, out var latest);
+            if (!hasEarlier || version.IsAfter(latest.Version))
+                _latest[key] = (version, countsFrom, value);
+            else if (_weather == Weather.Calm)
+                Assert.True(countsFrom - latest.At <= TimeSpan.FromMilliseconds(2 * LongestCalmDelay), "an earlier write has won");
+            See(core, key, version);
+            return version;
+        }
+
+        private void OnReceived(CacheCore core, CacheMessage message)
+        {
+            foreach (var record in message.Writes)
+                See(core, KeyOf(record.Key), record.Version);
+        }
+
+        private void See(CacheCore core, int key, CacheVersion version)
+        {
+            if (version.IsAfter(_seen.GetValueOrDefault((core, key))))
+                _seen[(core, key)] = version;
+        }
+
+        private static int KeyOf(byte[] bytes) => bytes[0] / 2;
+
+        private CacheVersion? LiveVersion(CacheCore core, int key) =>
+            core.Table.Find(CoreNet.Key(key)) is { } entry && entry.IsLiveAt(_net.Now) ? _versionOf[CoreNet.ValueOf(entry)!.Value] : null; // it lives
+
+        private void Check(CacheCore core)
+        {
+            Assert.True(core.Table.Bytes <= _settings.MaxBytes, "more than the bound");
+            for (var key = 0; key < Keys; key++)
+            {
+                if (LiveVersion(core, key) is not { } version)
+                    continue;
+                Assert.False(_seen.GetValueOrDefault((core, key)).IsAfter(version), "an old value has come back");
+                See(core, key, version);
+            }
+
+            while (core.Completed.TryDequeue(out var lookup))
+            {
+                if (lookup.State == LookupState.Computing)
+                    Make(core, lookup);
+            }
+
+            _awaited.RemoveAll(write => write.Core == core && write.Version.Number <= core.Delivered && CheckDelivered(write.Key, write.Version));
+        }
+
+        /// <summary>Where a write was lost from the log, what it has replaced is only doubted.</summary>
+        private bool CheckDelivered(int key, CacheVersion version)
+        {
+            if (_weather == Weather.Calm && _hasRoom)
+                Assert.DoesNotContain(_net.Cores.Values, core => LiveVersion(core, key) is { } has && version.IsAfter(has));
+            return true;
+        }
+
+        private void Make(CacheCore core, Lookup lookup)
+        {
+            var (key, since) = (KeyOf(lookup.Key), _net.Now);
+            if (_weather == Weather.Calm)
+                Assert.DoesNotContain(_lookups, l => l.Core != core && l.Lookup.State == LookupState.Computing && KeyOf(l.Lookup.Key) == key);
+            _net.Later(TimeSpan.FromMilliseconds(Below(700)), () =>
+            {
+                _lookups.RemoveAll(l => l.Lookup == lookup);
+                if (!_net.Cores.ContainsValue(core))
+                    return;
+                if (Below(5) == 0)
+                {
+                    core.Abandon(lookup);
+                    return;
+                }
+
+                var value = _versionOf.Count;
+                core.OnComputed(lookup, CoreNet.Value(value), Expiry(), _net.Now);
+                if (lookup.State == LookupState.Computing)
+                    OnWritten(core, key, value, since);
+                _net.Flush(_net.Cores.First(c => c.Value == core).Key);
+            });
+        }
+
+        /// <summary>Nobody has less than a node that runs has heard; and where nothing had to be lost, all have the last write.</summary>
+        private void CheckAgreement(int key)
+        {
+            var lookups = _net.Cores.Keys.Where(place => _net.Peek(place, key) is null).Select(place => _net.Ask(place, key)).ToArray();
+            _net.Run(0.5);
+            Assert.DoesNotContain(lookups, static l => l.State == LookupState.Asking);
+            foreach (var (place, core) in _net.Cores)
+            {
+                if (LiveVersion(core, key) is { } version)
+                    Assert.DoesNotContain(_net.Cores.Values, other => _seen.GetValueOrDefault((other, key)).IsAfter(version));
+                if (_hasRoom && _weather != Weather.Stormy)
+                    Assert.Equal(_latest.GetValueOrDefault(key).Value, _net.Peek(place, key));
+            }
+        }
+    }
+}

@@ -1,0 +1,138 @@
+using System.Buffers;
+using Mosaik.Caching.Protocol;
+using Mosaik.Codecs.Protocol;
+using Mosaik.Primitives;
+
+namespace Mosaik.Tests.Caching;
+
+/// <summary>Cores of a cache whose messages travel as bytes, and are lost, delayed or repeated as a test says.</summary>
+internal sealed class CoreNet(CacheSettings settings)
+{
+    public static readonly Expiry Forever = new(CacheSettings.Forever);
+
+    private static readonly PeerId[] Ids = [.. Enumerable.Range(0, 8).Select(static i => SecretKey.FromText($"cache {i}").PeerId)];
+    private static readonly long Epoch = new DateTimeOffset(2026, 1, 1, 0, 0, 0, TimeSpan.Zero).UtcTicks;
+
+    private readonly System.Collections.Generic.PriorityQueue<Action, (TimeSpan At, long Order)> _events = new();
+    private readonly Dictionary<CacheCore, ChunkAssembler> _chunks = [];
+    private long _order;
+    private ulong _writers;
+
+    public static CacheSettings Usual { get; } = new() { MaxBytes = 1 << 20, ResponseTicks = 4, FactoryTicks = 120, InvalidationSpread = TimeSpan.FromSeconds(5) };
+
+    public TimeSpan Now { get; private set; }
+
+    /// <summary>The running core of each place.</summary>
+    public SortedDictionary<int, CacheCore> Cores { get; } = [];
+
+    /// <summary>After how many milliseconds each copy of a message from one place to another arrives.</summary>
+    public Func<int, int, int[]> Delays { get; set; } = static (_, _) => [1];
+
+    /// <summary>The places whose cores neither send nor read the extension of a message, and receive the messages for all recipients.</summary>
+    public HashSet<int> Legacy { get; } = [];
+
+    /// <summary>Told of each message that a core has taken.</summary>
+    public Action<CacheCore, CacheMessage>? Received { get; set; }
+
+    /// <summary>Called after everything that a core has done.</summary>
+    public Action<CacheCore>? Stepped { get; set; }
+
+    /// <summary>Values that were given up, on all cores.</summary>
+    public int Forgotten { get; private set; }
+
+    public CacheCore this[int place] => Cores[place];
+
+    public static ValueCodec Values { get; } = ValueCodec.Create<long>(DatumFormat.Postcard, "test");
+
+    public static byte[] Key(int key) => ValueForm<int>.Instance.Encode(key);
+
+    public static byte[] Value(long value) => ValueForm<long>.Instance.Encode(value);
+
+    public static long? ValueOf(CacheEntry? entry) => entry?.Value is { } bytes ? ValueForm<long>.Instance.Decode(bytes) : null;
+
+    /// <summary>Starts a core, in place of the one that is there.</summary>
+    public CacheCore Start(int place, TimeSpan skew = default)
+    {
+        var core = Cores[place] = new CacheCore(++_writers * 0x9E3779B97F4A7C15, settings, Epoch + skew.Ticks);
+        _chunks[core] = new ChunkAssembler(core.Id, settings.MaxEntryBytes);
+        Beat();
+        return core;
+
+        void Beat() => Later(CacheSettings.TickInterval, () =>
+        {
+            if (Cores.GetValueOrDefault(place) != core)
+                return;
+            Forgotten += core.OnTick(Now);
+            Flush(place);
+            Beat();
+        });
+    }
+
+    /// <summary>Starts cores, and lets them meet.</summary>
+    public CoreNet With(int count)
+    {
+        for (var place = 0; place < count; place++)
+            Start(place);
+        Run(3.1);
+        return this;
+    }
+
+    public void Write(int place, int key, long? value, Expiry? expiry = null)
+    {
+        this[place].Write(Key(key), value is { } number ? Value(number) : null, expiry ?? Forever, Now);
+        Flush(place);
+    }
+
+    /// <summary>What a core has, without asking or counting.</summary>
+    public long? Peek(int place, int key) => this[place].Table.Find(Key(key)) is { } entry && entry.IsLiveAt(Now) ? ValueOf(entry) : null;
+
+    public Lookup Ask(int place, int key, bool makes = false)
+    {
+        var lookup = this[place].StartLookup(Key(key), makes, Now);
+        Flush(place);
+        return lookup;
+    }
+
+    public void Later(TimeSpan delay, Action action) => _events.Enqueue(action, (Now + delay, _order++));
+
+    public void Run(double seconds)
+    {
+        var end = Now + TimeSpan.FromSeconds(seconds);
+        while (_events.TryPeek(out var action, out var when) && when.At <= end)
+        {
+            _events.Dequeue();
+            Now = when.At;
+            action();
+        }
+
+        Now = end;
+    }
+
+    /// <summary>Sends what a core has to say.</summary>
+    public void Flush(int from)
+    {
+        Stepped?.Invoke(this[from]);
+        while (this[from].TakeMessage(Now) is { } message)
+        {
+            foreach (var to in Cores.Keys.Where(to => to != from && (message.Recipient is null || message.Recipient == Ids[to] || Legacy.Contains(to))))
+            {
+                var bytes = new ArrayBufferWriter<byte>();
+                message.IsExtended = !Legacy.Contains(from) && !Legacy.Contains(to);
+                CacheWire.Encode(message, bytes);
+                foreach (var delay in Delays(from, to))
+                    Later(TimeSpan.FromMilliseconds(delay), () => Deliver(from, to, bytes));
+            }
+        }
+    }
+
+    private void Deliver(int from, int to, ArrayBufferWriter<byte> bytes)
+    {
+        if (!Cores.TryGetValue(to, out var core))
+            return;
+        Assert.True(CacheWire.TryDecode(bytes.WrittenSpan, Values, out var message, out _));
+        message.Assembled = _chunks[core].Add(Ids[from], message);
+        core.Receive(Ids[from], message, Now);
+        Received?.Invoke(core, message);
+        Flush(to);
+    }
+}

@@ -1,0 +1,172 @@
+using Mosaik.FileSystem.Driver;
+using Mosaik.FileSystem.Driver.Apple;
+
+namespace Mosaik.Tests.FileSystem;
+
+/// <summary>What the operating system does with files that have to last.</summary>
+public sealed class SystemDiskTests : IDisposable
+{
+    private readonly string _folder = Directory.CreateTempSubdirectory("mosaik-disk").FullName;
+
+    public void Dispose() => Directory.Delete(_folder, recursive: true);
+
+    [Fact]
+    public void What_was_written_is_read_and_what_lies_behind_the_end_is_zero()
+    {
+        var disk = new SystemDisk(_folder);
+        using (var file = disk.CreateFile("one"))
+        {
+            file.Write(4, [1, 2, 3]);
+            file.Flush();
+        }
+
+        disk.FlushDirectory();
+        var read = new byte[10];
+        using var again = disk.OpenFile("one");
+        again.Read(0, read);
+        Assert.Equal([0, 0, 0, 0, 1, 2, 3, 0, 0, 0], read);
+        Assert.Equal(7, again.Length);
+    }
+
+    [Fact]
+    public void A_reserved_file_replaces_the_old_content_with_zeros_and_stays_private()
+    {
+        var (disk, path) = (new SystemDisk(_folder), Path.Combine(_folder, "segment"));
+        using (var file = disk.CreateFile("segment"))
+            file.Write(0, [1, 2, 3]);
+
+        Assert.True(disk.TryReserveFile("segment", 8192));
+
+        Assert.Equal(new byte[8192], File.ReadAllBytes(path));
+        if (!OperatingSystem.IsWindows())
+            Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, File.GetUnixFileMode(path));
+    }
+
+    [Fact]
+    public void A_renamed_file_takes_the_place_of_another_while_it_is_open()
+    {
+        var disk = new SystemDisk(_folder);
+        disk.CreateFile("old").Dispose();
+        using var file = disk.CreateFile("new.tmp");
+        file.Write(0, [7]);
+        disk.Rename("new.tmp", "old");
+        disk.Delete("nobody");
+
+        Assert.Equal(["old"], disk.List());
+        using var found = disk.OpenFile("old");
+        Assert.Equal(1, found.Length);
+    }
+
+    [Fact]
+    public async Task A_rename_outlasts_a_program_that_looks_at_the_file()
+    {
+        var disk = new SystemDisk(_folder);
+        disk.CreateFile("new.tmp").Dispose();
+        Task renaming;
+        using (File.OpenHandle(Path.Combine(_folder, "new.tmp"), share: FileShare.Read))
+        {
+            renaming = Task.Run(() => disk.Rename("new.tmp", "new"));
+            await Task.WhenAny(renaming, Task.Delay(100)); // Windows refuses it meanwhile
+        }
+
+        await renaming;
+        Assert.Equal(["new"], disk.List());
+    }
+
+    [Fact]
+    public async Task A_deletion_waits_for_a_program_that_has_the_file_open()
+    {
+        var disk = new SystemDisk(_folder);
+        disk.CreateFile("old").Dispose();
+        Task deleting;
+        using (File.OpenHandle(Path.Combine(_folder, "old"), share: FileShare.Read))
+        {
+            deleting = Task.Run(() => disk.Delete("old"));
+            await Task.WhenAny(deleting, Task.Delay(100)); // Windows refuses it meanwhile
+        }
+
+        await deleting;
+        Assert.Empty(disk.List());
+    }
+
+    [Fact]
+    public void A_file_system_that_cannot_flush_directories_is_usable()
+    {
+        if (!OperatingSystem.IsLinux())
+            return; // procfs answers EINVAL
+        SystemFiles.Calls.FlushDirectory("/proc");
+        Assert.Throws<IOException>(() => SystemFiles.Calls.FlushDirectory(Path.Combine(_folder, "missing")));
+    }
+
+    [Fact]
+    public void The_calls_of_macOS_fall_back_to_fsync()
+    {
+        if (!OperatingSystem.IsLinux())
+            return; // Linux does not know F_FULLFSYNC, like some file systems of macOS
+        using var file = File.OpenHandle(Path.Combine(_folder, "one"), FileMode.Create, FileAccess.Write);
+        using var full = File.OpenHandle("/dev/full", FileMode.Open, FileAccess.Write);
+        FileCalls calls = new AppleFiles();
+
+        calls.Flush(file, "one");
+        Assert.Throws<IOException>(() => calls.Flush(full, "/dev/full"));
+    }
+
+    [Fact]
+    public void A_path_may_be_long_and_have_any_letters()
+    {
+        var disk = new SystemDisk(Path.Combine(_folder, new string('a', 150), "Grüße 5 €", new string('b', 150)));
+        disk.CreateFile("new.tmp").Dispose();
+        disk.Rename("new.tmp", "new");
+        Assert.Equal(["new"], disk.List());
+    }
+
+    [Fact]
+    public void A_folder_inside_is_made_and_is_no_file()
+    {
+        var disk = new SystemDisk(_folder);
+        disk.Open("inner").CreateFile("deep").Dispose();
+
+        Assert.Empty(disk.List());
+        Assert.Equal(["deep"], disk.Open("inner").List());
+    }
+
+    [Fact]
+    public void Only_the_owner_reads_what_is_kept()
+    {
+        if (OperatingSystem.IsWindows())
+            return; // a folder there has the rights of the one around it
+        var disk = new SystemDisk(Path.Combine(_folder, "mine"));
+        disk.CreateFile("secret").Dispose();
+        disk.TryLock()?.Dispose();
+
+        Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, File.GetUnixFileMode(Path.Combine(disk.Path, "lock")));
+        Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, File.GetUnixFileMode(Path.Combine(disk.Path, "secret")));
+        Assert.Equal(
+            UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute, File.GetUnixFileMode(disk.Path));
+    }
+
+    [Fact]
+    public void A_flush_that_fails_says_so()
+    {
+        if (!OperatingSystem.IsLinux())
+            return; // such a file is only there
+        using var full = File.OpenHandle("/dev/full", FileMode.Open, FileAccess.Write);
+
+        var thrown = Assert.Throws<IOException>(() => SystemFiles.Calls.Flush(full, "/dev/full"));
+
+        Assert.Contains("/dev/full", thrown.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void One_owner_has_a_folder()
+    {
+        using (var first = new SystemDisk(_folder).TryLock())
+        {
+            Assert.NotNull(first);
+            Assert.Null(new SystemDisk(_folder).TryLock());
+        }
+
+        using var next = new SystemDisk(_folder).TryLock();
+        Assert.NotNull(next);
+    }
+}
