@@ -47,4 +47,7 @@ internal static class SeededProperties
 
     public static void ForAll<T1, T2, T3>(this Gen<(T1, T2, T3)> generator, Func<T1, T2, T3, bool> holds, long iterations = DefaultIterations) =>
         generator.ForAll(input => holds(input.Item1, input.Item2, input.Item3), iterations);
+
+    public static void ForAll<T1, T2, T3, T4>(this Gen<(T1, T2, T3, T4)> generator, Func<T1, T2, T3, T4, bool> holds) =>
+        generator.ForAll(input => holds(input.Item1, input.Item2, input.Item3, input.Item4));
 }

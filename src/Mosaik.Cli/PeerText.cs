@@ -10,6 +10,6 @@ internal static class PeerText
     public static string Of(EndpointAddress address)
     {
         string[] addresses = [.. address.EndPoints.OrderBy(e => e.AddressFamily).Take(1).Select(static e => e.ToString()), .. address.Relays];
-        return addresses.Length == 0 ? address.Id.ToString() : ForeignText.LineOf($"{address.Id}@{string.Join(',', addresses)}");
+        return addresses.Length == 0 ? address.Id.ToString() : UntrustedText.SanitizeLine($"{address.Id}@{string.Join(',', addresses)}");
     }
 }

@@ -48,7 +48,7 @@ internal static class Program
         catch (UsageException wrong)
         {
             var command = string.Join(' ', ["mosaik", .. path]);
-            await errors.WriteLineAsync(ForeignText.LineOf($"{command}: {wrong.Message.TrimEnd('.')} (see '{command} --help')"));
+            await errors.WriteLineAsync(UntrustedText.SanitizeLine($"{command}: {wrong.Message.TrimEnd('.')} (see '{command} --help')"));
             return ExitCode.Usage;
         }
         catch (IOException error) when (StandardOutput.HasNoReader(error))
@@ -57,7 +57,7 @@ internal static class Program
         }
         catch (Exception error) when (error is ToolException or MosaikException or IOException or UnauthorizedAccessException)
         {
-            await errors.WriteLineAsync(ForeignText.LineOf($"mosaik: {error.Message}"));
+            await errors.WriteLineAsync(UntrustedText.SanitizeLine($"mosaik: {error.Message}"));
             return ExitCode.Failure;
         }
     }

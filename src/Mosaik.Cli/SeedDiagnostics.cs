@@ -37,10 +37,10 @@ internal static class SeedDiagnostics
         try
         {
             var addresses = await Dns.GetHostAddressesAsync(host.Host, cancellation).WaitAsync(ProbeTimeout, cancellation);
-            var reasons = await Task.WhenAll(addresses.Take(SharedNameSearch.MaxAsked).Select(async address =>
+            var reasons = await Task.WhenAll(addresses.Take(DnsPeerSearch.MaxProbes).Select(async address =>
             {
                 var at = new IPEndPoint(address, host.Port);
-                var (id, problem) = await SharedNameSearch.IdentifyAsync(network.Local, at, ProbeTimeout, cancellation);
+                var (id, problem) = await DnsPeerSearch.IdentifyAsync(network.Local, at, ProbeTimeout, cancellation);
                 return id is null ? problem : await ProbePeerAsync(network, $"{id}@{at}", cancellation);
             }));
             return $"{peer}: {string.Join(", ", reasons)}";

@@ -12,7 +12,7 @@ internal sealed record DhtOptions
     public IReadOnlyList<string> BootstrapNodes { get; init; } = [];
 
     /// <summary>Whether the string has the form <c>host:port</c>, with a DNS name or an IPv4 address.</summary>
-    public static bool IsNode(string? text)
+    public static bool IsHostAndPort(string? text)
     {
         var colon = text?.LastIndexOf(':') ?? -1;
         return colon > 0 && ushort.TryParse(text.AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out var port) && port > 0

@@ -10,7 +10,7 @@ public interface IDatagramReceiver
     void OnReceived(ReceivedDatagrams datagrams);
 
     /// <summary>Delivers the results of one system call, oldest first, so that they can be processed together.</summary>
-    internal void OnReceivedTogether(ReadOnlySpan<ReceivedDatagrams> batch)
+    internal void OnReceivedBatch(ReadOnlySpan<ReceivedDatagrams> batch)
     {
         foreach (var datagrams in batch)
             OnReceived(datagrams);

@@ -89,7 +89,7 @@ public sealed class QuicEndpoint : IAsyncDisposable
 
     /// <summary>Asks an address discovery server for this endpoint's public address. The caller must verify the server's certificates.</summary>
     /// <exception cref="QuicException">The server refused the connection, or the endpoint is closed.</exception>
-    internal async ValueTask<AddressReport> AskAddressAsync(IPEndPoint server, string? serverName, string alpn, CancellationToken cancellationToken)
+    internal async ValueTask<AddressReport> DiscoverAddressAsync(IPEndPoint server, string? serverName, string alpn, CancellationToken cancellationToken)
     {
         const ulong Finished = 1;   // the close code that iroh uses
         var connection = await _driver.ConnectAsync(server, default, serverName, [alpn], cancellationToken).ConfigureAwait(false);
@@ -168,7 +168,7 @@ public sealed class QuicEndpoint : IAsyncDisposable
             throw new ArgumentException(
                 $"The datagram's first byte is {datagram[0]}, but must be below {PacketHeader.FixedBit} to distinguish "
                 + "it from a QUIC packet.", nameof(datagram));
-        _driver.SendForeign(remote, datagram.ToArray());
+        _driver.SendNonQuic(remote, datagram.ToArray());
     }
 
     /// <summary>

@@ -64,35 +64,35 @@ public abstract class RandomSource
     /// </remarks>
     private sealed class CryptographicSource : RandomSource
     {
-        private const int StoreLength = 512;
+        private const int BufferLength = 512;
 
         // Longer requests, which may be keys, go straight to the generator.
-        private const int LongestFromStore = sizeof(ulong);
+        private const int MaxBufferedRequest = sizeof(ulong);
 
         [ThreadStatic]
-        private static byte[]? Store;
+        private static byte[]? ThreadBuffer;
 
         // The number of unused bytes at the end of the buffer.
         [ThreadStatic]
-        private static int Left;
+        private static int Remaining;
 
         public override void Fill(Span<byte> destination)
         {
-            if (destination.Length > LongestFromStore)
+            if (destination.Length > MaxBufferedRequest)
             {
                 RandomNumberGenerator.Fill(destination);
                 return;
             }
-            var store = Store ??= new byte[StoreLength];
-            if (Left < destination.Length)
+            var buffer = ThreadBuffer ??= new byte[BufferLength];
+            if (Remaining < destination.Length)
             {
-                RandomNumberGenerator.Fill(store);
-                Left = StoreLength;
+                RandomNumberGenerator.Fill(buffer);
+                Remaining = BufferLength;
             }
-            var source = store.AsSpan(StoreLength - Left, destination.Length);
+            var source = buffer.AsSpan(BufferLength - Remaining, destination.Length);
             source.CopyTo(destination);
             CryptographicOperations.ZeroMemory(source);
-            Left -= destination.Length;
+            Remaining -= destination.Length;
         }
     }
 }

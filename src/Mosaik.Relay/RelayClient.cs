@@ -14,7 +14,7 @@ namespace Mosaik.Relay;
 /// </remarks>
 internal sealed class RelayClient : IAsyncDisposable
 {
-    private static readonly TimeSpan LongestSleep = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan MaxSleep = TimeSpan.FromMinutes(1);
 
     private readonly RelayClientOptions _options;
     private readonly IRelayReceiver _receiver;
@@ -22,13 +22,13 @@ internal sealed class RelayClient : IAsyncDisposable
     private readonly Lock _lock = new();
     private readonly RelayClientCore _core;
     private readonly Signal _changed;
-    private readonly Signal _waiting;
-    private readonly CancellationTokenSource _end = new();
+    private readonly Signal _wakeWriter;
+    private readonly CancellationTokenSource _shutdown = new();
     private readonly long _epoch;
     private readonly Task _loop;
     private volatile RelayClientState _state;
-    private bool _hasSameId;
-    private bool _hasFailed;
+    private bool _hasLoggedDuplicateId;
+    private bool _hasLoggedFailure;
     private long _sent;
     private long _received;
     private int _disposed;
@@ -43,7 +43,7 @@ internal sealed class RelayClient : IAsyncDisposable
         _core = new RelayClientCore(options.Random, TimeSpan.Zero);
         _state = _core.State;
         _changed = new Signal(options.Scheduler, options.TimeProvider);
-        _waiting = new Signal(options.Scheduler, options.TimeProvider);
+        _wakeWriter = new Signal(options.Scheduler, options.TimeProvider);
         _loop = options.Scheduler.Start(RunAsync);
     }
 
@@ -76,27 +76,27 @@ internal sealed class RelayClient : IAsyncDisposable
     {
         ArgumentOutOfRangeException.ThrowIfNotEqual(destination.Length, RelayFrame.IdLength, nameof(destination));
         var isBatch = segmentSize > 0 && segmentSize < datagrams.Length;
-        var most = isBatch ? RelayFrame.MaxDatagrams / segmentSize * segmentSize : RelayFrame.MaxDatagrams;
-        if (datagrams.IsEmpty || most == 0 || (!isBatch && datagrams.Length > most))
+        var maxBytesPerFrame = isBatch ? RelayFrame.MaxDatagramBytes / segmentSize * segmentSize : RelayFrame.MaxDatagramBytes;
+        if (datagrams.IsEmpty || maxBytesPerFrame == 0 || (!isBatch && datagrams.Length > maxBytesPerFrame))
             return false;
-        var isTaken = true;
+        var isQueued = true;
         for (var rest = datagrams; !rest.IsEmpty;)
         {
-            var part = rest[..Math.Min(rest.Length, most)];
+            var part = rest[..Math.Min(rest.Length, maxBytesPerFrame)];
             rest = rest[part.Length..];
             var message = RelayMessage.OfDatagrams(destination, ecn, segmentSize, part);
             lock (_lock)
-                isTaken &= _core.TrySend(message, isBatch ? (part.Length + segmentSize - 1) / segmentSize : 1, Now);
+                isQueued &= _core.TrySend(message, isBatch ? (part.Length + segmentSize - 1) / segmentSize : 1, Now);
         }
 
-        _waiting.Set();
-        return isTaken;
+        _wakeWriter.Set();
+        return isQueued;
     }
 
     /// <summary>Checks the relay's reachability immediately, because the host's addresses have changed.</summary>
     public void OnNetworkChanged()
     {
-        Change(core => core.OnNetworkChanged(Now));
+        UpdateCore(core => core.OnNetworkChanged(Now));
         _changed.Set();
     }
 
@@ -113,40 +113,40 @@ internal sealed class RelayClient : IAsyncDisposable
             }
 
             if (!isOpen)
-                _end.Cancel();
-            _waiting.Set();
+                _shutdown.Cancel();
+            _wakeWriter.Set();
             _changed.Set();
         }
 
         await _loop.ConfigureAwait(false);
         _key.Dispose();
-        RelayClientLog.Left(_options.Logger, Relay, _sent, _received, Dropped);
+        RelayClientLog.Disconnected(_options.Logger, Relay, _sent, _received, Dropped);
     }
 
     private async Task RunAsync()
     {
-        while (!_end.IsCancellationRequested)
+        while (!_shutdown.IsCancellationRequested)
         {
             try
             {
                 await WaitForAttemptAsync().ConfigureAwait(false);
                 using var socket = await ConnectAsync().ConfigureAwait(false);
-                await TalkAsync(socket).ConfigureAwait(false);
+                await RunConnectionAsync(socket).ConfigureAwait(false);
             }
-            catch (OperationCanceledException) when (_end.IsCancellationRequested)
+            catch (OperationCanceledException) when (_shutdown.IsCancellationRequested)
             {
                 return;
             }
             catch (RelayRefusedException refusal)
             {
-                Change(core => core.Refuse(refusal.Message, Now));
+                UpdateCore(core => core.OnRefused(refusal.Message, Now));
             }
             catch (Exception failure) // every failure is retried
             {
-                Change(core => core.Lose(Describe(failure), Now));
+                UpdateCore(core => core.OnConnectionLost(Describe(failure), Now));
             }
 
-            Publish();
+            PublishState();
         }
     }
 
@@ -166,25 +166,25 @@ internal sealed class RelayClient : IAsyncDisposable
                 next = _core.NextTimeout;
             }
 
-            await _changed.WaitAsync(Until(next), _end.Token).ConfigureAwait(false);
+            await _changed.WaitAsync(DelayUntil(next), _shutdown.Token).ConfigureAwait(false);
         }
     }
 
     private async ValueTask<WebSocket> ConnectAsync()
     {
         using var timeout = new CancellationTokenSource(RelayClientCore.ConnectTimeout, _options.TimeProvider);
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, _end.Token);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, _shutdown.Token);
         WebSocket? socket = null;
         try
         {
-            socket = await (_options.OpenSocket ?? RelayDialer.OpenAsync)(_options, end.Token).ConfigureAwait(false);
-            await AuthenticateAsync(socket, end.Token).ConfigureAwait(false);
+            socket = await (_options.OpenSocket ?? RelayDialer.OpenAsync)(_options, linked.Token).ConfigureAwait(false);
+            await AuthenticateAsync(socket, linked.Token).ConfigureAwait(false);
             return socket;
         }
         catch (Exception failure)
         {
             socket?.Dispose();
-            if (timeout.IsCancellationRequested && !_end.IsCancellationRequested)
+            if (timeout.IsCancellationRequested && !_shutdown.IsCancellationRequested)
                 throw new TimeoutException($"it did not respond within {RelayClientCore.ConnectTimeout.TotalSeconds} s", failure);
             throw;
         }
@@ -210,26 +210,26 @@ internal sealed class RelayClient : IAsyncDisposable
     }
 
     /// <summary>Runs the pumps and timers until the core closes the connection.</summary>
-    private async ValueTask TalkAsync(WebSocket socket)
+    private async ValueTask RunConnectionAsync(WebSocket socket)
     {
-        Change(core => core.Open(Now));
-        Publish();
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(_end.Token);
-        var reading = _options.Scheduler.Start(() => PumpAsync(ReadAsync(socket, end.Token)));
-        var writing = _options.Scheduler.Start(() => PumpAsync(WriteAsync(socket, end.Token)));
-        while (Change(core => core.HandleTimeout(Now)) is { } next)
+        UpdateCore(core => core.Open(Now));
+        PublishState();
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(_shutdown.Token);
+        var reading = _options.Scheduler.Start(() => PumpAsync(ReadAsync(socket, linked.Token)));
+        var writing = _options.Scheduler.Start(() => PumpAsync(WriteAsync(socket, linked.Token)));
+        while (UpdateCore(core => core.HandleTimeout(Now)) is { } next)
         {
-            _waiting.Set(); // a ping may have been queued
-            await _changed.WaitAsync(Until(next)).ConfigureAwait(false);
+            _wakeWriter.Set(); // a ping may have been queued
+            await _changed.WaitAsync(DelayUntil(next)).ConfigureAwait(false);
         }
 
-        end.Cancel();
+        linked.Cancel();
         socket.Abort();
-        _waiting.Set();
+        _wakeWriter.Set();
         await reading.ConfigureAwait(false);
         await writing.ConfigureAwait(false);
         if (_core.IsClosing)
-            _end.Cancel();
+            _shutdown.Cancel();
     }
 
     /// <summary>Runs a pump, and reports the connection as lost when the pump exits.</summary>
@@ -245,7 +245,7 @@ internal sealed class RelayClient : IAsyncDisposable
             reason = Describe(failure);
         }
 
-        Change(core => core.Lose(reason, Now));
+        UpdateCore(core => core.OnConnectionLost(reason, Now));
         _changed.Set();
     }
 
@@ -273,7 +273,7 @@ internal sealed class RelayClient : IAsyncDisposable
             bool isOpen, isClosing;
             lock (_lock)
             {
-                _core.Written();
+                _core.OnWritten();
                 if (!_core.TryTake(Now, out message))
                     message = default;
                 (isOpen, isClosing) = (_core.IsOpen, _core.IsClosing);
@@ -296,11 +296,11 @@ internal sealed class RelayClient : IAsyncDisposable
                 // Wait until the read pump sees the relay's close frame. Aborting earlier could discard the last writes.
                 await socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, cancellationToken).ConfigureAwait(false);
                 while (true)
-                    await _waiting.WaitAsync(cancellationToken).ConfigureAwait(false);
+                    await _wakeWriter.WaitAsync(cancellationToken).ConfigureAwait(false);
             }
             else
             {
-                await _waiting.WaitAsync(cancellationToken).ConfigureAwait(false);
+                await _wakeWriter.WaitAsync(cancellationToken).ConfigureAwait(false);
             }
         }
     }
@@ -309,7 +309,7 @@ internal sealed class RelayClient : IAsyncDisposable
     {
         if (!RelayFrame.TryRead(message, out var frame))
         {
-            Change(core => core.ReceiveMalformed(Now));
+            UpdateCore(core => core.ReceiveMalformed(Now));
             _changed.Set();
             return;
         }
@@ -317,14 +317,14 @@ internal sealed class RelayClient : IAsyncDisposable
         if (frame.Type is RelayFrameType.RelayToClientDatagram or RelayFrameType.RelayToClientDatagramBatch)
         {
             lock (_lock)
-                _core.ReceiveAny(Now);
+                _core.RecordActivity(Now);
             _receiver.Received(this, frame.Id, frame.Ecn, frame.SegmentSize, frame.Payload);
             return;
         }
 
         lock (_lock)
             _core.Receive(frame, Now);
-        _waiting.Set(); // a pong may have been queued
+        _wakeWriter.Set(); // a pong may have been queued
         Log(frame);
     }
 
@@ -333,7 +333,7 @@ internal sealed class RelayClient : IAsyncDisposable
         switch (frame.Type)
         {
             case RelayFrameType.Restarting:
-                RelayClientLog.Restarts(_options.Logger, Relay);
+                RelayClientLog.Restarting(_options.Logger, Relay);
                 break;
             case RelayFrameType.Health or RelayFrameType.Status:
                 var isSameId = frame.Type == RelayFrameType.Health
@@ -341,17 +341,17 @@ internal sealed class RelayClient : IAsyncDisposable
                     : frame.Payload[0] == (byte)RelayStatus.SameIdElsewhere;
                 var text = frame.Type == RelayFrameType.Health ? frame.Text : ((RelayStatus)frame.Payload[0]).ToString();
                 if (!isSameId)
-                    RelayClientLog.Says(_options.Logger, Relay, text);
-                else if (!_hasSameId)
-                    RelayClientLog.SameId(_options.Logger, Relay, text);
-                _hasSameId |= isSameId;
+                    RelayClientLog.StatusReceived(_options.Logger, Relay, text);
+                else if (!_hasLoggedDuplicateId)
+                    RelayClientLog.DuplicateId(_options.Logger, Relay, text);
+                _hasLoggedDuplicateId |= isSameId;
                 break;
         }
     }
 
     /// <summary>Runs an action on the core under the lock.</summary>
     /// <returns>The core's next timeout, or null if no connection is open.</returns>
-    private TimeSpan? Change(Action<RelayClientCore> change)
+    private TimeSpan? UpdateCore(Action<RelayClientCore> change)
     {
         lock (_lock)
         {
@@ -361,7 +361,7 @@ internal sealed class RelayClient : IAsyncDisposable
     }
 
     /// <summary>Logs the state and notifies the receiver, if the state has changed.</summary>
-    private void Publish()
+    private void PublishState()
     {
         RelayClientState state;
         bool isExpected;
@@ -374,14 +374,14 @@ internal sealed class RelayClient : IAsyncDisposable
         {
             case RelayClientState.Connected:
                 RelayClientLog.Connected(_options.Logger, Relay);
-                _hasFailed = false;
+                _hasLoggedFailure = false;
                 break;
-            case RelayClientState.Connecting { Failure: { } failure } when isExpected || _hasFailed:
-                RelayClientLog.StillLost(_options.Logger, Relay, failure);
+            case RelayClientState.Connecting { Failure: { } failure } when isExpected || _hasLoggedFailure:
+                RelayClientLog.StillUnavailable(_options.Logger, Relay, failure);
                 break;
             case RelayClientState.Connecting { Failure: { } failure }:
-                RelayClientLog.Lost(_options.Logger, Relay, failure);
-                _hasFailed = true;
+                RelayClientLog.Unavailable(_options.Logger, Relay, failure);
+                _hasLoggedFailure = true;
                 break;
             case RelayClientState.Refused refused:
                 RelayClientLog.Refused(_options.Logger, Relay, refused.Reason);
@@ -392,10 +392,10 @@ internal sealed class RelayClient : IAsyncDisposable
     }
 
     /// <summary>Timers round down to milliseconds; a loop that wakes too early would spin.</summary>
-    private TimeSpan Until(TimeSpan next)
+    private TimeSpan DelayUntil(TimeSpan next)
     {
         var sleep = next - Now;
-        return sleep > LongestSleep ? LongestSleep : TimeSpan.FromMilliseconds(Math.Max(0, Math.Ceiling(sleep.TotalMilliseconds)));
+        return sleep > MaxSleep ? MaxSleep : TimeSpan.FromMilliseconds(Math.Max(0, Math.Ceiling(sleep.TotalMilliseconds)));
     }
 
     /// <summary>Uses the innermost exception, which names the root cause.</summary>

@@ -23,16 +23,16 @@ internal static class RelayProbe
     {
         var clock = timeProvider ?? TimeProvider.System;
         using var timeout = new CancellationTokenSource(Timeout, clock);
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
         using var handler = new SocketsHttpHandler { UseProxy = !relay.IsLoopback, AllowAutoRedirect = false, UseCookies = false };
         handler.SslOptions.RemoteCertificateValidationCallback = certificateValidation;
         using var client = new HttpClient(handler);
         try
         {
             // The first request opens the connection. The second one takes a single round trip, whether there is TLS or not.
-            using var first = await AskAsync(client, relay, end.Token).ConfigureAwait(false);
+            using var first = await SendPingAsync(client, relay, linked.Token).ConfigureAwait(false);
             var start = clock.GetTimestamp();
-            using var second = await AskAsync(client, relay, end.Token).ConfigureAwait(false);
+            using var second = await SendPingAsync(client, relay, linked.Token).ConfigureAwait(false);
             return new RelayPing
             {
                 Latency = clock.GetElapsedTime(start),
@@ -50,7 +50,7 @@ internal static class RelayProbe
         }
     }
 
-    private static async ValueTask<HttpResponseMessage> AskAsync(HttpClient client, Uri relay, CancellationToken cancellationToken)
+    private static async ValueTask<HttpResponseMessage> SendPingAsync(HttpClient client, Uri relay, CancellationToken cancellationToken)
     {
         var response = await client.GetAsync(RelayUrl.PingOf(relay), cancellationToken).ConfigureAwait(false);
         return response.EnsureSuccessStatusCode();

@@ -27,7 +27,7 @@ internal sealed class DelayedActions : IDisposable
     public TimeSpan Now => _timeProvider.GetElapsedTime(_start);
 
     /// <summary>Schedules an action. An overdue action runs as soon as possible, but never inside this call.</summary>
-    public void At(TimeSpan time, Action action) => At(time, new Call(action));
+    public void At(TimeSpan time, Action action) => At(time, new DelegateAction(action));
 
     /// <inheritdoc cref="At(TimeSpan, Action)"/>
     public void At(TimeSpan time, DelayedAction action)
@@ -93,7 +93,7 @@ internal sealed class DelayedActions : IDisposable
         _timer.Change(wait, Timeout.InfiniteTimeSpan);
     }
 
-    private sealed class Call(Action action) : DelayedAction
+    private sealed class DelegateAction(Action action) : DelayedAction
     {
         public override void Run() => action();
     }

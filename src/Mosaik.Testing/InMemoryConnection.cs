@@ -20,14 +20,14 @@ internal sealed class InMemoryConnection : ITransportConnection
     private readonly Completion<TransportCloseInfo> _closed;
     private readonly List<InMemoryStream> _streams = [];
     private readonly List<InMemoryStream> _incoming = [];
-    private readonly List<Acceptor> _acceptors = [];
-    private readonly List<(TransportStreamDirection Direction, Completion<bool> Turn)> _openers = [];
+    private readonly List<PendingAccept> _pendingAccepts = [];
+    private readonly List<(TransportStreamDirection Direction, Completion<bool> Turn)> _pendingOpens = [];
     private readonly int[] _openCount = new int[2];
     private readonly int[] _openLimit = [StreamsPerDirection, StreamsPerDirection];
     private long _nextStream;
-    private bool _silent;
-    private int _silence;
-    private long _endedAt;
+    private bool _isIdleTimerRunning;
+    private int _idleTimerGeneration;
+    private long _closedAt;
 
     internal InMemoryConnection(
         InMemoryTransportNetwork network,
@@ -63,8 +63,8 @@ internal sealed class InMemoryConnection : ITransportConnection
     {
         get
         {
-            var (near, far) = (Transport.EndPoint.Address, Remote.EndPoint.Address);
-            return _network.Links.Get(near, far).MinLatency + _network.Links.Get(far, near).MinLatency;
+            var (local, remote) = (Transport.EndPoint.Address, Remote.EndPoint.Address);
+            return _network.Links.Get(local, remote).MinLatency + _network.Links.Get(remote, local).MinLatency;
         }
     }
 
@@ -77,10 +77,10 @@ internal sealed class InMemoryConnection : ITransportConnection
     internal InMemoryTransport Remote { get; }
 
     /// <summary>The node in the network's connection list. It allows O(1) removal, which matters in large simulations.</summary>
-    internal LinkedListNode<InMemoryConnection>? Registration { get; set; }
+    internal LinkedListNode<InMemoryConnection>? NetworkListNode { get; set; }
 
     /// <summary>The node in the transport's connection list.</summary>
-    internal LinkedListNode<InMemoryConnection>? OwnRegistration { get; set; }
+    internal LinkedListNode<InMemoryConnection>? TransportListNode { get; set; }
 
     /// <summary>The peer's side of this connection.</summary>
     internal InMemoryConnection Other { get; set; } = null!; // set by the network right after it creates both sides
@@ -89,7 +89,7 @@ internal sealed class InMemoryConnection : ITransportConnection
         TransportStreamDirection direction, CancellationToken cancellationToken = default)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        Completion<bool> turn;
+        Completion<bool> slotGranted;
         lock (_network.Lock)
         {
             ThrowIfClosed();
@@ -99,20 +99,20 @@ internal sealed class InMemoryConnection : ITransportConnection
                 return Open(direction);
             }
 
-            turn = new Completion<bool>(Transport.Options.Scheduler);
-            _openers.Add((direction, turn));
+            slotGranted = new Completion<bool>(Transport.Options.Scheduler);
+            _pendingOpens.Add((direction, slotGranted));
         }
 
         try
         {
-            await turn.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await slotGranted.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
             lock (_network.Lock)
             {
-                if (_openers.RemoveAll(o => ReferenceEquals(o.Turn, turn)) == 0)
-                    GivePlaceBack(direction); // a slot was already granted: pass it to the next waiter
+                if (_pendingOpens.RemoveAll(o => ReferenceEquals(o.Turn, slotGranted)) == 0)
+                    ReleaseStreamSlot(direction); // a slot was already granted: pass it to the next waiter
             }
 
             throw;
@@ -129,7 +129,7 @@ internal sealed class InMemoryConnection : ITransportConnection
         TransportStreamDirection direction, CancellationToken cancellationToken = default)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        Acceptor acceptor;
+        PendingAccept pendingAccept;
         lock (_network.Lock)
         {
             var waiting = _incoming.Find(s => s.Direction == direction);
@@ -140,21 +140,21 @@ internal sealed class InMemoryConnection : ITransportConnection
             }
 
             ThrowIfClosed();
-            acceptor = new Acceptor(direction, new Completion<ITransportStream>(Transport.Options.Scheduler));
-            _acceptors.Add(acceptor);
+            pendingAccept = new PendingAccept(direction, new Completion<ITransportStream>(Transport.Options.Scheduler));
+            _pendingAccepts.Add(pendingAccept);
         }
 
         try
         {
-            return await acceptor.Result.WaitAsync(cancellationToken).ConfigureAwait(false);
+            return await pendingAccept.Result.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
             lock (_network.Lock)
             {
-                _acceptors.Remove(acceptor);
-                if (acceptor.Result.TryGetResult(out var stream))
-                    Offer((InMemoryStream)stream!, first: true); // arrived during cancellation: keep it for the next caller
+                _pendingAccepts.Remove(pendingAccept);
+                if (pendingAccept.Result.TryGetResult(out var stream))
+                    EnqueueIncoming((InMemoryStream)stream!, first: true); // arrived during cancellation: keep it for the next caller
             }
 
             throw;
@@ -170,7 +170,7 @@ internal sealed class InMemoryConnection : ITransportConnection
             _network.Deliver(this, () =>
             {
                 Other._openLimit[(int)direction] = Math.Max(Other._openLimit[(int)direction], count);
-                Other.LetNextOpen(direction);
+                Other.GrantStreamSlots(direction);
             });
         }
     }
@@ -189,23 +189,23 @@ internal sealed class InMemoryConnection : ITransportConnection
                 return;
 
             // The close is repeated only in response to further data from the peer, so a partition loses it.
-            var far = Other;
-            if (_network.TryPass(Transport.EndPoint.Address, Remote.EndPoint.Address, out var latency))
+            var remote = Other;
+            if (_network.TrySampleLatency(Transport.EndPoint.Address, Remote.EndPoint.Address, out var latency))
             {
                 _network.Actions.After(latency, () =>
                 {
                     lock (_network.Lock)
                     {
                         if (_network.Links.IsBlocked(Transport.EndPoint.Address, Remote.EndPoint.Address))
-                            far.WatchSilence();
+                            remote.UpdateIdleTimer();
                         else
-                            far.End(new TransportCloseInfo(TransportCloseKind.Application, true, code, reason));
+                            remote.MarkClosed(new TransportCloseInfo(TransportCloseKind.Application, true, code, reason));
                     }
                 });
             }
 
-            End(new TransportCloseInfo(TransportCloseKind.Application, false, code, reason));
-            far.WatchSilence();
+            MarkClosed(new TransportCloseInfo(TransportCloseKind.Application, false, code, reason));
+            remote.UpdateIdleTimer();
         }
     }
 
@@ -221,12 +221,12 @@ internal sealed class InMemoryConnection : ITransportConnection
     }
 
     /// <summary>Simulates a crash: closes this side without notifying the peer.</summary>
-    internal void EndSilently()
+    internal void CloseSilently()
     {
         lock (_network.Lock)
         {
-            End(new TransportCloseInfo(TransportCloseKind.Local, false, CloseCode.None, "the transport was aborted"));
-            Other.WatchSilence();
+            MarkClosed(new TransportCloseInfo(TransportCloseKind.Local, false, CloseCode.None, "the transport was aborted"));
+            Other.UpdateIdleTimer();
         }
     }
 
@@ -234,27 +234,27 @@ internal sealed class InMemoryConnection : ITransportConnection
     /// Starts the idle timer if the link from the peer is blocked or the peer has closed, and stops it otherwise. The caller must hold the
     /// network's lock.
     /// </summary>
-    internal void WatchSilence()
+    internal void UpdateIdleTimer()
     {
         if (CloseInfo is not null)
             return;
-        var silent = Other.CloseInfo is not null
+        var isPeerSilent = Other.CloseInfo is not null
             || _network.Links.IsBlocked(Remote.EndPoint.Address, Transport.EndPoint.Address);
-        if (silent == _silent)
+        if (isPeerSilent == _isIdleTimerRunning)
             return;
-        _silent = silent;
-        var silence = ++_silence;
-        if (!silent)
+        _isIdleTimerRunning = isPeerSilent;
+        var generation = ++_idleTimerGeneration;
+        if (!isPeerSilent)
             return;
         _network.Actions.After(InMemoryTransportNetwork.IdleTimeout, () =>
         {
             lock (_network.Lock)
             {
-                if (silence != _silence || CloseInfo is not null)
+                if (generation != _idleTimerGeneration || CloseInfo is not null)
                     return;
-                End(new TransportCloseInfo(TransportCloseKind.TimedOut, false, CloseCode.None,
+                MarkClosed(new TransportCloseInfo(TransportCloseKind.TimedOut, false, CloseCode.None,
                     "nothing was received from the peer"));
-                Other.WatchSilence();
+                Other.UpdateIdleTimer();
             }
         });
     }
@@ -263,29 +263,29 @@ internal sealed class InMemoryConnection : ITransportConnection
     /// Responds to data that arrives after this side has closed, provided that the node is running or has restarted. The response repeats
     /// the close during <see cref="ClosingTime"/>, and is a stateless reset afterwards. The caller must hold the network's lock.
     /// </summary>
-    internal void AnswerWithEnd()
+    internal void RespondAfterClose()
     {
-        var (near, far) = (Transport.EndPoint.Address, Remote.EndPoint.Address);
+        var (local, remote) = (Transport.EndPoint.Address, Remote.EndPoint.Address);
         if (Other.CloseInfo is not null || _network.Find(Transport.EndPoint)?.LocalId != Transport.LocalId
-            || !_network.TryPass(near, far, out var latency))
+            || !_network.TrySampleLatency(local, remote, out var latency))
             return;
-        var answer = CloseInfo is { Kind: TransportCloseKind.Application, IsRemote: false } own
+        var answer = CloseInfo is { Kind: TransportCloseKind.Application, IsRemote: false } localClose
             && _network.Find(Transport.EndPoint) == Transport
-            && Transport.Options.TimeProvider.GetElapsedTime(_endedAt) < ClosingTime
-                ? own with { IsRemote = true }
+            && Transport.Options.TimeProvider.GetElapsedTime(_closedAt) < ClosingTime
+                ? localClose with { IsRemote = true }
                 : new TransportCloseInfo(TransportCloseKind.Reset, true, CloseCode.None, "");
         _network.Actions.After(latency, () =>
         {
             lock (_network.Lock)
             {
-                if (!_network.Links.IsBlocked(near, far))
-                    Other.End(answer);
+                if (!_network.Links.IsBlocked(local, remote))
+                    Other.MarkClosed(answer);
             }
         });
     }
 
     /// <summary>Called when the first message of a stream that the peer opened arrives.</summary>
-    internal void Announce(InMemoryStream stream) => Offer(stream, first: false);
+    internal void OnIncomingStream(InMemoryStream stream) => EnqueueIncoming(stream, first: false);
 
     /// <summary>Called when both directions of a stream are closed.</summary>
     internal void OnStreamEnded(InMemoryStream stream)
@@ -293,68 +293,68 @@ internal sealed class InMemoryConnection : ITransportConnection
         _streams.Remove(stream);
         if (!stream.IsLocal || CloseInfo is not null)
             return;
-        GivePlaceBack(stream.Direction);
+        ReleaseStreamSlot(stream.Direction);
     }
 
-    internal TransportException Closed() => new(
+    internal TransportException CreateClosedException() => new(
         CloseInfo is { Kind: TransportCloseKind.Local } ? TransportErrorKind.TransportClosed : TransportErrorKind.ConnectionClosed,
         $"The connection to {RemoteId:S} was {CloseInfo}.",
         CloseInfo);
 
-    private void End(TransportCloseInfo info)
+    private void MarkClosed(TransportCloseInfo info)
     {
         if (CloseInfo is not null)
             return;
         CloseInfo = info;
-        _endedAt = Transport.Options.TimeProvider.GetTimestamp();
-        _silence++;
-        _network.Forget(this);
+        _closedAt = Transport.Options.TimeProvider.GetTimestamp();
+        _idleTimerGeneration++;
+        _network.Unregister(this);
         foreach (var stream in _streams)
             stream.OnConnectionEnded();
-        foreach (var acceptor in _acceptors)
-            acceptor.Result.TrySetException(Closed());
-        _acceptors.Clear();
-        foreach (var (_, turn) in _openers)
-            turn.TrySetResult(false); // OpenStreamAsync then sees the close and throws
-        _openers.Clear();
+        foreach (var pendingAccept in _pendingAccepts)
+            pendingAccept.Result.TrySetException(CreateClosedException());
+        _pendingAccepts.Clear();
+        foreach (var (_, slotGranted) in _pendingOpens)
+            slotGranted.TrySetResult(false); // OpenStreamAsync then sees the close and throws
+        _pendingOpens.Clear();
         _closed.TrySetResult(info);
     }
 
     private InMemoryStream Open(TransportStreamDirection direction)
     {
         var stream = new InMemoryStream(_network, this, _nextStream, direction, isLocal: true);
-        var far = new InMemoryStream(_network, Other, _nextStream, direction, isLocal: false) { Other = stream };
-        stream.Other = far;
+        var remote = new InMemoryStream(_network, Other, _nextStream, direction, isLocal: false) { Other = stream };
+        stream.Other = remote;
         _nextStream += 2;
         _streams.Add(stream);
-        Other._streams.Add(far);
+        Other._streams.Add(remote);
         return stream;
     }
 
-    private void GivePlaceBack(TransportStreamDirection direction)
+    private void ReleaseStreamSlot(TransportStreamDirection direction)
     {
         _openCount[(int)direction]--;
-        LetNextOpen(direction);
+        GrantStreamSlots(direction);
     }
 
-    private void LetNextOpen(TransportStreamDirection direction)
+    private void GrantStreamSlots(TransportStreamDirection direction)
     {
-        while (_openCount[(int)direction] < _openLimit[(int)direction] && _openers.FindIndex(o => o.Direction == direction) is >= 0 and var next)
+        while (_openCount[(int)direction] < _openLimit[(int)direction] && _pendingOpens.FindIndex(o => o.Direction == direction) is >= 0 and var next)
         {
-            var turn = _openers[next].Turn;
-            _openers.RemoveAt(next);
+            var slotGranted = _pendingOpens[next].Turn;
+            _pendingOpens.RemoveAt(next);
             _openCount[(int)direction]++;
-            turn.TrySetResult(true);
+            slotGranted.TrySetResult(true);
         }
     }
 
-    private void Offer(InMemoryStream stream, bool first)
+    private void EnqueueIncoming(InMemoryStream stream, bool first)
     {
-        var acceptor = _acceptors.Find(a => a.Direction == stream.Direction);
-        if (acceptor is not null)
+        var pendingAccept = _pendingAccepts.Find(a => a.Direction == stream.Direction);
+        if (pendingAccept is not null)
         {
-            _acceptors.Remove(acceptor);
-            acceptor.Result.TrySetResult(stream);
+            _pendingAccepts.Remove(pendingAccept);
+            pendingAccept.Result.TrySetResult(stream);
         }
         else
         {
@@ -365,8 +365,8 @@ internal sealed class InMemoryConnection : ITransportConnection
     private void ThrowIfClosed()
     {
         if (CloseInfo is not null)
-            throw Closed();
+            throw CreateClosedException();
     }
 
-    private sealed record Acceptor(TransportStreamDirection Direction, Completion<ITransportStream> Result);
+    private sealed record PendingAccept(TransportStreamDirection Direction, Completion<ITransportStream> Result);
 }

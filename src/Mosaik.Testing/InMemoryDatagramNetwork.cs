@@ -86,10 +86,10 @@ public sealed class InMemoryDatagramNetwork : IDisposable
     {
         var (from, to) = (socket.LocalEndPoint, datagrams.Remote);
         var conditions = Links.Get(from.Address, to.Address);
-        for (var at = 0; at < datagrams.Payload.Length; at += datagrams.SegmentSize)
+        for (var offset = 0; offset < datagrams.Payload.Length; offset += datagrams.SegmentSize)
         {
-            var length = Math.Min(datagrams.SegmentSize, datagrams.Payload.Length - at);
-            SendOne(from, to, datagrams.Payload.Slice(at, length).ToArray(), datagrams.Ecn, conditions);
+            var length = Math.Min(datagrams.SegmentSize, datagrams.Payload.Length - offset);
+            SendOne(from, to, datagrams.Payload.Slice(offset, length).ToArray(), datagrams.Ecn, conditions);
         }
 
         return DatagramSendResult.Sent;
@@ -101,26 +101,26 @@ public sealed class InMemoryDatagramNetwork : IDisposable
         Tap?.Invoke(from, to, payload);
         if (payload.Length > conditions.MaxDatagramSize
             || Links.IsBlocked(from.Address, to.Address)
-            || Links.Happens(conditions.Loss)
-            || Links.PassQueue(from.Address, to.Address, conditions, _actions.Now, payload.Length) is not { } sent)
+            || Links.SampleEvent(conditions.Loss)
+            || Links.Enqueue(from.Address, to.Address, conditions, _actions.Now, payload.Length) is not { } sent)
         {
             Lost++;
             return;
         }
 
-        if (ecn is Ecn.Ect0 or Ecn.Ect1 && Links.Happens(conditions.EcnMarking))
+        if (ecn is Ecn.Ect0 or Ecn.Ect1 && Links.SampleEvent(conditions.EcnMarking))
             ecn = Ecn.Ce;
-        if (payload.Length > 0 && Links.Happens(conditions.Corruption))
-            payload[Links.Below(payload.Length)] ^= (byte)(1 << Links.Below(8));
-        var latency = Links.Latency(conditions);
-        var arrival = Links.Happens(conditions.Reordering)
-            ? sent + latency + (Links.Latency(conditions) * (1 + (2 * (Links.Below(1000) / 1000.0))))
-            : Links.InOrder(from.Address, to.Address, sent + latency);
+        if (payload.Length > 0 && Links.SampleEvent(conditions.Corruption))
+            payload[Links.NextBelow(payload.Length)] ^= (byte)(1 << Links.NextBelow(8));
+        var latency = Links.SampleLatency(conditions);
+        var arrival = Links.SampleEvent(conditions.Reordering)
+            ? sent + latency + (Links.SampleLatency(conditions) * (1 + (2 * (Links.NextBelow(1000) / 1000.0))))
+            : Links.PreserveOrder(from.Address, to.Address, sent + latency);
         _actions.At(arrival, () => Deliver(from, to, payload, ecn));
-        if (Links.Happens(conditions.Duplication))
+        if (Links.SampleEvent(conditions.Duplication))
         {
             var copy = payload.AsSpan().ToArray();
-            _actions.At(sent + Links.Latency(conditions), () => Deliver(from, to, copy, ecn));
+            _actions.At(sent + Links.SampleLatency(conditions), () => Deliver(from, to, copy, ecn));
         }
     }
 

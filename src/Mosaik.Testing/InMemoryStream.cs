@@ -17,7 +17,7 @@ internal sealed class InMemoryStream : ITransportStream
 
     private readonly InMemoryTransportNetwork _network;
     private readonly InMemoryConnection _connection;
-    private readonly List<(long Target, Completion Done)> _acknowledgements = [];
+    private readonly List<(long Target, Completion Done)> _ackWaiters = [];
 
     // Created lazily, because streams are numerous and few need both signals.
     private Signal? _readable;
@@ -37,7 +37,7 @@ internal sealed class InMemoryStream : ITransportStream
     private TransportException? _sendError;
 
     // Receive state.
-    private readonly Queue<Piece> _pieces = new();
+    private readonly Queue<StreamChunk> _chunks = new();
     private int _headOffset;
     private int _consumed;
     private bool _announced;
@@ -100,13 +100,13 @@ internal sealed class InMemoryStream : ITransportStream
         {
             ThrowIfNotWritable();
             // Copy the data in chunks, so that each buffer can be reused as soon as it has been read.
-            for (var at = 0; at < data.Length; at += _network.MaxChunkBytes)
-                _unsent.Enqueue(Copy(data.Span.Slice(at, Math.Min(data.Length - at, _network.MaxChunkBytes))));
+            for (var offset = 0; offset < data.Length; offset += _network.MaxChunkBytes)
+                _unsent.Enqueue(Copy(data.Span.Slice(offset, Math.Min(data.Length - offset, _network.MaxChunkBytes))));
             _unsentBytes += data.Length;
             _written += data.Length;
 
             _finWritten |= completeWrites;
-            Pump();
+            SendPending();
         }
 
         while (true)
@@ -115,7 +115,7 @@ internal sealed class InMemoryStream : ITransportStream
             lock (_network.Lock)
             {
                 if (_connection.CloseInfo is not null)
-                    throw _connection.Closed();
+                    throw _connection.CreateClosedException();
                 if (_sendError is not null)
                     throw _sendError;
                 if (_unsentBytes <= SendBuffer)
@@ -134,7 +134,7 @@ internal sealed class InMemoryStream : ITransportStream
             if (_sendEnded || _finWritten || _sendError is not null || _connection.CloseInfo is not null)
                 return;
             _finWritten = true;
-            Pump();
+            SendPending();
         }
     }
 
@@ -169,13 +169,13 @@ internal sealed class InMemoryStream : ITransportStream
         lock (_network.Lock)
         {
             if (_connection.CloseInfo is not null)
-                throw _connection.Closed();
+                throw _connection.CreateClosedException();
             if (_sendError is not null)
                 throw _sendError;
             if (_acknowledged >= _written)
                 return;
             done = new Completion(_connection.Transport.Options.Scheduler);
-            _acknowledgements.Add((_written, done));
+            _ackWaiters.Add((_written, done));
         }
 
         await done.WaitAsync(cancellationToken).ConfigureAwait(false);
@@ -183,7 +183,7 @@ internal sealed class InMemoryStream : ITransportStream
 
     internal void OnConnectionEnded()
     {
-        FailAcknowledgements(_connection.Closed());
+        FailAckWaiters(_connection.CreateClosedException());
         _unsent.Clear();
         _readable?.Set();
         _writable?.Set();
@@ -203,25 +203,25 @@ internal sealed class InMemoryStream : ITransportStream
         read = 0;
         if (_receiveError is not null)
             throw _receiveError;
-        while (!_finRead && read < destination.Length && _pieces.TryPeek(out var piece) && piece.HasArrived)
+        while (!_finRead && read < destination.Length && _chunks.TryPeek(out var chunk) && chunk.HasArrived)
         {
-            var part = piece.Data[_headOffset..];
+            var part = chunk.Data[_headOffset..];
             var count = Math.Min(part.Length, destination.Length - read);
             part[..count].CopyTo(destination[read..]);
             read += count;
             _headOffset += count;
-            if (_headOffset < piece.Length)
+            if (_headOffset < chunk.Length)
                 break;
             _headOffset = 0;
-            _pieces.Dequeue();
-            _finRead = piece.Fin;
-            if (piece.Forget() is { } buffer)
+            _chunks.Dequeue();
+            _finRead = chunk.Fin;
+            if (chunk.ReleaseBuffer() is { } buffer)
                 _network.Buffers.Return(buffer);
         }
 
         if (read > 0)
         {
-            GiveCredit(read);
+            GrantCredit(read);
             return true;
         }
 
@@ -232,7 +232,7 @@ internal sealed class InMemoryStream : ITransportStream
         }
 
         if (_connection.CloseInfo is not null)
-            throw _connection.Closed();
+            throw _connection.CreateClosedException();
         return false;
     }
 
@@ -240,7 +240,7 @@ internal sealed class InMemoryStream : ITransportStream
     /// Grants flow control credit in batches, as QUIC does: half a window, or an eighth if the sender is blocked. One grant per read would
     /// double the traffic.
     /// </summary>
-    private void GiveCredit(int consumed)
+    private void GrantCredit(int consumed)
     {
         _consumed += consumed;
         var isSenderBlocked = Other._credit == 0 && Other._unsent.Count > 0;
@@ -252,7 +252,7 @@ internal sealed class InMemoryStream : ITransportStream
     }
 
     /// <summary>Sends as many chunks as the flow control window allows.</summary>
-    private void Pump()
+    private void SendPending()
     {
         while (_unsent.TryPeek(out var head) && _credit > 0 && _sendError is null)
         {
@@ -269,59 +269,59 @@ internal sealed class InMemoryStream : ITransportStream
             _unsentBytes -= count;
             _credit -= count;
             _finSent = _finWritten && _unsent.Count == 0;
-            Send(new Piece(this, head.Buffer, start, count, isLast, _finSent));
+            Send(new StreamChunk(this, head.Buffer, start, count, isLast, _finSent));
         }
 
         if (_finWritten && !_finSent && _unsent.Count == 0 && _sendError is null)
         {
             _finSent = true;
-            Send(new Piece(this, [], 0, 0, isLast: false, fin: true));
+            Send(new StreamChunk(this, [], 0, 0, isLast: false, fin: true));
         }
 
         if (_unsentBytes <= SendBuffer)
             _writable?.Set();
     }
 
-    private void Send(Piece piece)
+    private void Send(StreamChunk chunk)
     {
-        Other._pieces.Enqueue(piece);
-        _network.Deliver(piece);
+        Other._chunks.Enqueue(chunk);
+        _network.Deliver(chunk);
     }
 
-    private void OnArrived(Piece piece)
+    private void OnArrived(StreamChunk chunk)
     {
         if (_connection.CloseInfo is not null)
         {
-            _connection.AnswerWithEnd();
+            _connection.RespondAfterClose();
             return;
         }
 
         Announce();
         _readable?.Set();
-        piece.GoBack(_connection);
-        _network.Deliver(piece);
+        chunk.ConvertToAcknowledgement(_connection);
+        _network.Deliver(chunk);
     }
 
-    private void OnAcknowledged(Piece piece)
+    private void OnAcknowledged(StreamChunk chunk)
     {
-        _acknowledged += piece.Length;
-        if (_acknowledgements.Count > 0)
-            EndWaits();
+        _acknowledged += chunk.Length;
+        if (_ackWaiters.Count > 0)
+            CompleteAcknowledgedWaiters();
         // Acknowledgements can be reordered, so the FIN may be acknowledged before earlier data.
-        _finAcknowledged |= piece.Fin;
+        _finAcknowledged |= chunk.Fin;
         if (_finAcknowledged && _acknowledged >= _written)
             EndSending();
     }
 
-    private void EndWaits()
+    private void CompleteAcknowledgedWaiters()
     {
-        foreach (var (target, done) in _acknowledgements)
+        foreach (var (target, done) in _ackWaiters)
         {
             if (_acknowledged >= target)
                 done.TrySetResult();
         }
 
-        _acknowledgements.RemoveAll(a => _acknowledged >= a.Target);
+        _ackWaiters.RemoveAll(a => _acknowledged >= a.Target);
     }
 
     private void OnCredit(int consumed)
@@ -329,7 +329,7 @@ internal sealed class InMemoryStream : ITransportStream
         if (_connection.CloseInfo is not null)
             return;
         _credit += consumed;
-        Pump();
+        SendPending();
     }
 
     private void OnReset(CloseCode code)
@@ -358,7 +358,7 @@ internal sealed class InMemoryStream : ITransportStream
         if (_announced)
             return;
         _announced = true;
-        _connection.Announce(this);
+        _connection.OnIncomingStream(this);
     }
 
     private void FailSending(TransportException error)
@@ -366,16 +366,16 @@ internal sealed class InMemoryStream : ITransportStream
         _sendError = error;
         _unsent.Clear();
         _unsentBytes = 0;
-        FailAcknowledgements(error);
+        FailAckWaiters(error);
         _writable?.Set();
         EndSending();
     }
 
-    private void FailAcknowledgements(Exception error)
+    private void FailAckWaiters(Exception error)
     {
-        foreach (var (_, done) in _acknowledgements)
+        foreach (var (_, done) in _ackWaiters)
             done.TrySetException(error);
-        _acknowledgements.Clear();
+        _ackWaiters.Clear();
     }
 
     private void EndSending()
@@ -392,7 +392,7 @@ internal sealed class InMemoryStream : ITransportStream
         if (_receiveEnded)
             return;
         _receiveEnded = true;
-        _pieces.Clear();
+        _chunks.Clear();
         if (_sendEnded)
             _connection.OnStreamEnded(this);
     }
@@ -400,7 +400,7 @@ internal sealed class InMemoryStream : ITransportStream
     private void ThrowIfNotWritable()
     {
         if (_connection.CloseInfo is not null)
-            throw _connection.Closed();
+            throw _connection.CreateClosedException();
         if (_sendError is not null)
             throw _sendError;
         if (_finWritten || _sendEnded)
@@ -409,12 +409,12 @@ internal sealed class InMemoryStream : ITransportStream
     }
 
     /// <summary>A chunk of stream data. After it arrives, the same object is sent back as its acknowledgement.</summary>
-    private sealed class Piece(InMemoryStream sender, byte[] buffer, int start, int length, bool isLast, bool fin)
+    private sealed class StreamChunk(InMemoryStream sender, byte[] buffer, int start, int length, bool isLast, bool fin)
         : Delivery(sender._connection, length)
     {
         private byte[] _buffer = buffer;
 
-        /// <summary>The chunk's bytes. They are valid until <see cref="Forget"/> is called.</summary>
+        /// <summary>The chunk's bytes. They are valid until <see cref="ReleaseBuffer"/> is called.</summary>
         public ReadOnlySpan<byte> Data => _buffer.AsSpan(start, Length);
 
         public int Length { get; } = length;
@@ -425,17 +425,17 @@ internal sealed class InMemoryStream : ITransportStream
         public bool HasArrived { get; private set; }
 
         /// <summary>Releases the buffer after the chunk was read. Returns it for reuse, or null if later chunks share it.</summary>
-        public byte[]? Forget()
+        public byte[]? ReleaseBuffer()
         {
             var read = _buffer;
             _buffer = [];
             return isLast ? read : null;
         }
 
-        public void GoBack(InMemoryConnection receiver)
+        public void ConvertToAcknowledgement(InMemoryConnection receiver)
         {
             HasArrived = true;
-            Owner = receiver;
+            Sender = receiver;
             Bytes = 0;
         }
 

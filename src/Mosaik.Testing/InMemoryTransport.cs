@@ -14,7 +14,7 @@ internal sealed class InMemoryTransport : ITransport
     private const ulong BadCertificate = 0x12a;
 
     private static readonly TimeSpan AttemptInterval = TimeSpan.FromMilliseconds(250);
-    private static readonly TimeSpan FirstProbe = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan InitialProbeTimeout = TimeSpan.FromSeconds(1);
 
     private readonly InMemoryTransportNetwork _network;
     private readonly Mailbox<ITransportConnection> _accepted;
@@ -27,7 +27,7 @@ internal sealed class InMemoryTransport : ITransport
         Options = options;
         EndPoint = endPoint;
         LocalId = options.SecretKey.PeerId;
-        _accepted = new Mailbox<ITransportConnection>(InMemoryTransportNetwork.AcceptQueue, options.Scheduler);
+        _accepted = new Mailbox<ITransportConnection>(InMemoryTransportNetwork.AcceptQueueCapacity, options.Scheduler);
     }
 
     /// <inheritdoc/>
@@ -82,29 +82,29 @@ internal sealed class InMemoryTransport : ITransport
         var targets = addresses.OfType<TransportAddress.Ip>().Select(static a => a.ToEndPoint()).Distinct().ToArray();
         if (targets.Length == 0)
             throw new TransportException(TransportErrorKind.ConnectFailed, $"Peer {peer:S} has no usable address.");
-        var dial = new Dial(peer, protocols, targets.Length, Options.Scheduler);
+        var operation = new PendingConnect(peer, protocols, targets.Length, Options.Scheduler);
         lock (_network.Lock)
         {
             ThrowIfClosed();
             for (var i = 0; i < targets.Length; i++)
             {
                 var target = targets[i];
-                _network.Actions.After(AttemptInterval * i, () => Attempt(dial, target, FirstProbe));
+                _network.Actions.After(AttemptInterval * i, () => SendInitial(operation, target, InitialProbeTimeout));
             }
 
-            _network.Actions.After(InMemoryTransportNetwork.HandshakeTimeout, () => dial.Fail(new TransportCloseInfo(
+            _network.Actions.After(InMemoryTransportNetwork.HandshakeTimeout, () => operation.Fail(new TransportCloseInfo(
                 TransportCloseKind.TimedOut, false, CloseCode.None, "the handshake was not complete in time")));
         }
 
         try
         {
-            return await dial.Result.WaitAsync(cancellationToken).ConfigureAwait(false);
+            return await operation.Result.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
-            dial.Result.TrySetCanceled(cancellationToken);
-            if (dial.Result.TryGetResult(out var late))
-                late!.Abort(CloseCode.None, ""); // not null if TryGetResult succeeds
+            operation.Result.TrySetCanceled(cancellationToken);
+            if (operation.Result.TryGetResult(out var lateConnection))
+                lateConnection!.Abort(CloseCode.None, ""); // not null if TryGetResult succeeds
             throw;
         }
     }
@@ -115,7 +115,7 @@ internal sealed class InMemoryTransport : ITransport
     public void Abort()
     {
         foreach (var connection in Close())
-            connection.EndSilently();
+            connection.CloseSilently();
     }
 
     public ValueTask DisposeAsync()
@@ -126,65 +126,65 @@ internal sealed class InMemoryTransport : ITransport
     }
 
     /// <summary>Sends the first handshake message to one address, and retransmits it with exponential backoff.</summary>
-    private void Attempt(Dial dial, IPEndPoint target, TimeSpan probe)
+    private void SendInitial(PendingConnect operation, IPEndPoint target, TimeSpan probeTimeout)
     {
         lock (_network.Lock)
         {
-            if (_closed || dial.Result.IsCompleted)
+            if (_closed || operation.Result.IsCompleted)
                 return;
-            if (_network.TryPass(EndPoint.Address, target.Address, out var latency)
-                && !_network.Loses(EndPoint.Address, target.Address))
-                _network.Actions.After(latency, () => Arrive(dial, target));
-            _network.Actions.After(probe, () => Attempt(dial, target, probe * 2));
+            if (_network.TrySampleLatency(EndPoint.Address, target.Address, out var latency)
+                && !_network.SampleLoss(EndPoint.Address, target.Address))
+                _network.Actions.After(latency, () => OnInitialArrived(operation, target));
+            _network.Actions.After(probeTimeout, () => SendInitial(operation, target, probeTimeout * 2));
         }
     }
 
-    private void Arrive(Dial dial, IPEndPoint target)
+    private void OnInitialArrived(PendingConnect operation, IPEndPoint target)
     {
         lock (_network.Lock)
         {
             // As on a real network, an unused address does not respond. Duplicates of the first message are ignored.
-            if (_network.Find(target) is not { } remote || dial.Result.IsCompleted || !dial.TryReach(target))
+            if (_network.Find(target) is not { } remote || operation.Result.IsCompleted || !operation.TryMarkReached(target))
                 return;
-            if (!_network.TryPass(target.Address, EndPoint.Address, out var back))
+            if (!_network.TrySampleLatency(target.Address, EndPoint.Address, out var returnLatency))
             {
-                dial.Unreach(target);
+                operation.ClearReached(target);
                 return;
             }
 
-            var alpn = Array.Find(remote._alpn, name => dial.Protocols.Contains(name, StringComparer.Ordinal));
-            var refusal = dial.Peer is { } meant && remote.LocalId != meant ? Refusal(BadCertificate, "the peer proved another key")
+            var alpn = Array.Find(remote._alpn, name => operation.Protocols.Contains(name, StringComparer.Ordinal));
+            var refusal = operation.Peer is { } expected && remote.LocalId != expected ? Refusal(BadCertificate, "the peer proved another key")
                 : alpn is null ? Refusal(NoApplicationProtocol, "no common protocol")
-                : remote._accepted.Count >= InMemoryTransportNetwork.AcceptQueue ? Refusal(ConnectionRefused, "accept queue full")
+                : remote._accepted.Count >= InMemoryTransportNetwork.AcceptQueueCapacity ? Refusal(ConnectionRefused, "accept queue full")
                 : null;
             if (refusal is not null)
             {
-                _network.Actions.After(back, () => dial.FailOne(refusal));
+                _network.Actions.After(returnLatency, () => operation.FailOne(refusal));
                 return;
             }
 
-            _network.Actions.After(back, () => Complete(dial, remote, alpn!)); // a null ALPN was refused above
+            _network.Actions.After(returnLatency, () => CompleteHandshake(operation, remote, alpn!)); // a null ALPN was refused above
         }
     }
 
-    private void Complete(Dial dial, InMemoryTransport remote, string alpn)
+    private void CompleteHandshake(PendingConnect operation, InMemoryTransport remote, string alpn)
     {
         lock (_network.Lock)
         {
-            if (_closed || remote._closed || dial.Result.IsCompleted)
+            if (_closed || remote._closed || operation.Result.IsCompleted)
                 return;
-            var (near, far) = _network.Join(this, remote, alpn);
-            near.WatchSilence();
-            far.WatchSilence();
+            var (client, server) = _network.CreateConnectionPair(this, remote, alpn);
+            client.UpdateIdleTimer();
+            server.UpdateIdleTimer();
 
             // The peer accepts the connection when the client's final handshake message arrives.
-            _network.Deliver(near, () =>
+            _network.Deliver(client, () =>
             {
-                if (far.CloseInfo is null && !remote._accepted.TryPost(far))
-                    far.Abort(CloseCode.None, "");
+                if (server.CloseInfo is null && !remote._accepted.TryPost(server))
+                    server.Abort(CloseCode.None, "");
             });
-            if (!dial.Result.TrySetResult(near))
-                near.Abort(CloseCode.None, "");
+            if (!operation.Result.TrySetResult(client))
+                client.Abort(CloseCode.None, "");
         }
     }
 
@@ -223,10 +223,10 @@ internal sealed class InMemoryTransport : ITransport
         new(TransportCloseKind.Protocol, true, new CloseCode(code), reason);
 
     /// <summary>The state of one connect call, shared by its attempts on all addresses.</summary>
-    private sealed class Dial(PeerId? peer, IReadOnlyList<string> protocols, int attempts, TaskScheduler scheduler)
+    private sealed class PendingConnect(PeerId? peer, IReadOnlyList<string> protocols, int attempts, TaskScheduler scheduler)
     {
         private readonly HashSet<IPEndPoint> _reached = [];
-        private int _left = attempts;
+        private int _remainingAttempts = attempts;
 
         public PeerId? Peer { get; } = peer;
 
@@ -234,14 +234,14 @@ internal sealed class InMemoryTransport : ITransport
 
         public Completion<ITransportConnection> Result { get; } = new(scheduler);
 
-        public bool TryReach(IPEndPoint target) => _reached.Add(target);
+        public bool TryMarkReached(IPEndPoint target) => _reached.Add(target);
 
-        public void Unreach(IPEndPoint target) => _reached.Remove(target);
+        public void ClearReached(IPEndPoint target) => _reached.Remove(target);
 
         /// <summary>Records that one address refused. When all have refused, the call fails with the last error.</summary>
         public void FailOne(TransportCloseInfo info)
         {
-            if (--_left == 0)
+            if (--_remainingAttempts == 0)
                 Fail(info);
         }
 

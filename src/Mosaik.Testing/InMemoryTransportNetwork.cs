@@ -30,17 +30,17 @@ public sealed class InMemoryTransportNetwork : IDisposable
     /// <summary>The time after which an incomplete handshake fails.</summary>
     public static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(10);
 
-    internal const int AcceptQueue = 1024;
+    internal const int AcceptQueueCapacity = 1024;
 
-    private static readonly TimeSpan ShortestRetransmission = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan MinRetransmissionDelay = TimeSpan.FromMilliseconds(200);
 
     // Bounded because a live connection receives data at least once per idle timeout, and later traffic reveals a loss.
-    private static readonly TimeSpan LongestRetransmission = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan LongestProbe = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxRetransmissionDelay = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan MaxProbeDelay = TimeSpan.FromSeconds(1);
 
     private readonly Dictionary<IPEndPoint, InMemoryTransport> _transports = [];
     private readonly LinkedList<InMemoryConnection> _connections = [];
-    private readonly List<Delivery> _parked = [];
+    private readonly List<Delivery> _heldDeliveries = [];
     private readonly RandomSource _random;
     private int _hosts;
     private long _connectionIds;
@@ -71,7 +71,7 @@ public sealed class InMemoryTransportNetwork : IDisposable
     public int MaxChunkBytes { get; set; } = 64 * 1024;
 
     /// <summary>The buffer pool for data in flight.</summary>
-    internal PieceBuffers Buffers { get; } = new();
+    internal ChunkBufferPool Buffers { get; } = new();
 
     /// <summary>
     /// The flow control window: the number of unread bytes that a stream may buffer at the receiver. The default is
@@ -112,11 +112,11 @@ public sealed class InMemoryTransportNetwork : IDisposable
         lock (Lock)
         {
             var n = ++_hosts;
-            var wanted = options.BindAddresses.Count > 0 ? options.BindAddresses[0] : new IPEndPoint(IPAddress.Any, 0);
-            var address = wanted.Address.Equals(IPAddress.Any) || wanted.Address.Equals(IPAddress.IPv6Any)
+            var requested = options.BindAddresses.Count > 0 ? options.BindAddresses[0] : new IPEndPoint(IPAddress.Any, 0);
+            var address = requested.Address.Equals(IPAddress.Any) || requested.Address.Equals(IPAddress.IPv6Any)
                 ? new IPAddress([10, 1, (byte)(n >> 8), (byte)n])
-                : wanted.Address;
-            var endPoint = new IPEndPoint(address, wanted.Port == 0 ? 10_000 + n : wanted.Port);
+                : requested.Address;
+            var endPoint = new IPEndPoint(address, requested.Port == 0 ? 10_000 + n : requested.Port);
             var transport = new InMemoryTransport(this, options, endPoint);
             if (!_transports.TryAdd(endPoint, transport))
                 throw new System.Net.Sockets.SocketException((int)System.Net.Sockets.SocketError.AddressAlreadyInUse);
@@ -150,34 +150,34 @@ public sealed class InMemoryTransportNetwork : IDisposable
     }
 
     /// <summary>Creates and registers both sides of a new connection.</summary>
-    internal (InMemoryConnection Dialler, InMemoryConnection Acceptor) Join(
+    internal (InMemoryConnection Dialler, InMemoryConnection Acceptor) CreateConnectionPair(
         InMemoryTransport dialler, InMemoryTransport acceptor, string alpn)
     {
         var secret = new byte[32];
         _random.Fill(secret);
-        var near = new InMemoryConnection(this, dialler, acceptor, ++_connectionIds, alpn, true, secret);
-        var far = new InMemoryConnection(this, acceptor, dialler, ++_connectionIds, alpn, false, secret);
-        near.Other = far;
-        far.Other = near;
-        near.Registration = _connections.AddLast(near);
-        far.Registration = _connections.AddLast(far);
-        near.OwnRegistration = dialler.Connections.AddLast(near);
-        far.OwnRegistration = acceptor.Connections.AddLast(far);
-        return (near, far);
+        var client = new InMemoryConnection(this, dialler, acceptor, ++_connectionIds, alpn, true, secret);
+        var server = new InMemoryConnection(this, acceptor, dialler, ++_connectionIds, alpn, false, secret);
+        client.Other = server;
+        server.Other = client;
+        client.NetworkListNode = _connections.AddLast(client);
+        server.NetworkListNode = _connections.AddLast(server);
+        client.TransportListNode = dialler.Connections.AddLast(client);
+        server.TransportListNode = acceptor.Connections.AddLast(server);
+        return (client, server);
     }
 
-    internal void Forget(InMemoryConnection connection)
+    internal void Unregister(InMemoryConnection connection)
     {
-        if (connection.Registration is { List: not null } registration)
-            _connections.Remove(registration);
-        if (connection.OwnRegistration is { List: not null } own)
-            connection.Transport.Connections.Remove(own);
-        if (_parked.Count > 0)
-            _parked.RemoveAll(p => ReferenceEquals(p.Owner, connection));
+        if (connection.NetworkListNode is { List: not null } networkListNode)
+            _connections.Remove(networkListNode);
+        if (connection.TransportListNode is { List: not null } transportListNode)
+            connection.Transport.Connections.Remove(transportListNode);
+        if (_heldDeliveries.Count > 0)
+            _heldDeliveries.RemoveAll(p => ReferenceEquals(p.Sender, connection));
     }
 
-    /// <summary>Sends a control message, and runs <paramref name="arrive"/> when it reaches the peer.</summary>
-    internal void Deliver(InMemoryConnection owner, Action arrive) => Deliver(new Message(owner, arrive));
+    /// <summary>Sends a control message, and runs <paramref name="onDelivered"/> when it reaches the peer.</summary>
+    internal void Deliver(InMemoryConnection sender, Action onDelivered) => Deliver(new Message(sender, onDelivered));
 
     /// <summary>
     /// Schedules a delivery after the link's latency plus one retransmission delay per loss. On a blocked link, the delivery is held until
@@ -191,67 +191,67 @@ public sealed class InMemoryTransportNetwork : IDisposable
             SentBytes += delivery.Bytes;
         }
 
-        var (from, to) = (delivery.Owner.Transport.EndPoint.Address, delivery.Owner.Remote.EndPoint.Address);
-        if (Links.Arrival(from, to, Actions.Now, delivery.Bytes, ShortestRetransmission, LongestRetransmission) is { } arrival)
+        var (from, to) = (delivery.Sender.Transport.EndPoint.Address, delivery.Sender.Remote.EndPoint.Address);
+        if (Links.GetReliableArrivalTime(from, to, Actions.Now, delivery.Bytes, MinRetransmissionDelay, MaxRetransmissionDelay) is { } arrival)
             Actions.At(arrival, delivery);
         else
-            _parked.Add(delivery);
+            _heldDeliveries.Add(delivery);
     }
 
     internal void Arrive(Delivery delivery)
     {
         lock (Lock)
         {
-            if (Links.IsBlocked(delivery.Owner.Transport.EndPoint.Address, delivery.Owner.Remote.EndPoint.Address))
-                _parked.Add(delivery); // the link was blocked while the message was in flight
+            if (Links.IsBlocked(delivery.Sender.Transport.EndPoint.Address, delivery.Sender.Remote.EndPoint.Address))
+                _heldDeliveries.Add(delivery); // the link was blocked while the message was in flight
             else
                 delivery.Arrive();
         }
     }
 
     /// <summary>Samples the latency of a message that is not retransmitted. Returns false if the link is blocked.</summary>
-    internal bool TryPass(IPAddress from, IPAddress to, out TimeSpan latency)
+    internal bool TrySampleLatency(IPAddress from, IPAddress to, out TimeSpan latency)
     {
-        latency = Links.Latency(Links.Get(from, to));
+        latency = Links.SampleLatency(Links.Get(from, to));
         return !Links.IsBlocked(from, to);
     }
 
-    internal bool Loses(IPAddress from, IPAddress to) => Links.Happens(Links.Get(from, to).Loss);
+    internal bool SampleLoss(IPAddress from, IPAddress to) => Links.SampleEvent(Links.Get(from, to).Loss);
 
     private void OnLinksChanged()
     {
         lock (Lock)
         {
-            var waiting = _parked.ToArray();
-            _parked.Clear();
+            var waiting = _heldDeliveries.ToArray();
+            _heldDeliveries.Clear();
             foreach (var message in waiting)
             {
-                var (from, to) = (message.Owner.Transport.EndPoint.Address, message.Owner.Remote.EndPoint.Address);
+                var (from, to) = (message.Sender.Transport.EndPoint.Address, message.Sender.Remote.EndPoint.Address);
                 if (Links.IsBlocked(from, to))
                 {
-                    _parked.Add(message);
+                    _heldDeliveries.Add(message);
                     continue;
                 }
 
                 // The sender notices the healed link with its next probe.
-                var probe = LongestProbe * (Links.Below(1000) / 1000.0);
+                var probe = MaxProbeDelay * (Links.NextBelow(1000) / 1000.0);
                 Actions.After(probe, () =>
                 {
                     lock (Lock)
                     {
-                        if (message.Owner.CloseInfo is null)
+                        if (message.Sender.CloseInfo is null)
                             Deliver(message);
                     }
                 });
             }
 
             foreach (var connection in _connections.ToArray())
-                connection.WatchSilence();
+                connection.UpdateIdleTimer();
         }
     }
 
-    private sealed class Message(InMemoryConnection owner, Action arrive) : Delivery(owner, 0)
+    private sealed class Message(InMemoryConnection sender, Action onDelivered) : Delivery(sender, 0)
     {
-        public override void Arrive() => arrive();
+        public override void Arrive() => onDelivered();
     }
 }

@@ -10,7 +10,7 @@ namespace Mosaik.Testing;
 /// <remarks>This class is thread-safe. Hosts are identified by IP address, and ports are ignored.</remarks>
 public sealed class SimulatedLinks
 {
-    private const int SmallestQueue = 64;
+    private const int MinQueueDatagrams = 64;
 
     private readonly Lock _lock = new();
     private readonly RandomSource _random;
@@ -91,12 +91,12 @@ public sealed class SimulatedLinks
         var others = right.ToArray();
         lock (_lock)
         {
-            foreach (var one in left)
+            foreach (var host in left)
             {
                 foreach (var other in others)
                 {
-                    _blocked.Add((one, other));
-                    _blocked.Add((other, one));
+                    _blocked.Add((host, other));
+                    _blocked.Add((other, host));
                 }
             }
         }
@@ -125,7 +125,7 @@ public sealed class SimulatedLinks
     public bool IsBlocked(IPAddress from, IPAddress to)
     {
         lock (_lock)
-            return IsCut(from, to, Of(from, to));
+            return IsBlockedLocked(from, to, GetLocked(from, to));
     }
 
     /// <summary>
@@ -146,7 +146,7 @@ public sealed class SimulatedLinks
     }
 
     /// <summary>Partitions a new host from the hosts that are currently isolated.</summary>
-    internal void Admit(IPAddress host)
+    internal void OnHostAdded(IPAddress host)
     {
         IPAddress[] isolated;
         lock (_lock)
@@ -159,21 +159,21 @@ public sealed class SimulatedLinks
     /// Returns the arrival time of a reliably sent message, or null if the link is blocked. The time includes queueing, latency and one
     /// retransmission delay per loss. That delay doubles with each loss, within the given limits.
     /// </summary>
-    internal TimeSpan? Arrival(
-        IPAddress from, IPAddress to, TimeSpan now, int bytes, TimeSpan shortestRetransmission, TimeSpan longestRetransmission)
+    internal TimeSpan? GetReliableArrivalTime(
+        IPAddress from, IPAddress to, TimeSpan now, int bytes, TimeSpan minRetransmissionDelay, TimeSpan maxRetransmissionDelay)
     {
         lock (_lock)
         {
-            var conditions = Of(from, to);
-            if (IsCut(from, to, conditions))
+            var conditions = GetLocked(from, to);
+            if (IsBlockedLocked(from, to, conditions))
                 return null;
-            var latency = Draw(conditions);
+            var latency = SampleLatencyLocked(conditions);
             var arrival = latency + (conditions.Bandwidth is null
                 ? now
-                : PassQueue(from, to, conditions with { MaxDatagramSize = int.MaxValue / SmallestQueue }, now, bytes) ?? now);
-            for (var wait = latency * 2; Chance(conditions.Loss); wait *= 2)
+                : Enqueue(from, to, conditions with { MaxDatagramSize = int.MaxValue / MinQueueDatagrams }, now, bytes) ?? now);
+            for (var wait = latency * 2; SampleEventLocked(conditions.Loss); wait *= 2)
             {
-                wait = TimeSpan.FromTicks(Math.Clamp(wait.Ticks, shortestRetransmission.Ticks, longestRetransmission.Ticks));
+                wait = TimeSpan.FromTicks(Math.Clamp(wait.Ticks, minRetransmissionDelay.Ticks, maxRetransmissionDelay.Ticks));
                 arrival += wait;
             }
 
@@ -184,23 +184,23 @@ public sealed class SimulatedLinks
     internal LinkConditions Get(IPAddress from, IPAddress to)
     {
         lock (_lock)
-            return Of(from, to);
+            return GetLocked(from, to);
     }
 
-    internal TimeSpan Latency(LinkConditions conditions)
+    internal TimeSpan SampleLatency(LinkConditions conditions)
     {
         lock (_lock)
-            return Draw(conditions);
+            return SampleLatencyLocked(conditions);
     }
 
     /// <summary>Returns true with the given probability. Probabilities of 0 and 1 consume no random number.</summary>
-    internal bool Happens(double probability)
+    internal bool SampleEvent(double probability)
     {
         lock (_lock)
-            return Chance(probability);
+            return SampleEventLocked(probability);
     }
 
-    internal int Below(int exclusiveMax)
+    internal int NextBelow(int exclusiveMax)
     {
         lock (_lock)
             return _random.NextBelow(exclusiveMax);
@@ -210,7 +210,7 @@ public sealed class SimulatedLinks
     /// Queues a datagram on a link and returns the time at which it leaves the queue, or null if the queue is full. The queue holds 64 full
     /// datagrams or one bandwidth-delay product, whichever is more.
     /// </summary>
-    internal TimeSpan? PassQueue(IPAddress from, IPAddress to, LinkConditions conditions, TimeSpan now, int bytes)
+    internal TimeSpan? Enqueue(IPAddress from, IPAddress to, LinkConditions conditions, TimeSpan now, int bytes)
     {
         if (conditions.Bandwidth is not { } bandwidth)
             return now;
@@ -219,9 +219,9 @@ public sealed class SimulatedLinks
             var traffic = TrafficOf(from, to);
             var start = traffic.FreeAt > now ? traffic.FreeAt : now;
             var queued = (start - now).TotalSeconds * bandwidth;
-            var room = Math.Max(
-                (double)SmallestQueue * conditions.MaxDatagramSize, bandwidth * 2 * conditions.MaxLatency.TotalSeconds);
-            if (queued + bytes > room)
+            var capacity = Math.Max(
+                (double)MinQueueDatagrams * conditions.MaxDatagramSize, bandwidth * 2 * conditions.MaxLatency.TotalSeconds);
+            if (queued + bytes > capacity)
                 return null;
             traffic.FreeAt = start + TimeSpan.FromSeconds((double)bytes / bandwidth);
             return traffic.FreeAt;
@@ -229,7 +229,7 @@ public sealed class SimulatedLinks
     }
 
     /// <summary>Adjusts an arrival time so that the datagram does not overtake the previous in-order datagram.</summary>
-    internal TimeSpan InOrder(IPAddress from, IPAddress to, TimeSpan arrival)
+    internal TimeSpan PreserveOrder(IPAddress from, IPAddress to, TimeSpan arrival)
     {
         lock (_lock)
         {
@@ -241,20 +241,20 @@ public sealed class SimulatedLinks
         }
     }
 
-    private LinkConditions Of(IPAddress from, IPAddress to) =>
-        _conditions.Count > 0 && _conditions.TryGetValue((from, to), out var own) ? own : _default;
+    private LinkConditions GetLocked(IPAddress from, IPAddress to) =>
+        _conditions.Count > 0 && _conditions.TryGetValue((from, to), out var custom) ? custom : _default;
 
-    private bool IsCut(IPAddress from, IPAddress to, LinkConditions conditions) =>
+    private bool IsBlockedLocked(IPAddress from, IPAddress to, LinkConditions conditions) =>
         conditions.Loss >= 1 || (_blocked.Count > 0 && _blocked.Contains((from, to)));
 
-    private TimeSpan Draw(LinkConditions conditions)
+    private TimeSpan SampleLatencyLocked(LinkConditions conditions)
     {
         var span = (conditions.MaxLatency - conditions.MinLatency).Ticks;
         var ticks = conditions.MinLatency.Ticks + (span <= 0 ? 0 : (long)_random.NextBelow((ulong)span + 1));
-        return TimeSpan.FromTicks(Chance(conditions.TailProbability) ? (long)(ticks * conditions.TailFactor) : ticks);
+        return TimeSpan.FromTicks(SampleEventLocked(conditions.TailProbability) ? (long)(ticks * conditions.TailFactor) : ticks);
     }
 
-    private bool Chance(double probability) => probability > 0 && (probability >= 1 || _random.NextDouble() < probability);
+    private bool SampleEventLocked(double probability) => probability > 0 && (probability >= 1 || _random.NextDouble() < probability);
 
     private Traffic TrafficOf(IPAddress from, IPAddress to)
     {

@@ -15,14 +15,14 @@ namespace Mosaik.Testing;
 /// </remarks>
 public sealed class SimulatedWorld : IDisposable
 {
-    private static readonly TimeSpan LongestTest = TimeSpan.FromHours(1);
+    private static readonly TimeSpan DefaultTimeLimit = TimeSpan.FromHours(1);
 
     private readonly SimulationRandom _random;
     private readonly SimulationScheduler _scheduler = new();
     private readonly InMemoryTransportNetwork _transports;
     private readonly List<Network> _nodes = [];
     private readonly HashSet<Network> _crashed = []; // a crashed node does not signal its termination immediately
-    private readonly HashSet<Network> _withOwnClock = [];
+    private readonly HashSet<Network> _nodesWithCustomClock = [];
     private Task _lastStart = Task.CompletedTask;
 
     /// <summary>Creates a simulation without nodes.</summary>
@@ -44,7 +44,7 @@ public sealed class SimulatedWorld : IDisposable
     /// <param name="limit">The maximum virtual time that the test may take. Null means one hour.</param>
     /// <exception cref="SimulationException">The test exceeded the limit or is deadlocked.</exception>
     public void Run(Func<Task> test, TimeSpan? limit = null) => _scheduler.Run(
-        test, limit ?? LongestTest,
+        test, limit ?? DefaultTimeLimit,
             "the test to complete (the simulation does not wait for other threads or for real-time delays)");
 
     /// <summary>
@@ -70,23 +70,23 @@ public sealed class SimulatedWorld : IDisposable
     /// Starts a node after the previous start completes, so that each node gets its own random stream and an existing seed node.
     /// </summary>
     private async Task<Network> StartAsync(
-        Task predecessor, NetworkId network, NetworkOptions options, CancellationToken cancellationToken)
+        Task previousStart, NetworkId network, NetworkOptions options, CancellationToken cancellationToken)
     {
-        await predecessor.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        await previousStart.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
         var random = _random.Stream($"node/{_nodes.Count}");
         var clock = ClockOf(options.TimeProvider);
-        var known = _nodes.Where(node => node.NetworkId == network && !_crashed.Contains(node) && !node.Local.Termination.IsCancellationRequested)
+        var seedNode = _nodes.Where(node => node.NetworkId == network && !_crashed.Contains(node) && !node.Local.Termination.IsCancellationRequested)
             .OrderBy(node => Links.IsIsolated(HostOf(node)))
-            .ThenBy(_withOwnClock.Contains) // a seed node with a skewed clock may reject all peers
+            .ThenBy(_nodesWithCustomClock.Contains) // a seed node with a skewed clock may reject all peers
             .FirstOrDefault();
         var node = await Network.StartAsync(
             network,
             options with
             {
                 SecretKey = options.SecretKey ?? SecretKey.Random(random),
-                Discovery = known is null || options.Discovery.BootstrapPeers.Length > 0
+                Discovery = seedNode is null || options.Discovery.BootstrapPeers.Length > 0
                     ? options.Discovery
-                    : options.Discovery with { BootstrapPeers = [known.Local.Address] },
+                    : options.Discovery with { BootstrapPeers = [seedNode.Local.Address] },
                 TimeProvider = clock,
                 Scheduler = _scheduler,
                 Random = random,
@@ -102,13 +102,13 @@ public sealed class SimulatedWorld : IDisposable
             cancellationToken).ConfigureAwait(true);
         _nodes.Add(node);
         if (clock != Time)
-            _withOwnClock.Add(node);
+            _nodesWithCustomClock.Add(node);
         return node;
     }
 
-    private TimeProvider ClockOf(TimeProvider? own) =>
-        own is not null && own != Time && (own.GetTimestamp(), own.TimestampFrequency) == (Time.GetTimestamp(), Time.TimestampFrequency)
-            ? new HostClock(Time, own)
+    private TimeProvider ClockOf(TimeProvider? customClock) =>
+        customClock is not null && customClock != Time && (customClock.GetTimestamp(), customClock.TimestampFrequency) == (Time.GetTimestamp(), Time.TimestampFrequency)
+            ? new HostClock(Time, customClock)
             : Time;
 
     /// <summary>Waits for a period of virtual time.</summary>
@@ -155,7 +155,7 @@ public sealed class SimulatedWorld : IDisposable
     private ITransport CreateTransport(TransportOptions options)
     {
         var transport = _transports.CreateTransport(options);
-        Links.Admit(transport.LocalAddresses[0].Address);
+        Links.OnHostAdded(transport.LocalAddresses[0].Address);
         return transport;
     }
 

@@ -6,16 +6,16 @@ namespace Mosaik.Testing;
 /// </summary>
 public sealed class SimulationClock : TimeProvider
 {
-    private readonly TimeProvider _world;
+    private readonly TimeProvider _simulationTime;
     private readonly DateTimeOffset _wallStart;
     private readonly long _start;
 
-    internal SimulationClock(TimeProvider world, double rate, TimeSpan wallOffset)
+    internal SimulationClock(TimeProvider simulationTime, double rate, TimeSpan wallOffset)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(rate);
-        _world = world;
-        _wallStart = world.GetUtcNow();
-        _start = world.GetTimestamp();
+        _simulationTime = simulationTime;
+        _wallStart = simulationTime.GetUtcNow();
+        _start = simulationTime.GetTimestamp();
         Rate = rate;
         WallOffset = wallOffset;
     }
@@ -42,19 +42,19 @@ public sealed class SimulationClock : TimeProvider
 
     /// <inheritdoc/>
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
-        new ScaledTimer(_world.CreateTimer(callback, state, InWorld(dueTime), InWorld(period)), this);
+        new ScaledTimer(_simulationTime.CreateTimer(callback, state, ToSimulationTime(dueTime), ToSimulationTime(period)), this);
 
-    private TimeSpan Elapsed() => _world.GetElapsedTime(_start) * Rate;
+    private TimeSpan Elapsed() => _simulationTime.GetElapsedTime(_start) * Rate;
 
     /// <summary>Converts a duration to simulation time. Rounds up, so that a timer never fires early on this clock.</summary>
-    private TimeSpan InWorld(TimeSpan time) => time == Timeout.InfiniteTimeSpan || time <= TimeSpan.Zero
+    private TimeSpan ToSimulationTime(TimeSpan time) => time == Timeout.InfiniteTimeSpan || time <= TimeSpan.Zero
         ? time
         : TimeSpan.FromTicks((long)Math.Ceiling(time.Ticks / Rate));
 
     private sealed class ScaledTimer(ITimer inner, SimulationClock clock) : ITimer
     {
         public bool Change(TimeSpan dueTime, TimeSpan period) =>
-            inner.Change(clock.InWorld(dueTime), clock.InWorld(period));
+            inner.Change(clock.ToSimulationTime(dueTime), clock.ToSimulationTime(period));
 
         public void Dispose() => inner.Dispose();
 

@@ -36,7 +36,7 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
     private readonly Queue<object> _ready = new(); // tasks and continuations
     private readonly VirtualTimeProvider _time;
     private int _runningThread;
-    private int _escaped;
+    private int _crossThreadPosts;
     private SynchronizationContext? _previousContext;
 
     /// <summary>Creates a scheduler at virtual time zero.</summary>
@@ -131,7 +131,7 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
                     continue;
                 if (!_time.TryFireNext(end))
                     break;
-                Count();
+                CountStep();
             }
 
             _time.AdvanceTo(end);
@@ -176,7 +176,7 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
                 if (Step())
                     continue;
                 if (_time.TryFireNext(end))
-                    Count();
+                    CountStep();
                 else if (_time.Pending == 0)
                     throw Failure("deadlock: no task or timer is pending", what);
                 else
@@ -197,7 +197,7 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
         lock (_lock)
         {
             if (_runningThread != 0 && _runningThread != Environment.CurrentManagedThreadId)
-                _escaped++;
+                _crossThreadPosts++;
             _ready.Enqueue(work);
         }
     }
@@ -207,7 +207,7 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
         object? work;
         lock (_lock)
         {
-            if (_escaped > 0)
+            if (_crossThreadPosts > 0)
                 throw Failure("a continuation came from another thread (for example after Task.Run or a real-time delay)", "work on the simulation thread");
             if (!_ready.TryDequeue(out work))
                 return false;
@@ -217,11 +217,11 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
             TryExecuteTask(task);
         else
             ((IThreadPoolWorkItem)work).Execute();
-        Count();
+        CountStep();
         return true;
     }
 
-    private void Count()
+    private void CountStep()
     {
         Steps++;
         if (_time.CountStep() > LivelockSteps)

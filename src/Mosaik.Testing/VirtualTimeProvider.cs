@@ -7,7 +7,7 @@ internal sealed class VirtualTimeProvider(DateTimeOffset start) : TimeProvider
     private const long FirstTimestamp = TimeSpan.TicksPerSecond;
 
     private readonly Lock _lock = new();
-    private PriorityQueue<Arming, (long Due, long Sequence)> _queue = new();
+    private PriorityQueue<TimerQueueEntry, (long Due, long Sequence)> _queue = new();
     private long _now;
     private long _sequence;
     private int _stepsAtThisInstant;
@@ -88,10 +88,10 @@ internal sealed class VirtualTimeProvider(DateTimeOffset start) : TimeProvider
 
     private bool TryPeek(out long due)
     {
-        while (_queue.TryPeek(out var arming, out var key))
+        while (_queue.TryPeek(out var entry, out var key))
         {
             due = key.Due;
-            if (arming.Sequence == arming.Timer.Sequence)
+            if (entry.Sequence == entry.Timer.Sequence)
                 return true;
             _queue.Dequeue(); // stale entry: the timer was rescheduled or stopped
         }
@@ -104,9 +104,9 @@ internal sealed class VirtualTimeProvider(DateTimeOffset start) : TimeProvider
     {
         timer.Sequence = ++_sequence;
         Pending++;
-        _queue.Enqueue(new Arming(timer, _sequence), (_now + Math.Max(0, due.Ticks), _sequence));
+        _queue.Enqueue(new TimerQueueEntry(timer, _sequence), (_now + Math.Max(0, due.Ticks), _sequence));
         if (_queue.Count > 1024 && _queue.Count > 4 * Pending)
-            Sweep();
+            RemoveStaleEntries();
     }
 
     private void Disarm(VirtualTimer timer)
@@ -117,19 +117,19 @@ internal sealed class VirtualTimeProvider(DateTimeOffset start) : TimeProvider
         Pending--;
     }
 
-    private void Sweep()
+    private void RemoveStaleEntries()
     {
-        var live = new PriorityQueue<Arming, (long, long)>();
-        foreach (var (arming, key) in _queue.UnorderedItems)
+        var live = new PriorityQueue<TimerQueueEntry, (long, long)>();
+        foreach (var (entry, key) in _queue.UnorderedItems)
         {
-            if (arming.Sequence == arming.Timer.Sequence)
-                live.Enqueue(arming, key);
+            if (entry.Sequence == entry.Timer.Sequence)
+                live.Enqueue(entry, key);
         }
 
         _queue = live;
     }
 
-    private readonly record struct Arming(VirtualTimer Timer, long Sequence);
+    private readonly record struct TimerQueueEntry(VirtualTimer Timer, long Sequence);
 
     private sealed class VirtualTimer(VirtualTimeProvider owner, TimerCallback callback, object? state) : ITimer
     {

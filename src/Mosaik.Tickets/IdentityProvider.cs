@@ -17,7 +17,7 @@ public sealed class IdentityProvider : IAsyncDisposable
     private readonly IdentityProviderOptions _options;
     private readonly KeyFetcher _fetcher;
     private readonly ILogger _logger;
-    private readonly Signal _wanted;
+    private readonly Signal _refreshRequested;
     private readonly CancellationTokenSource _stop = new();
     private readonly Task _loop;
     private volatile JwtKey[] _keys;
@@ -27,7 +27,7 @@ public sealed class IdentityProvider : IAsyncDisposable
     {
         (_fetcher, Issuer, _keys, _options) = (fetcher, issuer, keys, options);
         _logger = options.LoggerFactory is { } loggers ? new GuardedLogger(loggers.CreateLogger("Mosaik.Tickets")) : NullLogger.Instance;
-        _wanted = new Signal(timeProvider: options.TimeProvider);
+        _refreshRequested = new Signal(timeProvider: options.TimeProvider);
         _loop = TaskScheduler.Default.StartForApplication(RunAsync);
     }
 
@@ -86,17 +86,17 @@ public sealed class IdentityProvider : IAsyncDisposable
     }
 
     /// <summary>Requests a refresh after a token with an unknown key. Anyone can send such tokens, so refreshes are rate limited.</summary>
-    internal void RefreshSoon() => _wanted.Set();
+    internal void RefreshSoon() => _refreshRequested.Set();
 
     private async Task RunAsync()
     {
-        var rest = new Signal(timeProvider: _options.TimeProvider); // never set; used only for timed waits
+        var timer = new Signal(timeProvider: _options.TimeProvider); // never set; used only for timed waits
         try
         {
             while (true)
             {
-                await rest.WaitAsync(_options.MinRefreshInterval, _stop.Token).ConfigureAwait(false);
-                await _wanted.WaitAsync(_options.RefreshInterval - _options.MinRefreshInterval, _stop.Token).ConfigureAwait(false);
+                await timer.WaitAsync(_options.MinRefreshInterval, _stop.Token).ConfigureAwait(false);
+                await _refreshRequested.WaitAsync(_options.RefreshInterval - _options.MinRefreshInterval, _stop.Token).ConfigureAwait(false);
                 try
                 {
                     _keys = (await _fetcher.FetchAsync(_stop.Token).ConfigureAwait(false)).Keys;
@@ -104,7 +104,7 @@ public sealed class IdentityProvider : IAsyncDisposable
                 catch (IdentityProviderException e)
                 {
                     TicketsLog.KeysNotFetched(_logger, e.Message, _keys.Length, _options.MinRefreshInterval);
-                    _wanted.Set();
+                    _refreshRequested.Set();
                 }
             }
         }

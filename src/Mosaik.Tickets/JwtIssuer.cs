@@ -61,8 +61,8 @@ public sealed record JwtIssuer
     /// <summary>Additional application claims. The object is copied, and its numbers must be integers.</summary>
     public JsonObject Claims
     {
-        get => CompactJson.ToObject(_claims);
-        init => _claims = CompactJson.OfClaims(value, nameof(Claims));
+        get => CanonicalJson.ToObject(_claims);
+        init => _claims = CanonicalJson.SerializeClaims(value, nameof(Claims));
     }
 
     /// <summary>The source of the current time. The default is the system clock.</summary>
@@ -81,20 +81,20 @@ public sealed record JwtIssuer
     public string IssueToken(PeerId node)
     {
         var now = TimeProvider.GetUtcNow();
-        var header = Part([("alg", Text(_key.Algorithm)), ("typ", Text("JWT")), ("kid", Text(_key.Id))]);
-        var claims = Part(
+        var header = EncodePart([("alg", JsonString(_key.Algorithm)), ("typ", JsonString("JWT")), ("kid", JsonString(_key.Id))]);
+        var claims = EncodePart(
         [
-            ("iss", Text(Issuer)), ("sub", Text(Subject ?? node.ToString(null, CultureInfo.InvariantCulture))), ("aud", Text(Audience)), ("exp", Time(now + Lifetime)),
-            ("nbf", Time(NotBefore)), ("iat", Time(now)), ("jti", Text(TokenId)), .. _claims,
+            ("iss", JsonString(Issuer)), ("sub", JsonString(Subject ?? node.ToString(null, CultureInfo.InvariantCulture))), ("aud", JsonString(Audience)), ("exp", JsonTime(now + Lifetime)),
+            ("nbf", JsonTime(NotBefore)), ("iat", JsonTime(now)), ("jti", JsonString(TokenId)), .. _claims,
         ]);
         var signed = $"{header}.{claims}";
         return $"{signed}.{Base64Url.EncodeToString(_key.Sign(Encoding.ASCII.GetBytes(signed)))}";
     }
 
-    private static string? Text(string? text) => text is null ? null : CompactJson.Of(text);
+    private static string? JsonString(string? text) => text is null ? null : CanonicalJson.Serialize(text);
 
-    private static string? Time(DateTimeOffset? time) => time?.ToUnixTimeSeconds().ToString(CultureInfo.InvariantCulture);
+    private static string? JsonTime(DateTimeOffset? time) => time?.ToUnixTimeSeconds().ToString(CultureInfo.InvariantCulture);
 
-    private static string Part((string Name, string? Value)[] members) => Base64Url.EncodeToString(Encoding.UTF8.GetBytes(
-        CompactJson.Object(members.Where(static m => m.Value is not null).Select(static m => (m.Name, m.Value!))))); // just filtered
+    private static string EncodePart((string Name, string? Value)[] members) => Base64Url.EncodeToString(Encoding.UTF8.GetBytes(
+        CanonicalJson.SerializeObject(members.Where(static m => m.Value is not null).Select(static m => (m.Name, m.Value!))))); // just filtered
 }

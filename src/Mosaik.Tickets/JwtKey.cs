@@ -72,7 +72,7 @@ public sealed class JwtKey
         var length = point.Length;
         var curve = Array.Find(Curves, c => length == 1 + c.Bytes || length == 1 + (2 * c.Bytes))
             ?? throw new ArgumentException($"A compressed public key must be 33, 49 or 67 bytes long, not {length}.", nameof(point));
-        return OfPoint(curve, curve.Parameters.Curve.DecodePoint(point.ToArray()), null);
+        return FromPoint(curve, curve.Parameters.Curve.DecodePoint(point.ToArray()), null);
     }
 
     /// <summary>
@@ -90,19 +90,19 @@ public sealed class JwtKey
         if (number.SignValue == 0 || number.CompareTo(curve.Parameters.N) >= 0)
             throw new ArgumentException(
                 $"The value is not a valid private key for the curve {curve.Name}.", nameof(scalar));
-        return OfPoint(curve, curve.Parameters.G.Multiply(number), scalar.ToArray());
+        return FromPoint(curve, curve.Parameters.G.Multiply(number), scalar.ToArray());
     }
 
     /// <summary>Creates an Ed25519 public key for the <c>EdDSA</c> algorithm.</summary>
     /// <param name="key">The 32-byte public key.</param>
     /// <returns>The key.</returns>
-    public static JwtKey Ed25519Public(ReadOnlySpan<byte> key) => OfEd25519(key.ToArray(), null, null);
+    public static JwtKey Ed25519Public(ReadOnlySpan<byte> key) => FromEd25519(key.ToArray(), null, null);
 
     /// <summary>Creates an Ed25519 key pair for the <c>EdDSA</c> algorithm from a private key.</summary>
     /// <param name="seed">The 32-byte private key.</param>
     /// <returns>The key.</returns>
     public static JwtKey Ed25519Private(ReadOnlySpan<byte> seed) => seed.Length == Ed25519.SecretKeySize
-        ? OfEd25519(new Ed25519PrivateKeyParameters(seed).GeneratePublicKey().GetEncoded(), seed.ToArray(), null)
+        ? FromEd25519(new Ed25519PrivateKeyParameters(seed).GeneratePublicKey().GetEncoded(), seed.ToArray(), null)
         : throw new ArgumentException($"A private key must be 32 bytes long, not {seed.Length}.", nameof(seed));
 
     /// <summary>
@@ -121,7 +121,7 @@ public sealed class JwtKey
         ArgumentException.ThrowIfNullOrEmpty(algorithm);
         var id = string.IsNullOrEmpty(key.KeyId) ? null : key.KeyId;
         if (key is JsonWebKey { Kty: "OKP", Crv: "Ed25519" } okp && algorithm == EdDsa)
-            return OfEd25519(Base64Url.DecodeFromChars(okp.X), okp.D is null ? null : Base64Url.DecodeFromChars(okp.D), id);
+            return FromEd25519(Base64Url.DecodeFromChars(okp.X), okp.D is null ? null : Base64Url.DecodeFromChars(okp.D), id);
         var secret = key is JsonWebKey { Kty: "oct" } oct ? Base64Url.DecodeFromChars(oct.K) : (key as SymmetricSecurityKey)?.Key;
         if (secret is not null && secret.Length < algorithm switch { "HS384" => 48, "HS512" => 64, _ => 32 })
             throw TooShort(secret.Length, algorithm, nameof(key));
@@ -180,7 +180,7 @@ public sealed class JwtKey
         $"A secret of {length} bytes is too short for {algorithm}. Use at least as many random bytes as the hash size, "
         + "for example 32 for HS256.", parameter);
 
-    private static JwtKey OfPoint(Curve curve, CurvePoint point, byte[]? scalar)
+    private static JwtKey FromPoint(Curve curve, CurvePoint point, byte[]? scalar)
     {
         point = point.Normalize();
         var parameters = new ECParameters
@@ -192,7 +192,7 @@ public sealed class JwtKey
         return From(new ECDsaSecurityKey(ECDsa.Create(parameters)), curve.Algorithm);
     }
 
-    private static JwtKey OfEd25519(byte[] key, byte[]? seed, string? id)
+    private static JwtKey FromEd25519(byte[] key, byte[]? seed, string? id)
     {
         if (key.Length != Ed25519.PublicKeySize || !Ed25519.ValidatePublicKeyFull(key, 0))
             throw new ArgumentException(
@@ -216,7 +216,7 @@ public sealed class JwtKey
         var point = key switch
         {
             ECDsaSecurityKey pair => pair.ECDsa.ExportParameters(includePrivateParameters: false).Q,
-            JsonWebKey { Kty: "EC" } web => new ECPoint { X = Base64Url.DecodeFromChars(web.X), Y = Base64Url.DecodeFromChars(web.Y) },
+            JsonWebKey { Kty: "EC" } jwk => new ECPoint { X = Base64Url.DecodeFromChars(jwk.X), Y = Base64Url.DecodeFromChars(jwk.Y) },
             _ => default,
         };
         return point is { X: { } x, Y: [.., var last] } ? [(byte)(2 + (last & 1)), .. x] : null;

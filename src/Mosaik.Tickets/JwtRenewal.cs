@@ -16,7 +16,7 @@ namespace Mosaik.Tickets;
 /// </remarks>
 public sealed class JwtRenewal : IAsyncDisposable
 {
-    private static readonly TimeSpan Shortest = TimeSpan.FromSeconds(1), Longest = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan MinDelay = TimeSpan.FromSeconds(1), MaxDelay = TimeSpan.FromMinutes(1);
 
     private readonly Network _network;
     private readonly LinkContext _node;
@@ -25,11 +25,11 @@ public sealed class JwtRenewal : IAsyncDisposable
     private readonly Task _loop;
     private int _isDisposed;
 
-    private JwtRenewal(Network network, Func<CancellationToken, Task<string>> getToken, Ticket ticket, Expiration end)
+    private JwtRenewal(Network network, Func<CancellationToken, Task<string>> getToken, Ticket ticket, Expiration expiration)
     {
         (_network, _node, _getToken) = (network, network.Local.Links, getToken);
         _stop = CancellationTokenSource.CreateLinkedTokenSource(network.Local.Termination);
-        _loop = _node.Scheduler.StartForApplication(() => RunAsync(ticket, end));
+        _loop = _node.Scheduler.StartForApplication(() => RunAsync(ticket, expiration));
     }
 
     /// <summary>Publishes a node's first token, and renews it until the result is disposed or the node stops.</summary>
@@ -46,8 +46,8 @@ public sealed class JwtRenewal : IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(network);
         ArgumentNullException.ThrowIfNull(getToken);
-        var (ticket, end) = await AddAsync(network, getToken, cancellationToken).ConfigureAwait(false);
-        return new JwtRenewal(network, getToken, ticket, end);
+        var (ticket, expiration) = await AddAsync(network, getToken, cancellationToken).ConfigureAwait(false);
+        return new JwtRenewal(network, getToken, ticket, expiration);
     }
 
     /// <summary>Stops the renewal. The current token remains valid until it expires.</summary>
@@ -66,40 +66,40 @@ public sealed class JwtRenewal : IAsyncDisposable
     {
         var time = network.Local.Links.TimeProvider;
         var text = await Deadline.RunAsync(
-            time, Longest, "Getting a token", null, token => new ValueTask<string>(getToken(token).WaitAsync(token)), cancellationToken).ConfigureAwait(false);
+            time, MaxDelay, "Getting a token", null, token => new ValueTask<string>(getToken(token).WaitAsync(token)), cancellationToken).ConfigureAwait(false);
         var ticket = Jwt.TicketOf(text);
-        if (!SignedToken.TryRead(ticket.Data.Span, out var read) || !read.TryGetTime("exp", out var end))
+        if (!SignedToken.TryRead(ticket.Data.Span, out var read) || !read.TryGetTime("exp", out var expiration))
             throw new FormatException("The token's exp claim is not an integer number of seconds since 1970.");
         var now = time.GetUtcNow();
-        if (end <= now)
-            throw new FormatException(string.Create(CultureInfo.InvariantCulture, $"The token expired at {end:u} (this node's time is {now:u})."));
+        if (expiration <= now)
+            throw new FormatException(string.Create(CultureInfo.InvariantCulture, $"The token expired at {expiration:u} (this node's time is {now:u})."));
         network.Discovery.AddTicket(ticket);
-        return (ticket, end is { } at ? Expiration.At(at) : Expiration.Never);
+        return (ticket, expiration is { } at ? Expiration.At(at) : Expiration.Never);
     }
 
-    private static TimeSpan Between(TimeSpan time, TimeSpan most) => time > most ? most : time < Shortest ? Shortest : time;
+    private static TimeSpan Clamp(TimeSpan time, TimeSpan max) => time > max ? max : time < MinDelay ? MinDelay : time;
 
-    private async Task RunAsync(Ticket current, Expiration end)
+    private async Task RunAsync(Ticket current, Expiration expiration)
     {
-        var clock = new Signal(_node.Scheduler, _node.TimeProvider); // never set; used only for timed waits
-        Ticket? former = null;
+        var timer = new Signal(_node.Scheduler, _node.TimeProvider); // never set; used only for timed waits
+        Ticket? previous = null;
         try
         {
-            while (end.Time is { } at)
+            while (expiration.Time is { } at)
             {
                 // Wait in steps: the monotonic clock pauses while the host is suspended, but tokens expire by wall-clock time.
                 var now = _node.TimeProvider.GetUtcNow();
                 var due = now + ((at - now) / 2);
                 do
                 {
-                    await clock.WaitAsync(Between(due - _node.TimeProvider.GetUtcNow(), Longest), _stop.Token).ConfigureAwait(false);
-                    Remove(ref former);
+                    await timer.WaitAsync(Clamp(due - _node.TimeProvider.GetUtcNow(), MaxDelay), _stop.Token).ConfigureAwait(false);
+                    Remove(ref previous);
                 }
                 while (_node.TimeProvider.GetUtcNow() < due);
 
-                (var next, end) = await RenewAsync(clock, at).ConfigureAwait(false);
+                (var next, expiration) = await RenewAsync(timer, at).ConfigureAwait(false);
                 if (!next.Equals(current))
-                    (former, current) = (current, next);
+                    (previous, current) = (current, next);
             }
         }
         catch (Exception) when (_stop.IsCancellationRequested)
@@ -107,12 +107,12 @@ public sealed class JwtRenewal : IAsyncDisposable
             // Disposed, or the node has stopped.
         }
 
-        Remove(ref former);
+        Remove(ref previous);
     }
 
-    private async Task<(Ticket Ticket, Expiration End)> RenewAsync(Signal clock, DateTimeOffset end)
+    private async Task<(Ticket Ticket, Expiration End)> RenewAsync(Signal timer, DateTimeOffset expiration)
     {
-        for (var pause = Shortest; ; pause = Between(pause * 2, Longest))
+        for (var pause = MinDelay; ; pause = Clamp(pause * 2, MaxDelay))
         {
             try
             {
@@ -121,12 +121,12 @@ public sealed class JwtRenewal : IAsyncDisposable
             catch (Exception e) when (!_stop.IsCancellationRequested)
             {
                 // Retry more often as the expiration approaches.
-                if (end - _node.TimeProvider.GetUtcNow() is { Ticks: > 0 } left)
-                    pause = Between(left / 2, pause);
-                TicketsLog.NotRenewed(_node.Logger, e, end, pause);
+                if (expiration - _node.TimeProvider.GetUtcNow() is { Ticks: > 0 } remaining)
+                    pause = Clamp(remaining / 2, pause);
+                TicketsLog.NotRenewed(_node.Logger, e, expiration, pause);
             }
 
-            await clock.WaitAsync(pause, _stop.Token).ConfigureAwait(false);
+            await timer.WaitAsync(pause, _stop.Token).ConfigureAwait(false);
         }
     }
 

@@ -19,7 +19,7 @@ namespace Mosaik.Tickets;
 /// </remarks>
 public sealed record JwtValidator : ITicketValidator, ITicketWarning
 {
-    private const int MostQuoted = 80;
+    private const int MaxQuotedLength = 80;
 
     private readonly JwtKey[] _keys = [];
     private readonly IdentityProvider? _provider;
@@ -80,8 +80,8 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarning
     /// </summary>
     public JsonObject Claims
     {
-        get => CompactJson.ToObject(_claims);
-        init => _claims = CompactJson.OfClaims(value, nameof(Claims));
+        get => CanonicalJson.ToObject(_claims);
+        init => _claims = CanonicalJson.SerializeClaims(value, nameof(Claims));
     }
 
     /// <summary>Whether tokens without an <c>exp</c> claim are accepted. The default is false.</summary>
@@ -155,10 +155,10 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarning
 
     /// <summary>Formats a claim for an error message, truncated and restricted to printable ASCII.</summary>
     private static string Quote(SignedToken token, string name) => token.Claims.TryGetProperty(name, out var value)
-        ? $"{name} {string.Concat(value.GetRawText().Take(MostQuoted).Select(static c => c is >= ' ' and <= '~' ? c : '?'))}"
+        ? $"{name} {string.Concat(value.GetRawText().Take(MaxQuotedLength).Select(static c => c is >= ' ' and <= '~' ? c : '?'))}"
         : $"no {name}";
 
-    private static string Say(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
+    private static string FormatInvariant(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
 
     /// <returns>The reason for the rejection, or null if the token is valid.</returns>
     private string? Check(ReadOnlySpan<byte> ticket, PeerEntry peer, out Expiration expiration)
@@ -167,7 +167,7 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarning
         expiration = default;
         if (!SignedToken.TryRead(ticket, out var token))
             return "is not a signed JSON Web Token";
-        return CheckSignature(token) ?? CheckNames(token, peer.Id.ToString(null, CultureInfo.InvariantCulture)) ?? CheckTimes(token, out expiration) ?? CheckClaims(token);
+        return CheckSignature(token) ?? CheckIdentityClaims(token, peer.Id.ToString(null, CultureInfo.InvariantCulture)) ?? CheckTimes(token, out expiration) ?? CheckClaims(token);
     }
 
     private string? CheckSignature(SignedToken token)
@@ -177,25 +177,25 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarning
             return "has an unsupported critical extension (crit) in its header";
         var (algorithm, id) = (token.Token.Alg, token.Token.Kid);
         var keys = _provider?.Keys ?? _keys;
-        var fitting = keys.Where(key => key.Algorithm == algorithm).ToList();
-        if (fitting.Exists(key => (key.Id is null || id.Length == 0 || key.Id == id) && key.HasSigned(token)))
+        var candidates = keys.Where(key => key.Algorithm == algorithm).ToList();
+        if (candidates.Exists(key => (key.Id is null || id.Length == 0 || key.Id == id) && key.HasSigned(token)))
             return null;
-        if (_provider is not null && token.Text("iss") == _provider.Issuer)
+        if (_provider is not null && token.GetString("iss") == _provider.Issuer)
             _provider.RefreshSoon(); // the provider may have rotated its keys
-        return fitting.Count == 0
+        return candidates.Count == 0
             ? $"is not signed with {string.Join(" or ", keys.Select(static key => key.Algorithm).Distinct(StringComparer.Ordinal))}"
             : "is not signed by a key that this node trusts";
     }
 
-    private string? CheckNames(SignedToken token, string node)
+    private string? CheckIdentityClaims(SignedToken token, string node)
     {
-        if (Issuers.Count > 0 && !Issuers.Contains(token.Text("iss"), StringComparer.Ordinal))
+        if (Issuers.Count > 0 && !Issuers.Contains(token.GetString("iss"), StringComparer.Ordinal))
             return $"has {Quote(token, "iss")}, but {string.Join(" or ", Issuers)} is required";
-        if (Subject is not null && token.Text("sub") != Subject)
+        if (Subject is not null && token.GetString("sub") != Subject)
             return $"has {Quote(token, "sub")}, but a different subject is required";
-        if (NodeClaim is not null ? !token.Names(NodeClaim, node) : Subject is null && token.Text("sub") != node)
+        if (NodeClaim is not null ? !token.ClaimContains(NodeClaim, node) : Subject is null && token.GetString("sub") != node)
             return $"has {Quote(token, NodeClaim ?? "sub")}, but the id of the node that presents it is required";
-        return Audiences.Count > 0 && !Audiences.Any(audience => token.Names("aud", audience))
+        return Audiences.Count > 0 && !Audiences.Any(audience => token.ClaimContains("aud", audience))
             ? $"has {Quote(token, "aud")}, but {string.Join(" or ", Audiences)} is required"
             : null;
     }
@@ -203,34 +203,34 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarning
     private string? CheckTimes(SignedToken token, out Expiration expiration)
     {
         expiration = default;
-        if (!token.TryGetTime("nbf", out var begin) || !token.TryGetTime("exp", out var end) || !token.TryGetTime("iat", out var issued))
+        if (!token.TryGetTime("nbf", out var notBefore) || !token.TryGetTime("exp", out var expires) || !token.TryGetTime("iat", out var issued))
             return "has a time claim that is not an integer number of seconds since 1970";
         var now = DateTimeOffset.FromUnixTimeSeconds(TimeProvider.GetUtcNow().ToUnixTimeSeconds());
-        if (begin > now)
-            return Say($"is not valid before {begin:u} (this node's time is {now:u})");
-        if (end is null && !AllowNonExpiring)
+        if (notBefore > now)
+            return FormatInvariant($"is not valid before {notBefore:u} (this node's time is {now:u})");
+        if (expires is null && !AllowNonExpiring)
             return "has no exp claim, but an expiration is required";
-        if (end <= now)
-            return Say($"expired at {end:u} (this node's time is {now:u})");
-        if (end - now > MaxLifetime)
-            return Say($"is valid until {end:u}, which exceeds the maximum lifetime of {MaxLifetime}");
+        if (expires <= now)
+            return FormatInvariant($"expired at {expires:u} (this node's time is {now:u})");
+        if (expires - now > MaxLifetime)
+            return FormatInvariant($"is valid until {expires:u}, which exceeds the maximum lifetime of {MaxLifetime}");
         if (MaxAge is not null && issued is null)
             return "has no iat claim, which MaxAge requires";
         if (now - issued > MaxAge)
-            return Say($"was issued at {issued:u}, which exceeds the maximum age of {MaxAge}");
+            return FormatInvariant($"was issued at {issued:u}, which exceeds the maximum age of {MaxAge}");
 
         // Expire the ticket when it exceeds MaxAge, so that links close without waiting for the next peer entry.
-        if (MaxAge is { } age && issued is { } start && age < (end ?? DateTimeOffset.MaxValue) - start - TimeSpan.FromSeconds(1))
-            end = start + age + TimeSpan.FromSeconds(1);
-        expiration = end is { } time ? Expiration.At(time) : Expiration.Never;
+        if (MaxAge is { } age && issued is { } start && age < (expires ?? DateTimeOffset.MaxValue) - start - TimeSpan.FromSeconds(1))
+            expires = start + age + TimeSpan.FromSeconds(1);
+        expiration = expires is { } time ? Expiration.At(time) : Expiration.Never;
         return null;
     }
 
     private string? CheckClaims(SignedToken token)
     {
-        foreach (var (name, wanted) in _claims)
+        foreach (var (name, required) in _claims)
         {
-            if (!token.Claims.TryGetProperty(name, out var value) || CompactJson.Of(value) != wanted)
+            if (!token.Claims.TryGetProperty(name, out var value) || CanonicalJson.Serialize(value) != required)
                 return $"has {Quote(token, name)}, but a different value is required";
         }
 

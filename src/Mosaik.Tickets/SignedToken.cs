@@ -45,12 +45,12 @@ internal sealed record SignedToken(JsonWebToken Token, JsonElement Claims, byte[
     }
 
     /// <summary>Returns a string claim, or null if it is missing or has another type.</summary>
-    public string? Text(string name) =>
+    public string? GetString(string name) =>
         Claims.TryGetProperty(name, out var value) && value.ValueKind == JsonValueKind.String ? value.GetString() : null;
 
     /// <summary>Whether a claim equals <paramref name="text"/> or is an array that contains it.</summary>
-    public bool Names(string name, string text) => Claims.TryGetProperty(name, out var value)
-        && (value.ValueKind == JsonValueKind.Array ? value.EnumerateArray().Any(item => Is(item, text)) : Is(value, text));
+    public bool ClaimContains(string name, string text) => Claims.TryGetProperty(name, out var value)
+        && (value.ValueKind == JsonValueKind.Array ? value.EnumerateArray().Any(item => EqualsString(item, text)) : EqualsString(value, text));
 
     /// <summary>Reads a time claim. A missing claim succeeds with null.</summary>
     /// <returns>False if it is not a number of seconds from 1970 to the year 9999. RFC 7519 §2 allows fractions.</returns>
@@ -66,7 +66,7 @@ internal sealed record SignedToken(JsonWebToken Token, JsonElement Claims, byte[
         return true;
     }
 
-    private static bool Is(JsonElement value, string text) => value.ValueKind == JsonValueKind.String && value.ValueEquals(text);
+    private static bool EqualsString(JsonElement value, string text) => value.ValueKind == JsonValueKind.String && value.ValueEquals(text);
 
     private static byte[]? Decode(ReadOnlySpan<byte> part)
     {

@@ -110,18 +110,18 @@ public sealed partial class Network
     }
 
     /// <summary>Registers the ways in which peers that are not configured may appear after startup.</summary>
-    private void ExpectUnconfiguredPeers(FirstContacts contacts)
+    private void ExpectUnconfiguredPeers(InitialSyncTracker contacts)
     {
         contacts.LooksForPeers = _options.Mdns || _options.DhtNodes.Count > 0 || DnsSeeds.Any();
 
         // The first mDNS query is sent after 0.7 s, and may be lost.
         if (_options.Mdns || _options.DhtNodes.Count > 0)
-            contacts.ExpectSearch(_options.DhtNodes.Count > 0 ? FirstContacts.Patience : TimeSpan.FromSeconds(2.5));
+            contacts.ExpectSearch(_options.DhtNodes.Count > 0 ? InitialSyncTracker.ResponseTimeout : TimeSpan.FromSeconds(2.5));
         var hasStableId = _options.SecretKey is not null || _data is not null;
         var hasStableAddress = _options.BindAddresses.Any(static at => at.Port != 0) || _options.Relay.Urls.Count > 0
             || _options.TransportFactory is not null;
         if ((hasStableId && hasStableAddress) || DnsSeeds.Any())
-            contacts.ExpectCallers();
+            contacts.ExpectInboundPeers();
     }
 
     /// <summary>Creates the configured seed searches: DNS, mDNS and the DHT.</summary>
@@ -131,14 +131,14 @@ public sealed partial class Network
         if (hosts.Length > 0)
             yield return new HostNameSearch(Local, Discovery, hosts, _options.HostLookup, LoggerOf("Discovery"));
         if (DnsSeeds.Any())
-            yield return new SharedNameSearch(Discovery.Driver, [.. DnsSeeds], _options.HostLookup);
+            yield return new DnsPeerSearch(Discovery.Driver, [.. DnsSeeds], _options.HostLookup);
 
         var interfaces = _options.MdnsInterfaces.Count == 0 ? null : _options.MdnsInterfaces;
         if (_options.Mdns)
         {
             CheckInterfaces(_options.MdnsInterfaces);
             var multicast = new UdpMulticast(interfaces);
-            yield return new LocalNetworkSearch(Local, Discovery.Driver, _options.Random, LoggerOf("Discovery"), multicast);
+            yield return new MdnsSearch(Local, Discovery.Driver, _options.Random, LoggerOf("Discovery"), multicast);
         }
 
         if (_options.DhtNodes.Count == 0)
@@ -218,10 +218,10 @@ public sealed partial class Network
         var source = new StatusSource(Discovery, Streams, Groups, Collections, Jobs, peerNames, seeds);
         _monitor = new NetworkMonitor(Local, source, settings => new Watcher(Discovery, source, settings, HasSockets ? ClosedPortProbe.IsClosedAsync : null));
         if (_options.Name is not null)
-            Local.PartnerMet = peerNames.RequestName;
+            Local.ActivePeerConnected = peerNames.RequestName;
         if (!_options.SharesStatus)
             return;
-        Local.Router.Register(WireProtocol.Figures, new StatusHandler(NetworkId, source, Local.Links));
+        Local.Router.Register(WireProtocol.Status, new StatusHandler(NetworkId, source, Local.Links));
         Local.Router.Register(WireProtocol.Cluster, new ClusterHandler(Groups, Collections));
     }
 }

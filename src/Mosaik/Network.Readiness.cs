@@ -20,35 +20,35 @@ public sealed partial class Network
     public NodeReadiness CheckReadiness() => CheckReadiness(static _ => true);
 
     /// <summary>Checks the readiness of the selected components.</summary>
-    internal NodeReadiness CheckReadiness(Func<IReadinessPart, bool> isIncluded)
+    internal NodeReadiness CheckReadiness(Func<IReadinessComponent, bool> isIncluded)
     {
         if (Local.Termination.IsCancellationRequested)
             return new NodeReadiness(isReady: false, ["The node has stopped."], ["The node has stopped."]);
         var registry = Discovery.Driver.Readiness;
-        var node = registry.Survey();
-        var findings = registry.Parts.Where(part => part.AffectsReadiness && isIncluded(part))
+        var node = registry.GetContext();
+        var findings = registry.Components.Where(part => part.AffectsReadiness && isIncluded(part))
             .Select(part => (Part: part, Verdict: part.Check(node)))
-            .Where(static finding => finding.Verdict.State != PartState.Ready)
+            .Where(static finding => finding.Verdict.State != ComponentState.Ready)
             .OrderByDescending(static finding => finding.Verdict.State)
-            .Select(static finding => (finding.Verdict.State, finding.Verdict.MissesPeers, Text: $"The {finding.Part.Kind} \"{finding.Part.Name}\" {finding.Verdict.Reason}."))
+            .Select(static finding => (finding.Verdict.State, finding.Verdict.IsWaitingForPeers, Text: $"The {finding.Part.Kind} \"{finding.Part.Name}\" {finding.Verdict.Reason}."))
             .ToList();
         if (!Local.IsOnline)
-            findings.Insert(0, (PartState.NotReady, false, "The node has no address at which other nodes can reach it."));
-        var isReady = findings.TrueForAll(static finding => finding.State < PartState.NotReady);
+            findings.Insert(0, (ComponentState.NotReady, false, "The node has no address at which other nodes can reach it."));
+        var isReady = findings.TrueForAll(static finding => finding.State < ComponentState.NotReady);
         List<string> reasons = [.. findings.Take(MaxReasons).Select(static finding => finding.Text)];
         if (findings.Count > MaxReasons)
             reasons.Add($"{findings.Count - MaxReasons} more components are affected.");
         if (!isReady)
-            reasons.AddRange(CausesOf(node, findings.Exists(static finding => finding.MissesPeers)));
+            reasons.AddRange(CausesOf(node, findings.Exists(static finding => finding.IsWaitingForPeers)));
         return new NodeReadiness(
-            isReady, reasons, [.. findings.Where(static f => f.State == PartState.NeedsRestart).Take(MaxReasons).Select(static f => f.Text)]);
+            isReady, reasons, [.. findings.Where(static f => f.State == ComponentState.NeedsRestart).Take(MaxReasons).Select(static f => f.Text)]);
     }
 
     /// <summary>
     /// Returns the configuration faults that may explain why this node is not ready. Refused clients are excluded, because anyone can
     /// connect.
     /// </summary>
-    private IEnumerable<string> CausesOf(Surroundings node, bool missesPeers)
+    private IEnumerable<string> CausesOf(ReadinessContext node, bool missesPeers)
     {
         var faults = Local.Faults.Current
             .Where(static fault => fault.Kind is not (ContactFaultKind.CallerRefused or ContactFaultKind.IdentityCopied or ContactFaultKind.NoAnswer))

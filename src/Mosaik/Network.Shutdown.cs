@@ -51,7 +51,7 @@ public sealed partial class Network
         Local.Router.StopAccepting();
         if (isGraceful)
         {
-            Local.SaysGoodbye = true;
+            Local.IsGracefulShutdown = true;
             Local.BeginLeaving();
             using var leaving = Until(DepartureShare, _abort.Token);
 

@@ -262,7 +262,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
             var hasRelays = _options.Relay.Urls.Count > 0 && _options.TransportFactory is null;
             if (hasRelays)
                 Local.WaitForRelay();
-            Local.Router.Register(WireProtocol.Address, new AddressTeller());
+            Local.Router.Register(WireProtocol.Address, new ObservedAddressHandler());
             Local.Router.Start();
             Local.OnInstalled();
             await WaitUntilOnlineAsync(start.Token).ConfigureAwait(false);

@@ -343,7 +343,7 @@ public sealed record NetworkOptions
         NotNull(DhtNodes, nameof(DhtNodes));
         foreach (var node in DhtNodes)
         {
-            if (!DhtOptions.IsNode(node))
+            if (!DhtOptions.IsHostAndPort(node))
                 throw Invalid(nameof(DhtNodes), $"contains \"{node}\", which is not host:port with a name or an IPv4 address");
         }
 

@@ -32,10 +32,10 @@ internal static class Rooms
             "Mosaik.Networking", "Mosaik.Discovery",
         ],
         ["Mosaik.Protocols"] = ["Mosaik.Waiting", "Mosaik.Postcard", "Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Discovery"],
-        ["Mosaik.Storage"] = [],
+        ["Mosaik.FileSystem"] = [],
         ["Mosaik.Groups"] =
         [
-            "Mosaik.Storage", "Mosaik.Waiting", "Mosaik.Postcard", "Mosaik.Quic", "Mosaik.Primitives", "Mosaik.Diagnostics",
+            "Mosaik.FileSystem", "Mosaik.Waiting", "Mosaik.Postcard", "Mosaik.Quic", "Mosaik.Primitives", "Mosaik.Diagnostics",
             "Mosaik.Networking", "Mosaik.Discovery",
         ],
         ["Mosaik.Collections"] =

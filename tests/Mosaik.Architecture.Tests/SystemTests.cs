@@ -20,7 +20,7 @@ public sealed partial class SystemTests
         ["src/Mosaik/FileSystem/Driver/SystemFiles.cs"] = "chooses how files are flushed, renamed and locked",
         ["src/Mosaik.Relay/Driver/RelayCertificate.cs"] = "stores a key where the system serves no other",
         ["src/Mosaik.Relay/Driver/RelayServerCheck.cs"] = "says why a port is denied",
-        ["src/Mosaik.Quic/Driver/Timers/FineTimers.cs"] = "chooses how fine timers are asked for",
+        ["src/Mosaik.Quic/Driver/Timers/TimerResolutionRequest.cs"] = "chooses how fine timers are asked for",
         ["src/Mosaik.Cli/Consoles/SystemConsole.cs"] = "chooses how the standard streams and signals are used",
         ["src/Mosaik.Templates/templates/mosaik-node/Program.cs"] = "waits where the system would not",
     };

@@ -31,8 +31,8 @@ public sealed class CodecTests
     {
         var read = Vectors.All.GetProperty("bencode_must_accept").EnumerateArray()
             .Select(static v => (BencodeValue.Dictionary)Bencode.Read(v.Hex())!).ToArray();
-        Assert.Equal(1, read[0].IntegerOf("b"));
-        Assert.Equal(2, read[1].IntegerOf("a")); // the last one counts
+        Assert.Equal(1, read[0].GetInteger("b"));
+        Assert.Equal(2, read[1].GetInteger("a")); // the last one counts
         Assert.Equal(long.MinValue, ((BencodeValue.Integer)Bencode.Read("i-9223372036854775808e"u8.ToArray())!).Value);
     }
 
@@ -50,8 +50,8 @@ public sealed class CodecTests
     {
         var value = KrpcMessage.Read(Vectors.Krpc("get-response-value").Hex())!;
         Assert.Equal(IPEndPoint.Parse("127.0.0.1:6881"), DhtContact.ReadEndPoint(value.Requester));
-        Assert.Single(DhtContact.ReadAll(value.Body!.BytesOf("nodes")!.Value));
-        Assert.Equal(1700000000000000, value.Body.IntegerOf("seq"));
+        Assert.Single(DhtContact.ReadAll(value.Body!.GetBytes("nodes")!.Value));
+        Assert.Equal(1700000000000000, value.Body.GetInteger("seq"));
         var error = KrpcMessage.Read(Vectors.All.GetProperty("krpc").EnumerateArray()
             .Select(static v => v.Hex()).First(static h => KrpcMessage.Read(h)?.Error is not null))!.Error;
         Assert.Equal(KrpcError.CasMismatch, error);
@@ -61,10 +61,10 @@ public sealed class CodecTests
     [Fact]
     public void Datagrams_that_are_too_long_are_not_read()
     {
-        var longest = new KrpcMessage { Transaction = new byte[4], Body = new BencodeValue.Dictionary().With("x", new byte[1990]) }.Write();
+        var longest = new KrpcMessage { TransactionId = new byte[4], Body = new BencodeValue.Dictionary().With("x", new byte[1990]) }.Write();
         Assert.InRange(longest.Length, 2000, KrpcMessage.MaxLength);
         Assert.NotNull(KrpcMessage.Read(longest));
-        Assert.Null(KrpcMessage.Read(new KrpcMessage { Transaction = new byte[4], Body = new BencodeValue.Dictionary().With("x", new byte[2030]) }.Write()));
+        Assert.Null(KrpcMessage.Read(new KrpcMessage { TransactionId = new byte[4], Body = new BencodeValue.Dictionary().With("x", new byte[2030]) }.Write()));
     }
 
     [Fact]
@@ -75,7 +75,7 @@ public sealed class CodecTests
             var address = IPAddress.Parse(vector.Text("ip"));
             var prefix = NodeId.PrefixOf(address, vector.GetProperty("r").GetByte());
             Assert.Equal(vector.Text("crc32c"), prefix.ToString("x8", null));
-            var id = NodeId.DrawFor(address, Quic.RandomSource.Cryptographic);
+            var id = NodeId.CreateSecure(address, Quic.RandomSource.Cryptographic);
             Assert.True(id.IsSecureFor(address));
             Assert.False((id with { High = id.High ^ (UInt128.One << 110) }).IsSecureFor(address));
         }
@@ -84,7 +84,7 @@ public sealed class CodecTests
         var check = Vectors.All.GetProperty("crc32c_check");
         Assert.Equal(check.Text("value"), NodeId.Crc32C(Encoding.ASCII.GetBytes(check.Text("text"))).ToString("x8", null));
         var token = Vectors.All.GetProperty("token");
-        Assert.Equal(token.Hex("token"), ItemStore.Token(IPAddress.Parse(token.Text("ip")), token.Hex("secret")));
+        Assert.Equal(token.Hex("token"), ItemStore.ComputeToken(IPAddress.Parse(token.Text("ip")), token.Hex("secret")));
     }
 
     [Theory, InlineData("mutable"), InlineData("salted")]
@@ -92,7 +92,7 @@ public sealed class CodecTests
     {
         var vector = Vectors.All.GetProperty("bep44").GetProperty(name);
         byte[] value = Encoding.ASCII.GetBytes(vector.Text("bencoded_v").Split(':')[1]), salt = Encoding.ASCII.GetBytes(vector.Text("salt"));
-        Assert.Equal(vector.Text("signed_buffer"), Encoding.ASCII.GetString(MutableItem.Signed(salt, 1, value)));
+        Assert.Equal(vector.Text("signed_buffer"), Encoding.ASCII.GetString(MutableItem.GetSignedBytes(salt, 1, value)));
         var item = new MutableItem(vector.Hex("public"), salt, 1, value, vector.Hex("signature"));
         Assert.Equal(vector.Hex("target"), item.Target.ToArray());
         Assert.True(item.IsValid());
@@ -118,7 +118,7 @@ public sealed class CodecTests
                 if (KrpcMessage.Read(message) is not { } read)
                     return;
                 Assert.Equal(read.Write(), KrpcMessage.Read(read.Write())!.Write());
-                _ = DhtContact.ReadAll(read.Body?.BytesOf("nodes") ?? default).Count();
+                _ = DhtContact.ReadAll(read.Body?.GetBytes("nodes") ?? default).Count();
             },
             iterations: 100_000);
     }

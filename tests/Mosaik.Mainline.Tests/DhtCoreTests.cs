@@ -14,15 +14,15 @@ public sealed class DhtCoreTests
     [Fact]
     public void One_address_cannot_fill_the_table()
     {
-        var table = new RoutingTable(NodeId.Draw(_random));
-        Assert.True(table.Add(new DhtContact(NodeId.Draw(_random), new IPEndPoint(Public, 1)), default));
+        var table = new RoutingTable(NodeId.CreateRandom(_random));
+        Assert.True(table.Add(new DhtContact(NodeId.CreateRandom(_random), new IPEndPoint(Public, 1)), default));
         for (var port = 2; port < 200; port++)
-            table.Add(new DhtContact(NodeId.Draw(_random), new IPEndPoint(Public, port)), default);
+            table.Add(new DhtContact(NodeId.CreateRandom(_random), new IPEndPoint(Public, port)), default);
         Assert.Equal(1, table.Count);
 
-        table = new RoutingTable(NodeId.Draw(_random));
+        table = new RoutingTable(NodeId.CreateRandom(_random));
         for (var port = 1; port < 500; port++)
-            table.Add(new DhtContact(NodeId.DrawFor(Public, _random), new IPEndPoint(Public, port)), default);
+            table.Add(new DhtContact(NodeId.CreateSecure(Public, _random), new IPEndPoint(Public, port)), default);
         Assert.Equal(8, table.Count);
     }
 
@@ -36,7 +36,7 @@ public sealed class DhtCoreTests
         Assert.False(table.Add(newcomer, TimeSpan.FromMinutes(14)));
         Assert.True(table.Add(newcomer, RoutingTable.StaleAfter));
         Assert.Equal(RoutingTable.BucketSize, table.Count);
-        Assert.Equal(newcomer, Assert.Single(table.Tend(RoutingTable.StaleAfter + TimeSpan.FromSeconds(11), TimeSpan.FromSeconds(10))));
+        Assert.Equal(newcomer, Assert.Single(table.Prune(RoutingTable.StaleAfter + TimeSpan.FromSeconds(11), TimeSpan.FromSeconds(10))));
     }
 
     [Fact]
@@ -44,19 +44,19 @@ public sealed class DhtCoreTests
     {
         var core = new DhtCore(new DhtSettings(), _random, default) { Bootstrap = [Peer] };
         Lookup? ended = null;
-        core.Begin(new Lookup(NodeId.Draw(_random)) { Ended = (l, _) => ended = l }, default);
+        core.StartLookup(new Lookup(NodeId.CreateRandom(_random)) { OnCompleted = (l, _) => ended = l }, default);
         var query = KrpcMessage.Read(core.Outgoing.Dequeue().Datagram)!;
         Assert.True(query.IsReadOnly);
         var answer = new KrpcMessage
         {
-            Transaction = query.Transaction,
-            Body = new BencodeValue.Dictionary().With("id", NodeId.Draw(_random).ToArray()),
+            TransactionId = query.TransactionId,
+            Body = new BencodeValue.Dictionary().With("id", NodeId.CreateRandom(_random).ToArray()),
         };
         core.Receive(answer.Write(), new IPEndPoint(Peer.Address, 1), default);
-        core.Receive((answer with { Transaction = new byte[] { 1, 2 } }).Write(), Peer, default);
+        core.Receive((answer with { TransactionId = new byte[] { 1, 2 } }).Write(), Peer, default);
         Assert.Null(ended);
         core.Receive(answer.Write(), Peer, default);
-        Assert.Equal(1, ended!.Answers);
+        Assert.Equal(1, ended!.ResponseCount);
         Assert.Equal(1, core.Table.Count);
     }
 
@@ -65,19 +65,19 @@ public sealed class DhtCoreTests
     {
         var start = new IPEndPoint(Public, 6881);
         var core = new DhtCore(new DhtSettings(), _random, default) { Bootstrap = [start] };
-        core.Begin(new Lookup(NodeId.Draw(_random)), default);
+        core.StartLookup(new Lookup(NodeId.CreateRandom(_random)), default);
         var query = KrpcMessage.Read(core.Outgoing.Dequeue().Datagram)!;
         IPEndPoint[] named = [.. new[] { "127.0.0.1:22", "192.168.1.1:53", "10.0.0.1:80", "198.51.100.7:6881" }.Select(IPEndPoint.Parse)];
-        var nodes = DhtContact.WriteAll(named.Select(e => new DhtContact(NodeId.Draw(_random), e)));
-        var body = new BencodeValue.Dictionary().With("id", NodeId.Draw(_random).ToArray()).With("nodes", nodes);
-        core.Receive(new KrpcMessage { Transaction = query.Transaction, Body = body }.Write(), start, default);
+        var nodes = DhtContact.WriteAll(named.Select(e => new DhtContact(NodeId.CreateRandom(_random), e)));
+        var body = new BencodeValue.Dictionary().With("id", NodeId.CreateRandom(_random).ToArray()).With("nodes", nodes);
+        core.Receive(new KrpcMessage { TransactionId = query.TransactionId, Body = body }.Write(), start, default);
         Assert.Equal(named[3], Assert.Single(core.Outgoing).To);
     }
 
     [Fact]
     public void A_client_answers_nobody_and_a_server_repeats_the_number()
     {
-        var query = new KrpcMessage { Transaction = "x"u8.ToArray(), Method = "ping", Body = new BencodeValue.Dictionary().With("id", new byte[20]) };
+        var query = new KrpcMessage { TransactionId = "x"u8.ToArray(), Method = "ping", Body = new BencodeValue.Dictionary().With("id", new byte[20]) };
         var client = new DhtCore(new DhtSettings(), _random, default);
         client.Receive(query.Write(), Peer, default);
         Assert.Empty(client.Outgoing);
@@ -87,7 +87,7 @@ public sealed class DhtCoreTests
         {
             server.Receive((query with { Method = method, IsReadOnly = true }).Write(), Peer, default);
             var answer = KrpcMessage.Read(Assert.Single(server.Outgoing).Datagram)!;
-            Assert.Equal("x"u8.ToArray(), answer.Transaction.ToArray());
+            Assert.Equal("x"u8.ToArray(), answer.TransactionId.ToArray());
             Assert.Equal(error, answer.Error?.Code);
             server.Outgoing.Clear();
         }
@@ -108,16 +108,16 @@ public sealed class DhtCoreTests
     {
         var store = new ItemStore(_random);
         var token = store.TokenFor(Public, TimeSpan.FromMinutes(5));
-        Assert.True(store.IsToken(token, Public, TimeSpan.FromMinutes(14)));
-        Assert.False(store.IsToken(token, Peer.Address, TimeSpan.FromMinutes(14)));
-        Assert.False(store.IsToken(token, Public, TimeSpan.FromMinutes(20)));
+        Assert.True(store.IsValidToken(token, Public, TimeSpan.FromMinutes(14)));
+        Assert.False(store.IsValidToken(token, Peer.Address, TimeSpan.FromMinutes(14)));
+        Assert.False(store.IsValidToken(token, Public, TimeSpan.FromMinutes(20)));
         Assert.Equal(KrpcError.TooLarge, store.Put(Item(1, 1001), null));
         Assert.Equal(KrpcError.BadSignature, store.Put(Item(1, 1) with { Sequence = 2 }, null));
         Assert.Null(store.Put(Item(1, 1), cas: 5)); // nothing is there that could be another one
         Assert.Equal(KrpcError.NotMostRecent, store.Put(Item(1, 2), null)); // equally old, and says something else
-        for (var i = 0; i < ItemStore.Max + 5; i++)
+        for (var i = 0; i < ItemStore.Capacity + 5; i++)
             Assert.Null(store.Put(MutableItem.Sign(new byte[32], new byte[1], 1, BitConverter.GetBytes(i)), null));
-        Assert.Equal(ItemStore.Max, store.Count);
+        Assert.Equal(ItemStore.Capacity, store.Count);
     }
 
     /// <summary>One of many nodes in the bucket that is furthest from 0.</summary>

@@ -53,11 +53,11 @@ public sealed class MdnsCoreTests
     {
         var core = new MdnsCore("a", static () => 0.5, TimeSpan.Zero) { HasIpv4 = true };
         var now = TimeSpan.FromMinutes(5);
-        Assert.True(core.TakeDue(now, isAlone: false)!.Value.IsQuery);
+        Assert.True(core.TakeDue(now, isIsolated: false)!.Value.IsQuery);
         now = core.NextTimeout;
-        Assert.False(core.TakeDue(now, isAlone: false)!.Value.IsQuery);
+        Assert.False(core.TakeDue(now, isIsolated: false)!.Value.IsQuery);
         Assert.InRange(core.NextTimeout - now, TimeSpan.FromSeconds(10), TimeSpan.FromSeconds(11));
-        core.Hurry(now);
+        core.BoostQueryRate(now);
         Assert.InRange(core.NextTimeout - now, TimeSpan.FromSeconds(0.7), TimeSpan.FromSeconds(0.8));
     }
 
@@ -67,8 +67,8 @@ public sealed class MdnsCoreTests
         var core = new MdnsCore("a", static () => 0.5, TimeSpan.Zero) { HasIpv4 = true };
         core.OnQuery(overIpv6: true, TimeSpan.Zero);
         core.OnQuery(overIpv6: false, TimeSpan.Zero); // the first one is being answered
-        Assert.Equal(new MdnsSending(IsQuery: false, OverIpv6: true), core.TakeDue(core.NextTimeout, isAlone: true));
-        Assert.Equal(new MdnsSending(IsQuery: true, OverIpv6: false), core.TakeDue(core.NextTimeout, isAlone: true));
+        Assert.Equal(new MdnsSendRequest(IsQuery: false, OverIpv6: true), core.TakeDue(core.NextTimeout, isIsolated: true));
+        Assert.Equal(new MdnsSendRequest(IsQuery: true, OverIpv6: false), core.TakeDue(core.NextTimeout, isIsolated: true));
     }
 
     [Fact]
@@ -76,34 +76,34 @@ public sealed class MdnsCoreTests
     {
         var core = new MdnsCore("a", static () => 0.5, TimeSpan.Zero);
         core.OnQuery(overIpv6: false, TimeSpan.Zero);
-        Assert.True(core.OnAnswer(At("b", 1), TimeSpan.Zero));
-        Assert.False(core.OnAnswer(At("b", 1), TimeSpan.Zero)); // counts once
-        Assert.False(core.OnAnswer(At("a", 1), TimeSpan.Zero)); // so does not what it has said itself
+        Assert.True(core.OnResponse(At("b", 1), TimeSpan.Zero));
+        Assert.False(core.OnResponse(At("b", 1), TimeSpan.Zero)); // counts once
+        Assert.False(core.OnResponse(At("a", 1), TimeSpan.Zero)); // so does not what it has said itself
         Assert.InRange(core.NextTimeout, TimeSpan.Zero, TimeSpan.FromSeconds(0.2));
-        core.OnAnswer(At("c", 1), TimeSpan.Zero);
-        Assert.True(core.TakeDue(core.NextTimeout, isAlone: true)!.Value.IsQuery);
+        core.OnResponse(At("c", 1), TimeSpan.Zero);
+        Assert.True(core.TakeDue(core.NextTimeout, isIsolated: true)!.Value.IsQuery);
     }
 
     [Fact]
     public void A_node_is_news_when_it_has_moved_or_was_gone()
     {
         var core = new MdnsCore("a", static () => 0.5, TimeSpan.Zero);
-        Assert.True(core.OnAnswer(At("b", 1), TimeSpan.Zero));
-        Assert.False(core.OnAnswer(At("b", 1), TimeSpan.Zero));
-        Assert.True(core.OnAnswer(At("b", 2), TimeSpan.Zero));
+        Assert.True(core.OnResponse(At("b", 1), TimeSpan.Zero));
+        Assert.False(core.OnResponse(At("b", 1), TimeSpan.Zero));
+        Assert.True(core.OnResponse(At("b", 2), TimeSpan.Zero));
         var later = core.LifetimeAt(TimeSpan.Zero);
         Assert.Equal(TimeSpan.FromSeconds(30), later);
-        core.TakeDue(later, isAlone: true);
-        Assert.True(core.OnAnswer(At("b", 2), later));
+        core.TakeDue(later, isIsolated: true);
+        Assert.True(core.OnResponse(At("b", 2), later));
     }
 
     [Fact]
     public void What_is_remembered_has_a_bound()
     {
         var core = new MdnsCore("a", static () => 0.5, TimeSpan.Zero);
-        for (var i = 0; i < KnownNodes.Max + 100; i++)
-            core.OnAnswer(At($"{i}", 1), TimeSpan.Zero);
-        Assert.Equal(KnownNodes.Max, core.Size);
+        for (var i = 0; i < KnownNodes.Capacity + 100; i++)
+            core.OnResponse(At($"{i}", 1), TimeSpan.Zero);
+        Assert.Equal(KnownNodes.Capacity, core.NodeCount);
         Assert.Equal(TimeSpan.FromMinutes(5), core.LifetimeAt(TimeSpan.Zero));
     }
 
@@ -141,7 +141,7 @@ public sealed class MdnsCoreTests
                 {
                     if (sending.IsQuery)
                         other.Core.OnQuery(sending.OverIpv6, _now);
-                    else if (other.Core.OnAnswer(At(next.Name, 1), _now))
+                    else if (other.Core.OnResponse(At(next.Name, 1), _now))
                         other.Heard.Add(next.Name);
                 }
             }

@@ -81,11 +81,11 @@ public sealed class MdnsDriverTests
             Options = new MdnsOptions
             {
                 Service = Vectors.Service,
-                Identify = Vectors.Identify,
-                Own = () => own,
-                IsAlone = static () => true,
-                Heard = (heard, _, _) => _heard.TryPost(heard),
-                Reached = problem =>
+                NormalizeInstance = Vectors.Identify,
+                GetLocalAnnouncement = () => own,
+                IsIsolated = static () => true,
+                OnAnnouncement = (heard, _, _) => _heard.TryPost(heard),
+                OnAvailabilityChanged = problem =>
                 {
                     Problem = problem;
                     Told.Enqueue(problem is not null);

@@ -73,7 +73,7 @@ public sealed class MdnsMessageTests
     {
         var own = NodeAt([.. Enumerable.Range(1, 40).Select(static i => $"[fd00::{i:x}]:{4000 + i}")]);
         var message = MdnsMessage.WriteResponse(Vectors.Service, own)!;
-        Assert.InRange(message.Length, 1200, MdnsMessage.MaxSent);
+        Assert.InRange(message.Length, 1200, MdnsMessage.MaxSendLength);
         var heard = Assert.Single(Read(message, out _)).EndPoints;
         Assert.Equal(own.EndPoints.Take(heard.Length), heard);
     }
@@ -97,13 +97,13 @@ public sealed class MdnsMessageTests
     {
         var writer = new DnsWriter();
         writer.WriteHeader(0x8400, 0, 3, 1);
-        writer.WriteRecord("Printer\u00e9._ipp._tcp.local", DnsType.Txt, 120, static data => data.WriteTexts(["a=b"]));
+        writer.WriteRecord("Printer\u00e9._ipp._tcp.local", DnsType.Txt, 120, static data => data.WriteTxtStrings(["a=b"]));
         writer.WriteRecord($"{Name}.{Vectors.Service.ToUpperInvariant()}", DnsType.Srv, 0, static data =>
         {
             data.WriteBytes([0, 0, 0, 0, 17, 81]);
             data.WriteName("HOST.local");
         });
-        writer.WriteRecord($"nobody.{Vectors.Service}", DnsType.Txt, 0, static data => data.WriteTexts(["a=b"]));
+        writer.WriteRecord($"nobody.{Vectors.Service}", DnsType.Txt, 0, static data => data.WriteTxtStrings(["a=b"]));
         writer.WriteRecord("host.LOCAL", DnsType.A, 0, static data => data.WriteBytes([10, 0, 0, 1]));
         var heard = Assert.Single(Read(writer.ToArray(), out _));
         Assert.Equal(Name, heard.Instance);

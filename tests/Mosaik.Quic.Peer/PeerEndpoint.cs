@@ -88,7 +88,7 @@ internal sealed class PeerEndpoint : IAsyncDisposable
 
     private ImpairedSocket OpenSocket(IPEndPoint local) => _socket = new ImpairedSocket(
         _options, () => UdpSocketDriver.Open(
-            local, dualStack: true, NullLogger.Instance, take: _options.Portable ? SystemSockets.TakePortable : null));
+            local, dualStack: true, NullLogger.Instance, wrap: _options.Portable ? SystemSockets.WrapPortable : null));
 
     private ConnectionSettings Adjust(ConnectionSettings settings, Action<QuicCloseInfo> onClosed) => settings with
     {

@@ -138,7 +138,7 @@ public sealed class CoreTests
         relay.Run(TimeSpan.FromSeconds(17));
         Assert.IsType<RelayClientState.Connected>(node.Core.State);
         relay.Run(TimeSpan.FromSeconds(30)); // a connection that lasts makes up for all failures
-        node.Core.Lose("reset", relay.Now);
+        node.Core.OnConnectionLost("reset", relay.Now);
         relay.Run(TimeSpan.FromMilliseconds(21));
         Assert.IsType<RelayClientState.Connected>(node.Core.State);
     }
@@ -230,10 +230,10 @@ public sealed class CoreTests
         Assert.True(node.Send(node, 1));
         relay.Run(TimeSpan.FromSeconds(2));
         for (var i = 0; i < 300; i++)
-            Assert.Equal(i < RelayClientCore.MaxWaiting - 1, node.Send(node, 2));
+            Assert.Equal(i < RelayClientCore.MaxQueuedDatagrams - 1, node.Send(node, 2));
         relay.Run(TimeSpan.FromSeconds(1.5));
         Assert.True(node.Send(node, 3)); // the first one has made room
-        node.Core.Lose("", relay.Now);
+        node.Core.OnConnectionLost("", relay.Now);
         relay.IsUp = true;
         while (node.Core.State is not RelayClientState.Connected)
             relay.Run(TimeSpan.FromMilliseconds(100));
@@ -274,10 +274,10 @@ public sealed class CoreTests
             relay.Run(TimeSpan.Zero);
         }
 
-        Assert.InRange(relay.Core.WaitingBytes, Max / 2, Max);
+        Assert.InRange(relay.Core.QueuedBytes, Max / 2, Max);
         relay.Nodes.ForEach(n => n.Core.Close(relay.Now));
         relay.Run(TimeSpan.FromSeconds(2));
-        Assert.Equal((0, 0), (relay.Core.WaitingBytes, relay.Core.Connections));
+        Assert.Equal((0, 0), (relay.Core.QueuedBytes, relay.Core.Connections));
     }
 
     [Fact]

@@ -23,7 +23,7 @@ public sealed class FrameTests
         var data = Seed[..8];
         AssertWritten("092a2a2a2a2a2a2a2a", RelayFrameWriter.Ping(data));
         AssertWritten("0a2a2a2a2a2a2a2a2a", RelayFrameWriter.Pong(data));
-        AssertWritten("08" + K, RelayFrameWriter.Gone(Id));
+        AssertWritten("08" + K, RelayFrameWriter.EndpointGone(Id));
         AssertWritten("0b48656c6c6f3f20596573207468697320697320646f672e", RelayFrameWriter.Health("Hello? Yes this is dog."));
         AssertWritten("0c0000000a00000014", RelayFrameWriter.Restarting(TimeSpan.FromMilliseconds(10), TimeSpan.FromMilliseconds(20)));
         AssertWritten("0d01", RelayFrameWriter.Status(RelayStatus.SameIdElsewhere));
@@ -72,9 +72,9 @@ public sealed class FrameTests
         frame[0] = (byte)RelayFrameType.RelayToClientDatagram;
         Assert.True(RelayFrame.TryRead(frame.AsSpan(0, 1 + RelayFrame.MaxPayload), out _));
         Assert.False(RelayFrame.TryRead(frame, out _));
-        var longest = RelayMessage.OfDatagrams(Id, Ecn.NotEct, 1200, new byte[RelayFrame.MaxDatagrams]);
+        var longest = RelayMessage.OfDatagrams(Id, Ecn.NotEct, 1200, new byte[RelayFrame.MaxDatagramBytes]);
         Assert.True(RelayFrame.TryRead(longest.Span, out var read));
-        Assert.Equal(RelayFrame.MaxDatagrams, read.Payload.Length);
+        Assert.Equal(RelayFrame.MaxDatagramBytes, read.Payload.Length);
     }
 
     [Fact]
@@ -84,7 +84,7 @@ public sealed class FrameTests
         RelayAuthentication.DeriveMessage(Convert.FromHexString(Challenge), message);
         Assert.Equal("b7b16e505d2cb5dbaf494800092c3b05a6c45d8d3fd4f1b888c6a77240b876c0", Convert.ToHexStringLower(message));
         using var key = Ed25519SigningKey.FromSeed(Seed);
-        var answer = RelayAuthentication.Answer(key, Convert.FromHexString(Challenge));
+        var answer = RelayAuthentication.CreateResponse(key, Convert.FromHexString(Challenge));
         AssertWritten("01" + K + "40" + Signature, answer);
         Assert.True(RelayFrame.TryRead(answer, out var frame));
         Assert.True(RelayAuthentication.Verify(Convert.FromHexString(Challenge), frame));
@@ -111,7 +111,7 @@ public sealed class FrameTests
                         break;
                     case RelayFrameType.ClientAuth:
                         Assert.True(RelayAuthentication.Verify(challenge, frame));
-                        Assert.Equal(bytes, RelayAuthentication.Answer(keys[Convert.ToHexString(frame.Id)], challenge));
+                        Assert.Equal(bytes, RelayAuthentication.CreateResponse(keys[Convert.ToHexString(frame.Id)], challenge));
                         break;
                     case RelayFrameType.ClientToRelayDatagram or RelayFrameType.ClientToRelayDatagramBatch:
                         Assert.True(isFromClient);
@@ -140,7 +140,7 @@ public sealed class FrameTests
         {
             var received = connections[1 - from].Where(static f => !f.IsFromClient).Select(static f => Convert.ToHexString(f.Frame)).ToHashSet();
             foreach (var (_, frame) in connections[from].Where(static f => f.IsFromClient && f.Frame[0] is 4 or 5))
-                passed += received.Contains(Convert.ToHexString(RelayMessage.Of(frame).From(clients[from]).Span)) ? 1 : 0;
+                passed += received.Contains(Convert.ToHexString(RelayMessage.Of(frame).RewriteForForwarding(clients[from]).Span)) ? 1 : 0;
         }
 
         // All but the last ones, which were sent when the recording ended.

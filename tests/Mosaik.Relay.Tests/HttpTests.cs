@@ -20,7 +20,7 @@ public sealed class HttpTests
     {
         var answer = Answer(Upgrade(offered, "websocket"));
         Assert.Equal(chosen, answer.Protocol);
-        var text = Encoding.ASCII.GetString(answer.Write(isLast: false, hasBody: true));
+        var text = Encoding.ASCII.GetString(answer.Write(closeConnection: false, hasBody: true));
         Assert.StartsWith("HTTP/1.1 101 Switching Protocols\r\n", text, StringComparison.Ordinal);
         Assert.Contains($"Sec-WebSocket-Protocol: {chosen}\r\n", text, StringComparison.Ordinal);
         Assert.Contains("Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\n", text, StringComparison.Ordinal); // RFC 6455 §1.3
@@ -48,7 +48,7 @@ public sealed class HttpTests
     public void A_token_comes_in_a_header_or_in_the_address(string header, string query, bool isAllowed)
     {
         var request = Upgrade("iroh-relay-v1", "websocket").Replace("/relay", "/relay" + query, StringComparison.Ordinal);
-        var answer = new RelayHttpService("a b", null, static () => "").Answer(Read(request.Replace("\r\n\r\n", $"\r\n{header}\r\n\r\n", StringComparison.Ordinal)));
+        var answer = new RelayHttpService("a b", null, static () => "").Handle(Read(request.Replace("\r\n\r\n", $"\r\n{header}\r\n\r\n", StringComparison.Ordinal)));
         Assert.Equal(isAllowed, answer.Protocol is not null);
         Assert.Equal(isAllowed, !answer.Status.StartsWith("401", StringComparison.Ordinal));
     }
@@ -78,7 +78,7 @@ public sealed class HttpTests
                     changed[at] = value;
                 var end = RelayHttpRequest.FindEnd(changed);
                 if (end > 0 && RelayHttpRequest.Read(changed.AsSpan(0, end)) is { } read)
-                    Assert.StartsWith("HTTP/1.1 ", Encoding.ASCII.GetString(Service.Answer(read).Write(read.IsLast, hasBody: true)), StringComparison.Ordinal);
+                    Assert.StartsWith("HTTP/1.1 ", Encoding.ASCII.GetString(Service.Handle(read).Write(read.ClosesConnection, hasBody: true)), StringComparison.Ordinal);
             },
             iterations: 100_000);
     }
@@ -196,5 +196,5 @@ public sealed class HttpTests
         return RelayHttpRequest.Read(bytes) ?? throw new InvalidOperationException("It is no request.");
     }
 
-    private static RelayHttpAnswer Answer(string request) => Service.Answer(Read(request));
+    private static RelayHttpResponse Answer(string request) => Service.Handle(Read(request));
 }

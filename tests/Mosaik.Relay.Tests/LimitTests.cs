@@ -54,7 +54,7 @@ public sealed class LimitTests
         using var key = Quic.Crypto.Ed25519SigningKey.FromSeed(new byte[32]);
         var buffer = new byte[100];
         Assert.Equal(1 + RelayFrame.ChallengeLength, (await socket.ReceiveAsync(buffer, CancellationToken.None)).Count);
-        await SendAsync(RelayAuthentication.Answer(key, buffer.AsSpan(1, RelayFrame.ChallengeLength)));
+        await SendAsync(RelayAuthentication.CreateResponse(key, buffer.AsSpan(1, RelayFrame.ChallengeLength)));
         Assert.Equal(1, (await socket.ReceiveAsync(buffer, CancellationToken.None)).Count);
         await socket.SendAsync("a text"u8.ToArray(), WebSocketMessageType.Text, true, CancellationToken.None);
         await SendAsync([]);

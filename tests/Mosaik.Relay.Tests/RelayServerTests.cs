@@ -41,10 +41,10 @@ public sealed class RelayServerTests
         Assert.Equal(2, relay.ConnectedNodes);
         Assert.True(one.Client.TrySend(other.Id, Ecn.Ect0, 0, "one"u8));
         Assert.True(one.Client.TrySend(other.Id, Ecn.Ce, 4, "manymanyman"u8));
-        Assert.True(other.Client.TrySend(one.Id, Ecn.NotEct, 0, new byte[RelayFrame.MaxDatagrams]));
+        Assert.True(other.Client.TrySend(one.Id, Ecn.NotEct, 0, new byte[RelayFrame.MaxDatagramBytes]));
         Assert.Equal((one.Name, Ecn.Ect0, 0, "one"), await NextAsync(other));
         Assert.Equal((one.Name, Ecn.Ce, 4, "manymanyman"), await NextAsync(other));
-        Assert.Equal(RelayFrame.MaxDatagrams, (await one.Inbox.NextAsync()).Bytes.Length);
+        Assert.Equal(RelayFrame.MaxDatagramBytes, (await one.Inbox.NextAsync()).Bytes.Length);
     }
 
     [Fact]
@@ -268,7 +268,7 @@ public sealed class RelayServerTests
         Assert.Equal((null, "its certificate is not trusted: NotTimeValid"), await AskAsync("relay.example", later, [authority]));
 
         Task<(IPEndPoint?, string?)> AskAsync(string host, TimeProvider clock, X509Certificate2Collection authorities) =>
-            QuicAddressQuestion.AskAsync(node, at, host, clock, authorities, CancellationToken.None).AsTask().WaitAsync(BusyMachine.Patience);
+            QuicAddressClient.QueryAsync(node, at, host, clock, authorities, CancellationToken.None).AsTask().WaitAsync(BusyMachine.Patience);
     }
 
     private static int FreeUdpPort()

@@ -57,7 +57,7 @@ internal sealed class VirtualRelay(ulong seed, long maxWaitingBytes = 1 << 30, i
     /// <summary>The relay ends, and another one takes its place.</summary>
     public void Restart()
     {
-        Core.Restart();
+        Core.AnnounceRestart();
         Run(TimeSpan.Zero);
         Core = new RelayServerCore(_random, maxWaitingBytes, bytesPerSecond);
     }
@@ -137,7 +137,7 @@ internal sealed class VirtualNode : IRelayConnection
     void IRelayConnection.Abort(string reason)
     {
         Aborted.Add(reason);
-        Core.Lose("connection reset", _relay.Now);
+        Core.OnConnectionLost("connection reset", _relay.Now);
     }
 
     private void Connect()
@@ -146,7 +146,7 @@ internal sealed class VirtualNode : IRelayConnection
         Core.BeginAttempt();
         if (!_relay.IsUp)
         {
-            Core.Lose("connection refused", _relay.Now);
+            Core.OnConnectionLost("connection refused", _relay.Now);
             return;
         }
 
@@ -155,7 +155,7 @@ internal sealed class VirtualNode : IRelayConnection
         if (relay.Client is not { } id)
         {
             node.Receive(refusal);
-            Core.Refuse(node.Problem!, _relay.Now); // the relay has said why
+            Core.OnRefused(node.Problem!, _relay.Now); // the relay has said why
             return;
         }
 
@@ -163,7 +163,7 @@ internal sealed class VirtualNode : IRelayConnection
         _server = _relay.Core;
         Client = _server.Add(id, _knowsStatus, this, _relay.Now);
         Assert.True(RelayServerCore.TryTake(Client, _relay.Now, out var first));
-        RelayServerCore.Written(Client);
+        RelayServerCore.OnWritten(Client);
         node.Receive(first.Span);
         first.Release();
         Assert.True(node.IsAdmitted);
@@ -174,7 +174,7 @@ internal sealed class VirtualNode : IRelayConnection
     {
         if (!Core.TryTake(_relay.Now, out var message))
             return false;
-        Core.Written();
+        Core.OnWritten();
         if (Writes)
             _server!.Receive(client, message, _relay.Now); // there is a client
         else
@@ -186,12 +186,12 @@ internal sealed class VirtualNode : IRelayConnection
     {
         if (!Reads || !RelayServerCore.TryTake(client, _relay.Now, out var message))
         {
-            if (Reads && client.IsLeaving)
-                Core.Lose("closed", _relay.Now);
+            if (Reads && client.IsClosing)
+                Core.OnConnectionLost("closed", _relay.Now);
             return false;
         }
 
-        RelayServerCore.Written(client);
+        RelayServerCore.OnWritten(client);
         Assert.True(RelayFrame.TryRead(message.Span, out var frame));
         Received.Add((frame.Type, frame.Payload.IsEmpty ? 0 : frame.Payload[0]));
         if (frame.Type is RelayFrameType.RelayToClientDatagram or RelayFrameType.RelayToClientDatagramBatch)

@@ -20,7 +20,7 @@ internal sealed class CollectionPrinter(Node node, string title, TextCollection 
             throw new ToolException(key.Length > 0 ? $"the {title} does "
                 + $"not contain '{key}'" : $"the {title} has no value");
         var value = (Array.Find(row.Fields, static part => part.Name is "value" or $"value{RawType.Base64Suffix}") ?? row.Fields[^1]).Text;
-        Console.WriteLine(node.Json ? TextOf(row) : Console.IsOutputRedirected ? value : ForeignText.Of(value));
+        Console.WriteLine(node.Json ? TextOf(row) : Console.IsOutputRedirected ? value : UntrustedText.Sanitize(value));
         return ExitCode.Success;
     }
 
@@ -37,7 +37,7 @@ internal sealed class CollectionPrinter(Node node, string title, TextCollection 
     private string TextOf(TextRow row, string? change = null)
     {
         if (!node.Json)
-            return string.Join('\t', row.Fields.Select(static part => ForeignText.LineOf(part.Text)));
+            return string.Join('\t', row.Fields.Select(static part => UntrustedText.SanitizeLine(part.Text)));
         var fields = row.Fields.Select(static part => $"\"{part.Name}\":{(part.IsStructured ? part.Json : JsonText.Quote(part.Text))}");
         return $"{{{string.Join(',', change is null ? fields : fields.Prepend($"\"change\":\"{change}\""))}}}";
     }

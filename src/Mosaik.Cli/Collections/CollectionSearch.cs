@@ -81,7 +81,7 @@ internal sealed class CollectionSearch(Node node, string name, CollectionShape a
         // The command's node is a replica, so it has to order and compare exactly as the members do.
         if (shape.Kind == CollectionKind.PriorityQueue && shape.Types[0] is RawType priority)
             throw new ToolException($"the priorities of the queue '{name}' are of type {priority.Name}; only string, bool and integer priorities are supported");
-        if (!shape.HasOnlyBuiltInTypes && catalog.Peers.Any(peer => peer.Groups.Contains(id) && catalog.GetSigned(peer.Id)?.Entry.IsPlain == true))
+        if (!shape.HasOnlyBuiltInTypes && catalog.Peers.Any(peer => peer.Groups.Contains(id) && catalog.GetSigned(peer.Id)?.Entry.IsRustPeer == true))
             throw new ToolException($"'{name}' has Rust members, so only the types that --key and --value list are supported");
         return shape;
     }

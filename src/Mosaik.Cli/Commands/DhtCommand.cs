@@ -157,11 +157,11 @@ internal static class DhtCommand
             if (entry.WrittenAt is { } time)
                 Console.WriteLine($"      timestamp: {time.ToString("R", CultureInfo.InvariantCulture)}");
             foreach (var address in node.Addresses)
-                Console.WriteLine($"      {(address is TransportAddress.Relay ? "relay    " : "address  ")}: {ForeignText.LineOf($"{address}")}");
+                Console.WriteLine($"      {(address is TransportAddress.Relay ? "relay    " : "address  ")}: {UntrustedText.SanitizeLine($"{address}")}");
             if (entry.Peers is { } peers)
                 Console.WriteLine($"      peers    : {peers}");
             if (states is not null)
-                Console.WriteLine($"      status   : {ForeignText.LineOf(states[number].Text ?? "")}");
+                Console.WriteLine($"      status   : {UntrustedText.SanitizeLine(states[number].Text ?? "")}");
         }
 
         var occupied = entries.Count(static p => p.Node is not null);

@@ -129,7 +129,7 @@ internal static class RelayCommand
         }
         catch (Exception error) when (error is RelayServerException or ToolException)
         {
-            await parsed.InvocationConfiguration.Error.WriteLineAsync(ForeignText.LineOf($"mosaik {Name}: {error.Message}"));
+            await parsed.InvocationConfiguration.Error.WriteLineAsync(UntrustedText.SanitizeLine($"mosaik {Name}: {error.Message}"));
         }
 
         return ExitCode.Failure;

@@ -128,7 +128,7 @@ internal static class SubCommand
         await using var consumer = node.Network.Streams.Consume(options);
         Func<byte[], byte[]> format = node.Json ? static line => Encoding.UTF8.GetBytes(JsonOf(line))
             : Console.IsOutputRedirected ? static line => line
-            : static line => Encoding.UTF8.GetBytes(ForeignText.Of(Encoding.UTF8.GetString(line).TrimEnd('\r')));
+            : static line => Encoding.UTF8.GetBytes(UntrustedText.Sanitize(Encoding.UTF8.GetString(line).TrimEnd('\r')));
         var left = node.Parsed.GetValue(Count) ?? long.MaxValue;
         await using var output = new BufferedStream(StandardOutput.Open(), 64 * 1024);
         try

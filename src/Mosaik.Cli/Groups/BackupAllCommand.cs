@@ -43,7 +43,7 @@ internal static class BackupAllCommand
             catch (Exception error) when (error is ToolException or IOException or UnauthorizedAccessException)
             {
                 failed++;
-                await parsed.InvocationConfiguration.Error.WriteLineAsync(ForeignText.LineOf($"mosaik: group {id:S}: {error.Message}"));
+                await parsed.InvocationConfiguration.Error.WriteLineAsync(UntrustedText.SanitizeLine($"mosaik: group {id:S}: {error.Message}"));
             }
         }
 

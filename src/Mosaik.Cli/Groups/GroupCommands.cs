@@ -65,7 +65,7 @@ internal static partial class GroupCommands
     }
 
     /// <summary>Sanitizes text from a file for the terminal, and shortens the ids in it.</summary>
-    public static string ForDisplay(string text) => ForeignText.LineOf(LongId().Replace(text, static id => UniqueId.From(id.Value).ToString("S", null)));
+    public static string ForDisplay(string text) => UntrustedText.SanitizeLine(LongId().Replace(text, static id => UniqueId.From(id.Value).ToString("S", null)));
 
     public static string FormatSize(long bytes) => bytes switch
     {

@@ -51,6 +51,6 @@ internal static class JobsText
             $"  {value ?? $"base64:{base64}"}",
             .. row.Error.Split(['\r', '\n'], StringSplitOptions.RemoveEmptyEntries).Select(static line => $"  {line}"),
         ];
-        return lines.Select(static line => ForeignText.LineOf(line));
+        return lines.Select(static line => UntrustedText.SanitizeLine(line));
     }
 }

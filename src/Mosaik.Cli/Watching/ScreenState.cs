@@ -29,7 +29,7 @@ internal sealed record ScreenState
         { Key: ConsoleKey.Escape } => IsTyping || Search.Length > 0 ? this with { Search = "", IsTyping = false } : null,
         { Key: ConsoleKey.Enter } => this with { IsTyping = false },
         { Key: ConsoleKey.Backspace } when IsTyping => this with { Search = Search[..Math.Max(0, Search.Length - 1)] },
-        _ when IsTyping => char.IsControl(key.KeyChar) || Search.Length >= MaxSearchLength ? this : this with { Search = ForeignText.LineOf(Search + key.KeyChar) },
+        _ when IsTyping => char.IsControl(key.KeyChar) || Search.Length >= MaxSearchLength ? this : this with { Search = UntrustedText.SanitizeLine(Search + key.KeyChar) },
         { KeyChar: 'q' or 'Q' } => null,
         { KeyChar: 's' } => this with { Sorting = (Sorting)(((int)Sorting + 1) % Enum.GetValues<Sorting>().Length) },
         { KeyChar: 'e' } => this with { ShowsEvents = !ShowsEvents },

@@ -12,19 +12,19 @@ namespace Mosaik.Mainline.Driver;
 /// <summary>A node of the Mainline DHT: one socket and one loop that owns the <see cref="DhtCore"/>.</summary>
 internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
 {
-    private const int MaxWaiting = 1024; // datagrams and calls; excess datagrams are dropped
+    private const int InboxCapacity = 1024; // datagrams and calls; excess datagrams are dropped
 
-    private static readonly TimeSpan LongestSleep = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan MaxSleep = TimeSpan.FromMinutes(1);
 
     private readonly DhtOptions _options;
     private readonly DhtCore _core;
     private readonly IDatagramSocket _socket;
     private readonly Mailbox<Action<TimeSpan>> _inbox;
     private readonly Signal _wake;
-    private readonly CancellationTokenSource _end = new();
+    private readonly CancellationTokenSource _shutdown = new();
     private readonly long _epoch;
     private Task _loop = Task.CompletedTask;
-    private int _known;
+    private int _knownNodes;
     private int _disposed;
 
     /// <summary>Binds the socket and starts the loop.</summary>
@@ -33,7 +33,7 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
     {
         _options = options;
         _epoch = options.TimeProvider.GetTimestamp();
-        _inbox = new Mailbox<Action<TimeSpan>>(MaxWaiting, options.Scheduler);
+        _inbox = new Mailbox<Action<TimeSpan>>(InboxCapacity, options.Scheduler);
         _wake = new Signal(options.Scheduler, options.TimeProvider);
         _core = new DhtCore(options.Settings, options.Random, TimeSpan.Zero);
         using (CallerContext.Leave()) // the socket's thread outlives this call
@@ -48,7 +48,7 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
     public IPEndPoint LocalEndPoint => _socket.LocalEndPoint;
 
     /// <summary>The number of nodes in the routing table.</summary>
-    public int KnownNodes => Volatile.Read(ref _known);
+    public int KnownNodes => Volatile.Read(ref _knownNodes);
 
     private TimeSpan Now => _options.TimeProvider.GetElapsedTime(_epoch);
 
@@ -58,7 +58,7 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
     {
         var joined = new Completion<int>(_options.Scheduler);
         return await CallAsync(
-            now => _core.Begin(new Lookup(_core.Table.Own) { Ended = (l, _) => joined.TrySetResult(l.Answers) }, now),
+            now => _core.StartLookup(new Lookup(_core.Table.LocalId) { OnCompleted = (l, _) => joined.TrySetResult(l.ResponseCount) }, now),
             joined,
             cancellationToken).ConfigureAwait(false);
     }
@@ -68,8 +68,8 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
     public async ValueTask<MutableItem?> GetMostRecentAsync(ReadOnlyMemory<byte> publicKey, CancellationToken cancellationToken = default)
     {
         var found = new Completion<MutableItem?>(_options.Scheduler);
-        var lookup = new Lookup(MutableItem.TargetOf(publicKey.Span), publicKey) { Ended = (l, _) => found.TrySetResult(l.Item) };
-        return await CallAsync(now => _core.Begin(lookup, now), found, cancellationToken).ConfigureAwait(false);
+        var lookup = new Lookup(MutableItem.TargetOf(publicKey.Span), publicKey) { OnCompleted = (l, _) => found.TrySetResult(l.Item) };
+        return await CallAsync(now => _core.StartLookup(lookup, now), found, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Publishes an item.</summary>
@@ -79,8 +79,8 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
     /// <exception cref="ObjectDisposedException">The node has stopped.</exception>
     public async ValueTask<PutResult> PutAsync(MutableItem item, long? cas, CancellationToken cancellationToken = default)
     {
-        var ended = new Completion<PutResult>(_options.Scheduler);
-        return await CallAsync(now => _core.Publish(item, cas, r => ended.TrySetResult(r), now), ended, cancellationToken).ConfigureAwait(false);
+        var completion = new Completion<PutResult>(_options.Scheduler);
+        return await CallAsync(now => _core.Publish(item, cas, r => completion.TrySetResult(r), now), completion, cancellationToken).ConfigureAwait(false);
     }
 
     /// <inheritdoc/>
@@ -88,7 +88,7 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
     {
         if (Interlocked.Exchange(ref _disposed, 1) != 0)
             return;
-        End();
+        Stop();
         _socket.Dispose();
         await _loop.ConfigureAwait(false);
     }
@@ -108,27 +108,27 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
     void IDatagramReceiver.OnDrained() => _wake.Set();
 
     /// <summary>Stops the node and cancels all pending calls, because the socket is no longer usable.</summary>
-    void IDatagramReceiver.OnFailed(Exception exception) => End();
+    void IDatagramReceiver.OnFailed(Exception exception) => Stop();
 
-    private void End()
+    private void Stop()
     {
         _inbox.Complete();
-        _end.Cancel();
+        _shutdown.Cancel();
         _wake.Set();
     }
 
     private async ValueTask<T> CallAsync<T>(Action<TimeSpan> call, Completion<T> result, CancellationToken cancellationToken)
     {
         if (KnownNodes == 0)
-            await FindBootstrapAsync(cancellationToken).ConfigureAwait(false);
+            await ResolveBootstrapNodesAsync(cancellationToken).ConfigureAwait(false);
         ObjectDisposedException.ThrowIf(!await _inbox.PostAsync(call, cancellationToken).ConfigureAwait(false), this);
         _wake.Set();
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _end.Token);
-        return await result.WaitAsync(end.Token).ConfigureAwait(false);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _shutdown.Token);
+        return await result.WaitAsync(linked.Token).ConfigureAwait(false);
     }
 
     /// <summary>Resolves the bootstrap host names. Every call repeats this until the routing table contains a node.</summary>
-    private async ValueTask FindBootstrapAsync(CancellationToken cancellationToken)
+    private async ValueTask ResolveBootstrapNodesAsync(CancellationToken cancellationToken)
     {
         var found = new List<IPEndPoint>();
         foreach (var node in _options.BootstrapNodes)
@@ -166,7 +166,7 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
         }
         finally
         {
-            End(); // releases pending callers, however the loop exited
+            Stop(); // releases pending callers, however the loop exited
         }
     }
 
@@ -174,14 +174,14 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
     {
         while (!_inbox.IsCompleted)
         {
-            for (var i = 0; i < MaxWaiting && _inbox.TryRead(out var input); i++)
+            for (var i = 0; i < InboxCapacity && _inbox.TryRead(out var input); i++)
                 input(Now);
             _core.HandleTimeout(Now);
             while (_core.Outgoing.TryDequeue(out var next))
                 _socket.Send(new OutgoingDatagrams(next.Datagram, next.Datagram.Length, next.To, Ecn.NotEct)); // dropped if the send buffer is full
-            Volatile.Write(ref _known, _core.Table.Count);
+            Volatile.Write(ref _knownNodes, _core.Table.Count);
             var sleep = _core.NextTimeout - Now;
-            sleep = sleep < LongestSleep ? sleep : LongestSleep;
+            sleep = sleep < MaxSleep ? sleep : MaxSleep;
             // Timers round down to milliseconds; a loop that wakes too early would spin.
             await _wake.WaitAsync(TimeSpan.FromMilliseconds(Math.Max(0, Math.Ceiling(sleep.TotalMilliseconds)))).ConfigureAwait(false);
         }

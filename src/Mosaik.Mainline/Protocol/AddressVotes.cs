@@ -5,17 +5,17 @@ namespace Mosaik.Mainline.Protocol;
 /// <summary>Determines this node's public IP address from the reports of other nodes. Each reporting IP address has one vote.</summary>
 internal sealed class AddressVotes
 {
-    private const int Enough = 8;
-    private const int Max = 64;
+    private const int MinVotes = 8;
+    private const int MaxVotes = 64;
 
     private readonly Dictionary<IPAddress, IPAddress> _votes = [];
 
     /// <summary>Records a vote. Returns the voted address if it has the majority of at least 8 votes, otherwise null.</summary>
     public IPAddress? Add(IPAddress voter, IPAddress vote)
     {
-        if (_votes.Count >= Max)
+        if (_votes.Count >= MaxVotes)
             _votes.Clear(); // old votes may be stale
         _votes[voter] = vote;
-        return _votes.Count >= Enough && 2 * _votes.Values.Count(v => v.Equals(vote)) > _votes.Count ? vote : null;
+        return _votes.Count >= MinVotes && 2 * _votes.Values.Count(v => v.Equals(vote)) > _votes.Count ? vote : null;
     }
 }

@@ -24,9 +24,9 @@ internal static class Bencode
     /// <summary>Parses one value. Returns null if the input is malformed or has trailing bytes.</summary>
     public static BencodeValue? Read(ReadOnlyMemory<byte> bytes)
     {
-        var at = 0;
-        var value = Read(bytes, ref at, 1);
-        return at == bytes.Length ? value : null;
+        var offset = 0;
+        var value = Read(bytes, ref offset, 1);
+        return offset == bytes.Length ? value : null;
     }
 
     private static void Write(BencodeValue value, ArrayBufferWriter<byte> output)
@@ -61,32 +61,32 @@ internal static class Bencode
 
     private static void WriteText(ArrayBufferWriter<byte> output, string text) => output.Write(Encoding.ASCII.GetBytes(text));
 
-    private static BencodeValue? Read(ReadOnlyMemory<byte> bytes, ref int at, int depth)
+    private static BencodeValue? Read(ReadOnlyMemory<byte> bytes, ref int offset, int depth)
     {
-        if (at >= bytes.Length)
+        if (offset >= bytes.Length)
             return null;
-        switch (bytes.Span[at])
+        switch (bytes.Span[offset])
         {
             case (byte)'i':
-                at++;
-                return ReadNumber(bytes.Span, ref at, 'e') is { } number ? new BencodeValue.Integer(number) : null;
+                offset++;
+                return ReadNumber(bytes.Span, ref offset, 'e') is { } number ? new BencodeValue.Integer(number) : null;
             case (byte)'l' when depth <= MaxDepth:
-                at++;
-                return ReadList(bytes, ref at, depth);
+                offset++;
+                return ReadList(bytes, ref offset, depth);
             case (byte)'d' when depth <= MaxDepth:
-                at++;
-                return ReadDictionary(bytes, ref at, depth);
+                offset++;
+                return ReadDictionary(bytes, ref offset, depth);
             default:
-                return ReadBytes(bytes, ref at) is { } text ? new BencodeValue.Bytes(text) : null;
+                return ReadBytes(bytes, ref offset) is { } text ? new BencodeValue.Bytes(text) : null;
         }
     }
 
-    private static BencodeValue.Sequence? ReadList(ReadOnlyMemory<byte> bytes, ref int at, int depth)
+    private static BencodeValue.Sequence? ReadList(ReadOnlyMemory<byte> bytes, ref int offset, int depth)
     {
         var items = new List<BencodeValue>();
-        while (!TryEnd(bytes.Span, ref at))
+        while (!TryReadEndMarker(bytes.Span, ref offset))
         {
-            if (Read(bytes, ref at, depth + 1) is not { } item)
+            if (Read(bytes, ref offset, depth + 1) is not { } item)
                 return null;
             items.Add(item);
         }
@@ -94,12 +94,12 @@ internal static class Bencode
         return new BencodeValue.Sequence(items);
     }
 
-    private static BencodeValue.Dictionary? ReadDictionary(ReadOnlyMemory<byte> bytes, ref int at, int depth)
+    private static BencodeValue.Dictionary? ReadDictionary(ReadOnlyMemory<byte> bytes, ref int offset, int depth)
     {
         var entries = new BencodeValue.Dictionary();
-        while (!TryEnd(bytes.Span, ref at))
+        while (!TryReadEndMarker(bytes.Span, ref offset))
         {
-            if (ReadBytes(bytes, ref at) is not { } key || Read(bytes, ref at, depth + 1) is not { } item)
+            if (ReadBytes(bytes, ref offset) is not { } key || Read(bytes, ref offset, depth + 1) is not { } item)
                 return null;
             entries.With(Encoding.Latin1.GetString(key.Span), item);
         }
@@ -107,31 +107,31 @@ internal static class Bencode
         return entries;
     }
 
-    private static bool TryEnd(ReadOnlySpan<byte> bytes, ref int at)
+    private static bool TryReadEndMarker(ReadOnlySpan<byte> bytes, ref int offset)
     {
-        if (at >= bytes.Length || bytes[at] != (byte)'e')
+        if (offset >= bytes.Length || bytes[offset] != (byte)'e')
             return false;
-        at++;
+        offset++;
         return true;
     }
 
-    private static ReadOnlyMemory<byte>? ReadBytes(ReadOnlyMemory<byte> bytes, ref int at)
+    private static ReadOnlyMemory<byte>? ReadBytes(ReadOnlyMemory<byte> bytes, ref int offset)
     {
-        if (ReadNumber(bytes.Span, ref at, ':') is not { } length || length < 0 || length > bytes.Length - at)
+        if (ReadNumber(bytes.Span, ref offset, ':') is not { } length || length < 0 || length > bytes.Length - offset)
             return null;
-        var text = bytes.Slice(at, (int)length);
-        at += (int)length;
+        var text = bytes.Slice(offset, (int)length);
+        offset += (int)length;
         return text;
     }
 
-    private static long? ReadNumber(ReadOnlySpan<byte> bytes, ref int at, char end)
+    private static long? ReadNumber(ReadOnlySpan<byte> bytes, ref int offset, char end)
     {
-        var rest = bytes[at..];
+        var rest = bytes[offset..];
         var length = rest[..Math.Min(rest.Length, MaxDigits + 1)].IndexOf((byte)end);
         if (length <= 0)
             return null;
         var digits = rest[..length];
-        at += length + 1;
+        offset += length + 1;
         var isNegative = digits[0] == (byte)'-';
         var magnitude = isNegative ? digits[1..] : digits;
         var isCanonical = magnitude is [(byte)'0'] ? !isNegative : magnitude is [>= (byte)'1' and <= (byte)'9', ..];

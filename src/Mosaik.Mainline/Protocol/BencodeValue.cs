@@ -32,10 +32,10 @@ internal abstract record BencodeValue
         }
 
         /// <summary>Returns the byte string for the key, or null if the key is missing or has another type.</summary>
-        public ReadOnlyMemory<byte>? BytesOf(string key) => Items.GetValueOrDefault(key) is Bytes { Value: var value } ? value : default(ReadOnlyMemory<byte>?);
+        public ReadOnlyMemory<byte>? GetBytes(string key) => Items.GetValueOrDefault(key) is Bytes { Value: var value } ? value : default(ReadOnlyMemory<byte>?);
 
         /// <summary>Returns the integer for the key, or null if the key is missing or has another type.</summary>
-        public long? IntegerOf(string key) => Items.GetValueOrDefault(key) is Integer { Value: var value } ? value : null;
+        public long? GetInteger(string key) => Items.GetValueOrDefault(key) is Integer { Value: var value } ? value : null;
 
         /// <summary>Adds the byte string unless it is null.</summary>
         public Dictionary With(string key, ReadOnlyMemory<byte>? value) => value is { } bytes ? With(key, new Bytes(bytes)) : this;

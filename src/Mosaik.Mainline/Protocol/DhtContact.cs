@@ -28,10 +28,10 @@ internal readonly record struct DhtContact(NodeId Id, IPEndPoint EndPoint)
     /// <summary>Decodes a 6-byte address and port. Returns null for any other length, or if the endpoint is not a unicast destination.</summary>
     public static IPEndPoint? ReadEndPoint(ReadOnlyMemory<byte>? bytes)
     {
-        if (bytes is not { Length: 6 } six)
+        if (bytes is not { Length: 6 } compact)
             return null;
-        var port = BinaryPrimitives.ReadUInt16BigEndian(six.Span[4..]);
-        return port == 0 || six.Span[0] is 0 or >= 224 ? null : new IPEndPoint(new IPAddress(six.Span[..4]), port);
+        var port = BinaryPrimitives.ReadUInt16BigEndian(compact.Span[4..]);
+        return port == 0 || compact.Span[0] is 0 or >= 224 ? null : new IPEndPoint(new IPAddress(compact.Span[..4]), port);
     }
 
     /// <summary>Encodes an address and port in 6 bytes.</summary>

@@ -14,11 +14,11 @@ internal sealed partial class DhtCore
     private const int MaxCached = 256;
 
     private static readonly byte[] Version = [(byte)'M', (byte)'S', 0, 1];
-    private static readonly TimeSpan TendInterval = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan MaintenanceInterval = TimeSpan.FromMinutes(5);
     private static readonly TimeSpan RefreshInterval = TimeSpan.FromMinutes(15);
-    private static readonly TimeSpan SearchInterval = TimeSpan.FromMinutes(1); // while no node is known
-    private static readonly TimeSpan QuietAfter = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan CachedFor = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan BootstrapRetryInterval = TimeSpan.FromMinutes(1); // while no node is known
+    private static readonly TimeSpan PingAfter = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan LookupCacheLifetime = TimeSpan.FromMinutes(5);
 
     private readonly DhtSettings _settings;
     private readonly RandomSource _random;
@@ -29,13 +29,13 @@ internal sealed partial class DhtCore
     private readonly List<Lookup> _running = [];
     private readonly Queue<Lookup> _waiting = [];
     private readonly Queue<IPEndPoint> _pings = [];
-    private readonly Dictionary<NodeId, (Lookup Lookup, TimeSpan EndedAt)> _ended = [];
+    private readonly Dictionary<NodeId, (Lookup Lookup, TimeSpan EndedAt)> _lookupCache = [];
     private readonly Dictionary<NodeId, Publication> _publishing = [];
     private RoutingTable _table;
     private uint _transaction;
-    private double _allowance;
-    private TimeSpan _allowedAt;
-    private TimeSpan _tendAt;
+    private double _queryBudget;
+    private TimeSpan _budgetRefilledAt;
+    private TimeSpan _maintenanceAt;
     private TimeSpan _refreshAt;
 
     public DhtCore(DhtSettings settings, RandomSource random, TimeSpan now)
@@ -43,10 +43,10 @@ internal sealed partial class DhtCore
         _settings = settings;
         _random = random;
         _store = new ItemStore(random);
-        _table = new RoutingTable(NodeId.Draw(random));
+        _table = new RoutingTable(NodeId.CreateRandom(random));
         _transaction = (uint)random.NextUInt64();
-        _allowance = settings.MaxQueriesPerSecond;
-        (_allowedAt, _tendAt, _refreshAt) = (now, now + TendInterval, now);
+        _queryBudget = settings.MaxQueriesPerSecond;
+        (_budgetRefilledAt, _maintenanceAt, _refreshAt) = (now, now + MaintenanceInterval, now);
     }
 
     /// <summary>The nodes to query while the routing table has less than one bucket's worth of nodes.</summary>
@@ -65,31 +65,31 @@ internal sealed partial class DhtCore
     {
         get
         {
-            var next = _tendAt < _refreshAt ? _tendAt : _refreshAt;
+            var next = _maintenanceAt < _refreshAt ? _maintenanceAt : _refreshAt;
             if (_timeouts.TryPeek(out var timeout) && timeout.Due < next)
                 next = timeout.Due;
-            return _allowance < 1 && (_running.Count > 0 || _pings.Count > 0) ? Min(next, _allowedAt + TimeSpan.FromMilliseconds(10)) : next;
+            return _queryBudget < 1 && (_running.Count > 0 || _pings.Count > 0) ? Min(next, _budgetRefilledAt + TimeSpan.FromMilliseconds(10)) : next;
         }
     }
 
     /// <summary>Starts a lookup, or queues it if the concurrency limit is reached.</summary>
-    public void Begin(Lookup lookup, TimeSpan now)
+    public void StartLookup(Lookup lookup, TimeSpan now)
     {
         _waiting.Enqueue(lookup);
-        Go(now);
+        Advance(now);
     }
 
     /// <summary>Publishes an item.</summary>
     /// <param name="item">The item.</param>
     /// <param name="cas">The sequence number of the item that it replaces; null replaces any older one.</param>
-    /// <param name="ended">Receives the result.</param>
+    /// <param name="completed">Receives the result.</param>
     /// <param name="now">The monotonic time.</param>
-    public void Publish(MutableItem item, long? cas, Action<PutResult> ended, TimeSpan now)
+    public void Publish(MutableItem item, long? cas, Action<PutResult> completed, TimeSpan now)
     {
         var target = item.Target;
-        if (item.Value.Length > MutableItem.MaxPublished)
+        if (item.Value.Length > MutableItem.MaxPublishedLength)
         {
-            ended(PutResult.TooLarge);
+            completed(PutResult.TooLarge);
             return;
         }
 
@@ -97,24 +97,24 @@ internal sealed partial class DhtCore
         {
             if (other.Item.Signature.Span.SequenceEqual(item.Signature.Span))
             {
-                other.Waiting.Add(ended);
+                other.Callbacks.Add(completed);
                 return;
             }
 
             if (item.Sequence < other.Item.Sequence || cas != other.Item.Sequence)
             {
-                ended(item.Sequence < other.Item.Sequence ? PutResult.NotMostRecent : cas is null ? PutResult.Conflict : PutResult.CasMismatch);
+                completed(item.Sequence < other.Item.Sequence ? PutResult.NotMostRecent : cas is null ? PutResult.Conflict : PutResult.CasMismatch);
                 return;
             }
         }
 
         var publication = new Publication(item, cas);
-        publication.Waiting.Add(ended);
+        publication.Callbacks.Add(completed);
         _publishing[target] = publication;
-        if (_ended.TryGetValue(target, out var cached) && now - cached.EndedAt < CachedFor && cached.Lookup.Responders.Any())
-            Send(publication, cached.Lookup, now);
+        if (_lookupCache.TryGetValue(target, out var cached) && now - cached.EndedAt < LookupCacheLifetime && cached.Lookup.Responders.Any())
+            SendPuts(publication, cached.Lookup, now);
         else
-            Begin(new Lookup(target, item.PublicKey, item.Salt) { Ended = (lookup, at) => Send(publication, lookup, at) }, now);
+            StartLookup(new Lookup(target, item.PublicKey, item.Salt) { OnCompleted = (lookup, at) => SendPuts(publication, lookup, at) }, now);
     }
 
     public void Receive(ReadOnlyMemory<byte> datagram, IPEndPoint from, TimeSpan now)
@@ -122,16 +122,16 @@ internal sealed partial class DhtCore
         if (KrpcMessage.Read(datagram) is not { } message)
             return;
         if (message.Method is not null)
-            Answer(message, from, now);
-        else if (message.Transaction.Length == 4
-            && BinaryPrimitives.ReadUInt32BigEndian(message.Transaction.Span) is var transaction
+            HandleQuery(message, from, now);
+        else if (message.TransactionId.Length == 4
+            && BinaryPrimitives.ReadUInt32BigEndian(message.TransactionId.Span) is var transaction
             && _requests.TryGetValue(transaction, out var request) && request.To.Equals(from))
         {
             _requests.Remove(transaction);
-            OnAnswer(request, message, now);
+            OnResponse(request, message, now);
         }
 
-        Go(now);
+        Advance(now);
     }
 
     /// <summary>Fails overdue requests and runs routing table maintenance when it is due.</summary>
@@ -144,107 +144,107 @@ internal sealed partial class DhtCore
                 OnFailure(request, null);
         }
 
-        if (now >= _tendAt)
+        if (now >= _maintenanceAt)
         {
-            _tendAt = now + TendInterval;
-            foreach (var node in _table.Tend(now, QuietAfter))
+            _maintenanceAt = now + MaintenanceInterval;
+            foreach (var node in _table.Prune(now, PingAfter))
                 _pings.Enqueue(node.EndPoint);
         }
 
         if (now >= _refreshAt)
         {
-            _refreshAt = now + (_table.Count == 0 ? SearchInterval : RefreshInterval);
+            _refreshAt = now + (_table.Count == 0 ? BootstrapRetryInterval : RefreshInterval);
             if (_table.Count > 0 || Bootstrap.Count > 0)
-                Begin(new Lookup(_table.Own), now);
+                StartLookup(new Lookup(_table.LocalId), now);
         }
 
-        Go(now);
+        Advance(now);
     }
 
     private static TimeSpan Min(TimeSpan x, TimeSpan y) => x < y ? x : y;
 
     /// <summary>Sends as many queries as the rate limit allows, and completes finished lookups.</summary>
-    private void Go(TimeSpan now)
+    private void Advance(TimeSpan now)
     {
-        _allowance = Math.Min(_settings.MaxQueriesPerSecond, _allowance + ((now - _allowedAt).TotalSeconds * _settings.MaxQueriesPerSecond));
-        _allowedAt = now;
-        while (_allowance >= 1 && _pings.TryDequeue(out var node))
-            Ask(node, "ping", new BencodeValue.Dictionary(), null, now);
+        _queryBudget = Math.Min(_settings.MaxQueriesPerSecond, _queryBudget + ((now - _budgetRefilledAt).TotalSeconds * _settings.MaxQueriesPerSecond));
+        _budgetRefilledAt = now;
+        while (_queryBudget >= 1 && _pings.TryDequeue(out var node))
+            SendQuery(node, "ping", new BencodeValue.Dictionary(), null, now);
         while (true)
         {
             while (_running.Count < _settings.MaxLookups && _waiting.TryDequeue(out var next))
             {
-                Prepare(next);
+                SeedCandidates(next);
                 _running.Add(next);
             }
 
             foreach (var lookup in _running)
             {
-                while (_allowance >= 1 && lookup.TakeNext(_settings.MaxInFlight) is { } node)
-                    Ask(node, lookup, now);
+                while (_queryBudget >= 1 && lookup.TakeNext(_settings.MaxInFlight) is { } node)
+                    SendQuery(node, lookup, now);
             }
 
-            if (_running.Find(static l => l.IsFinished) is not { } ended)
+            if (_running.Find(static l => l.IsFinished) is not { } completed)
                 return;
-            _running.Remove(ended);
-            Keep(ended, now);
-            ended.Ended?.Invoke(ended, now);
+            _running.Remove(completed);
+            CacheLookup(completed, now);
+            completed.OnCompleted?.Invoke(completed, now);
         }
     }
 
-    private void Prepare(Lookup lookup)
+    private void SeedCandidates(Lookup lookup)
     {
         var known = 0;
         foreach (var node in _table.Closest(lookup.Target))
         {
-            lookup.Add(node);
+            lookup.AddCandidate(node);
             known++;
         }
 
-        if (_ended.TryGetValue(lookup.Target, out var before))
+        if (_lookupCache.TryGetValue(lookup.Target, out var previous))
         {
-            foreach (var (node, _) in before.Lookup.Responders)
-                lookup.Add(node);
+            foreach (var (node, _) in previous.Lookup.Responders)
+                lookup.AddCandidate(node);
         }
 
         if (known >= RoutingTable.BucketSize)
             return; // with fewer known nodes, all could be offline, so bootstrap nodes are added
         foreach (var start in Bootstrap)
-            lookup.AddStart(start);
+            lookup.AddBootstrapNode(start);
     }
 
-    private void Keep(Lookup ended, TimeSpan now)
+    private void CacheLookup(Lookup completed, TimeSpan now)
     {
-        _ended[ended.Target] = (ended, now);
-        if (_ended.Count > MaxCached)
-            _ended.Remove(_ended.MinBy(static e => e.Value.EndedAt).Key);
+        _lookupCache[completed.Target] = (completed, now);
+        if (_lookupCache.Count > MaxCached)
+            _lookupCache.Remove(_lookupCache.MinBy(static e => e.Value.EndedAt).Key);
     }
 
-    private void Ask(IPEndPoint node, Lookup lookup, TimeSpan now)
+    private void SendQuery(IPEndPoint node, Lookup lookup, TimeSpan now)
     {
         var arguments = new BencodeValue.Dictionary().With("target", lookup.Target.ToArray());
-        Ask(node, lookup.PublicKey is null ? "find_node" : "get", arguments, lookup, now);
+        SendQuery(node, lookup.PublicKey is null ? "find_node" : "get", arguments, lookup, now);
     }
 
-    private void Ask(IPEndPoint node, string method, BencodeValue.Dictionary arguments, object? purpose, TimeSpan now)
+    private void SendQuery(IPEndPoint node, string method, BencodeValue.Dictionary arguments, object? operation, TimeSpan now)
     {
-        _allowance--;
+        _queryBudget--;
         var transaction = new byte[4];
         BinaryPrimitives.WriteUInt32BigEndian(transaction, ++_transaction);
-        _requests[_transaction] = new Request(node, purpose);
+        _requests[_transaction] = new Request(node, operation);
         _timeouts.Enqueue((_transaction, now + _settings.RequestTimeout));
         var query = new KrpcMessage
         {
-            Transaction = transaction,
+            TransactionId = transaction,
             Method = method,
-            Body = arguments.With("id", _table.Own.ToArray()),
+            Body = arguments.With("id", _table.LocalId.ToArray()),
             Version = Version,
             IsReadOnly = !_settings.IsServer,
         };
         Outgoing.Enqueue((node, query.Write()));
     }
 
-    private void Send(Publication publication, Lookup lookup, TimeSpan now)
+    private void SendPuts(Publication publication, Lookup lookup, TimeSpan now)
     {
         var item = publication.Item;
         var nodes = lookup.Responders.ToArray();
@@ -255,16 +255,16 @@ internal sealed partial class DhtCore
                 .With("target", lookup.Target.ToArray()).With("token", token).With("k", item.PublicKey).With("v", item.Value)
                 .With("sig", item.Signature).With("seq", item.Sequence).With("cas", publication.Cas)
                 .With("salt", item.Salt.IsEmpty ? default(ReadOnlyMemory<byte>?) : item.Salt);
-            Ask(node.EndPoint, "put", arguments, publication, now);
+            SendQuery(node.EndPoint, "put", arguments, publication, now);
         }
 
         publication.OnSent(nodes.Length);
-        Conclude(publication);
+        CompleteIfDone(publication);
     }
 
-    private void OnAnswer(Request request, KrpcMessage message, TimeSpan now)
+    private void OnResponse(Request request, KrpcMessage message, TimeSpan now)
     {
-        if (message.Body is not { } values || NodeId.Read(values.BytesOf("id")) is not { } id)
+        if (message.Body is not { } values || NodeId.Read(values.GetBytes("id")) is not { } id)
         {
             OnFailure(request, message.Error);
             return;
@@ -274,53 +274,53 @@ internal sealed partial class DhtCore
         if (!message.IsReadOnly)
             _table.Add(node, now);
         if (DhtContact.ReadEndPoint(message.Requester) is { Address: var seen } && _votes.Add(request.To.Address, seen) is { } address
-            && !_table.Own.IsSecureFor(address))
-            _table = _table.For(NodeId.DrawFor(address, _random));
-        if (request.Purpose is Lookup lookup)
+            && !_table.LocalId.IsSecureFor(address))
+            _table = _table.WithLocalId(NodeId.CreateSecure(address, _random));
+        if (request.Operation is Lookup lookup)
         {
-            var others = DhtContact.ReadAll(values.BytesOf("nodes") ?? default).Where(n => n.Id != _table.Own);
-            lookup.OnAnswer(node, values.BytesOf("token"), others, ItemIn(values, lookup));
+            var others = DhtContact.ReadAll(values.GetBytes("nodes") ?? default).Where(n => n.Id != _table.LocalId);
+            lookup.OnResponse(node, values.GetBytes("token"), others, ReadItem(values, lookup));
         }
-        else if (request.Purpose is Publication publication)
+        else if (request.Operation is Publication publication)
         {
-            publication.OnAnswer(isStored: true, null);
-            Conclude(publication);
+            publication.OnResponse(isStored: true, null);
+            CompleteIfDone(publication);
         }
     }
 
     private void OnFailure(Request request, KrpcError? error)
     {
-        if (request.Purpose is Lookup lookup)
+        if (request.Operation is Lookup lookup)
         {
             lookup.OnFailure(request.To);
         }
-        else if (request.Purpose is Publication publication)
+        else if (request.Operation is Publication publication)
         {
-            publication.OnAnswer(isStored: false, error);
-            Conclude(publication);
+            publication.OnResponse(isStored: false, error);
+            CompleteIfDone(publication);
         }
     }
 
-    private void Conclude(Publication publication)
+    private void CompleteIfDone(Publication publication)
     {
-        if (publication.Result is not { } result || publication.Waiting.Count == 0)
+        if (publication.Result is not { } result || publication.Callbacks.Count == 0)
             return;
         var target = publication.Item.Target;
         if (_publishing.GetValueOrDefault(target) == publication)
             _publishing.Remove(target);
         if (result == PutResult.Timeout)
-            _ended.Remove(target); // the cached write tokens may have expired
-        Action<PutResult>[] waiting = [.. publication.Waiting];
-        publication.Waiting.Clear();
-        foreach (var ended in waiting)
-            ended(result);
+            _lookupCache.Remove(target); // the cached write tokens may have expired
+        Action<PutResult>[] waiting = [.. publication.Callbacks];
+        publication.Callbacks.Clear();
+        foreach (var completed in waiting)
+            completed(result);
     }
 
-    private static MutableItem? ItemIn(BencodeValue.Dictionary values, Lookup lookup) =>
-        lookup.PublicKey is { } key && values.BytesOf("v") is { Length: <= MutableItem.MaxStored } value
-        && values.BytesOf("sig") is { } signature && values.IntegerOf("seq") is { } sequence
+    private static MutableItem? ReadItem(BencodeValue.Dictionary values, Lookup lookup) =>
+        lookup.PublicKey is { } key && values.GetBytes("v") is { Length: <= MutableItem.MaxStoredLength } value
+        && values.GetBytes("sig") is { } signature && values.GetInteger("seq") is { } sequence
             ? new MutableItem(key, lookup.Salt, sequence, value.ToArray(), signature.ToArray())
             : null;
 
-    private sealed record Request(IPEndPoint To, object? Purpose);
+    private sealed record Request(IPEndPoint To, object? Operation);
 }

@@ -9,13 +9,13 @@ namespace Mosaik.Mainline.Protocol;
 internal sealed class ItemStore(RandomSource random)
 {
     /// <summary>The maximum number of items. The least recently used item is evicted.</summary>
-    public const int Max = 1000;
+    public const int Capacity = 1000;
 
     private static readonly TimeSpan SecretLifetime = TimeSpan.FromMinutes(5);
 
     private readonly Dictionary<NodeId, (MutableItem Item, long Used)> _items = [];
-    private byte[] _secret = Draw(random);
-    private byte[] _lastSecret = Draw(random);
+    private byte[] _secret = CreateSecret(random);
+    private byte[] _previousSecret = CreateSecret(random);
     private TimeSpan _secretSince;
     private long _uses;
 
@@ -33,9 +33,9 @@ internal sealed class ItemStore(RandomSource random)
     /// <summary>Stores an item. Returns the error if the item is rejected, otherwise null.</summary>
     public KrpcError? Put(MutableItem item, long? cas)
     {
-        if (item.Value.Length > MutableItem.MaxStored)
+        if (item.Value.Length > MutableItem.MaxStoredLength)
             return KrpcError.TooLarge;
-        if (item.Salt.Length > MutableItem.MaxSalt)
+        if (item.Salt.Length > MutableItem.MaxSaltLength)
             return KrpcError.SaltTooLarge;
         var target = item.Target;
         if (Find(target) is { } old)
@@ -48,7 +48,7 @@ internal sealed class ItemStore(RandomSource random)
 
         if (!item.IsValid())
             return KrpcError.BadSignature;
-        if (!_items.ContainsKey(target) && _items.Count >= Max)
+        if (!_items.ContainsKey(target) && _items.Count >= Capacity)
             _items.Remove(_items.MinBy(static i => i.Value.Used).Key);
         _items[target] = (item, ++_uses);
         return null;
@@ -58,23 +58,23 @@ internal sealed class ItemStore(RandomSource random)
     public byte[] TokenFor(IPAddress address, TimeSpan now)
     {
         if (now - _secretSince >= SecretLifetime)
-            (_lastSecret, _secret, _secretSince) = (_secret, Draw(random), now);
-        return Token(address, _secret);
+            (_previousSecret, _secret, _secretSince) = (_secret, CreateSecret(random), now);
+        return ComputeToken(address, _secret);
     }
 
     /// <summary>Whether the token was issued to the address with the current or the previous secret.</summary>
-    public bool IsToken(ReadOnlySpan<byte> token, IPAddress address, TimeSpan now) =>
-        token.SequenceEqual(TokenFor(address, now)) || token.SequenceEqual(Token(address, _lastSecret));
+    public bool IsValidToken(ReadOnlySpan<byte> token, IPAddress address, TimeSpan now) =>
+        token.SequenceEqual(TokenFor(address, now)) || token.SequenceEqual(ComputeToken(address, _previousSecret));
 
     /// <summary>Computes the CRC32C of the address and a secret, as the Rust crate <c>mainline</c> does.</summary>
-    internal static byte[] Token(IPAddress address, ReadOnlySpan<byte> secret)
+    internal static byte[] ComputeToken(IPAddress address, ReadOnlySpan<byte> secret)
     {
         var token = new byte[4];
         BinaryPrimitives.WriteUInt32BigEndian(token, NodeId.Crc32C([.. address.GetAddressBytes(), .. secret]));
         return token;
     }
 
-    private static byte[] Draw(RandomSource random)
+    private static byte[] CreateSecret(RandomSource random)
     {
         var secret = new byte[20];
         random.Fill(secret);

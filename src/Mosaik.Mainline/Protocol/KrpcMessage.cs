@@ -12,7 +12,7 @@ internal sealed record KrpcMessage
     private const int VersionLength = 4; // Rust's mainline drops messages with another length
 
     /// <summary>The transaction id, which the response echoes. The Rust crate <c>mainline</c> accepts only 4-byte ids.</summary>
-    public required ReadOnlyMemory<byte> Transaction { get; init; }
+    public required ReadOnlyMemory<byte> TransactionId { get; init; }
 
     /// <summary>The query's method name; null in responses and errors.</summary>
     public string? Method { get; init; }
@@ -35,22 +35,22 @@ internal sealed record KrpcMessage
     /// <summary>Parses a datagram. Returns null if it is malformed.</summary>
     public static KrpcMessage? Read(ReadOnlyMemory<byte> datagram)
     {
-        if (datagram.Length > MaxLength || Bencode.Read(datagram) is not BencodeValue.Dictionary all
-            || all.BytesOf("t") is not { Length: >= 1 and <= MaxTransactionLength } transaction || all.BytesOf("y") is not { Length: 1 } kind)
+        if (datagram.Length > MaxLength || Bencode.Read(datagram) is not BencodeValue.Dictionary root
+            || root.GetBytes("t") is not { Length: >= 1 and <= MaxTransactionLength } transaction || root.GetBytes("y") is not { Length: 1 } kind)
             return null;
         var message = new KrpcMessage
         {
-            Transaction = transaction,
-            Version = all.BytesOf("v") is { Length: VersionLength } version ? version : default(ReadOnlyMemory<byte>?),
-            Requester = all.BytesOf("ip") is { Length: 6 } requester ? requester : default(ReadOnlyMemory<byte>?),
-            IsReadOnly = all.IntegerOf("ro") == 1,
+            TransactionId = transaction,
+            Version = root.GetBytes("v") is { Length: VersionLength } version ? version : default(ReadOnlyMemory<byte>?),
+            Requester = root.GetBytes("ip") is { Length: 6 } requester ? requester : default(ReadOnlyMemory<byte>?),
+            IsReadOnly = root.GetInteger("ro") == 1,
         };
         return kind.Span[0] switch
         {
-            (byte)'q' when all.BytesOf("q") is { } method && all.Items.GetValueOrDefault("a") is BencodeValue.Dictionary arguments =>
+            (byte)'q' when root.GetBytes("q") is { } method && root.Items.GetValueOrDefault("a") is BencodeValue.Dictionary arguments =>
                 message with { Method = Encoding.Latin1.GetString(method.Span), Body = arguments },
-            (byte)'r' when all.Items.GetValueOrDefault("r") is BencodeValue.Dictionary values => message with { Body = values },
-            (byte)'e' when all.Items.GetValueOrDefault("e") is BencodeValue.Sequence { Items: [BencodeValue.Integer code, BencodeValue.Bytes text, ..] } =>
+            (byte)'r' when root.Items.GetValueOrDefault("r") is BencodeValue.Dictionary values => message with { Body = values },
+            (byte)'e' when root.Items.GetValueOrDefault("e") is BencodeValue.Sequence { Items: [BencodeValue.Integer code, BencodeValue.Bytes text, ..] } =>
                 message with { Error = new KrpcError(code.Value, Encoding.UTF8.GetString(text.Value.Span)) },
             _ => null,
         };
@@ -58,14 +58,14 @@ internal sealed record KrpcMessage
 
     public byte[] Write()
     {
-        var all = new BencodeValue.Dictionary()
-            .With("t", Transaction).With("v", Version).With("ip", Requester).With("ro", IsReadOnly ? 1 : 0);
+        var root = new BencodeValue.Dictionary()
+            .With("t", TransactionId).With("v", Version).With("ip", Requester).With("ro", IsReadOnly ? 1 : 0);
         if (Error is { } error)
-            all.With("y", new BencodeValue.Bytes("e")).With("e", error.ToBencode());
+            root.With("y", new BencodeValue.Bytes("e")).With("e", error.ToBencode());
         else if (Method is { } method)
-            all.With("y", new BencodeValue.Bytes("q")).With("q", new BencodeValue.Bytes(Encoding.Latin1.GetBytes(method))).With("a", Body!); // queries have arguments
+            root.With("y", new BencodeValue.Bytes("q")).With("q", new BencodeValue.Bytes(Encoding.Latin1.GetBytes(method))).With("a", Body!); // queries have arguments
         else
-            all.With("y", new BencodeValue.Bytes("r")).With("r", Body!); // responses have values
-        return Bencode.Write(all);
+            root.With("y", new BencodeValue.Bytes("r")).With("r", Body!); // responses have values
+        return Bencode.Write(root);
     }
 }

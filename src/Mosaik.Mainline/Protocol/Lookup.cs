@@ -10,11 +10,11 @@ namespace Mosaik.Mainline.Protocol;
 internal sealed class Lookup
 {
     private const int MaxCandidates = 256;
-    private const int MaxHeardOf = 4096;
+    private const int MaxSeen = 4096;
 
     private readonly List<Candidate> _candidates = []; // best first
-    private readonly HashSet<IPEndPoint> _heardOf = [];
-    private readonly Queue<IPEndPoint> _starts = [];
+    private readonly HashSet<IPEndPoint> _seen = [];
+    private readonly Queue<IPEndPoint> _bootstrapNodes = [];
     private readonly List<(DhtContact Node, ReadOnlyMemory<byte> Token)> _responders = [];
 
     /// <summary>Creates a lookup without candidates.</summary>
@@ -37,31 +37,31 @@ internal sealed class Lookup
     /// <summary>The most recent item that was found.</summary>
     public MutableItem? Item { get; private set; }
 
-    public int Answers { get; private set; }
+    public int ResponseCount { get; private set; }
 
     /// <summary>The number of pending queries.</summary>
     public int InFlight { get; private set; }
 
-    public Action<Lookup, TimeSpan>? Ended { get; init; }
+    public Action<Lookup, TimeSpan>? OnCompleted { get; init; }
 
     /// <summary>The closest nodes that returned a write token, with their tokens.</summary>
     public IEnumerable<(DhtContact Node, ReadOnlyMemory<byte> Token)> Responders =>
-        _responders.OrderBy(r => r.Node.Id.DistanceTo(Target).Order).Take(RoutingTable.BucketSize);
+        _responders.OrderBy(r => r.Node.Id.DistanceTo(Target).SortKey).Take(RoutingTable.BucketSize);
 
     private IEnumerable<Candidate> Best => _candidates.Take(RoutingTable.BucketSize);
 
-    public bool IsFinished => InFlight == 0 && _starts.Count == 0 && !Best.Any(static c => !c.IsAsked);
+    public bool IsFinished => InFlight == 0 && _bootstrapNodes.Count == 0 && !Best.Any(static c => !c.IsQueried);
 
     /// <summary>Adds a node whose id is not known yet.</summary>
-    public void AddStart(IPEndPoint endPoint)
+    public void AddBootstrapNode(IPEndPoint endPoint)
     {
-        if (_heardOf.Add(endPoint))
-            _starts.Enqueue(endPoint);
+        if (_seen.Add(endPoint))
+            _bootstrapNodes.Enqueue(endPoint);
     }
 
-    public void Add(DhtContact node)
+    public void AddCandidate(DhtContact node)
     {
-        if (_heardOf.Count < MaxHeardOf && RoutingTable.MayJoin(_candidates.Select(static c => c.Node), node) && _heardOf.Add(node.EndPoint))
+        if (_seen.Count < MaxSeen && RoutingTable.IsWithinAddressLimit(_candidates.Select(static c => c.Node), node) && _seen.Add(node.EndPoint))
             Insert(new Candidate(node));
     }
 
@@ -70,10 +70,10 @@ internal sealed class Lookup
     {
         if (InFlight >= maxInFlight)
             return null;
-        var next = _starts.TryDequeue(out var start) ? start : null;
-        if (next is null && Best.FirstOrDefault(static c => !c.IsAsked) is { } candidate)
+        var next = _bootstrapNodes.TryDequeue(out var start) ? start : null;
+        if (next is null && Best.FirstOrDefault(static c => !c.IsQueried) is { } candidate)
         {
-            candidate.IsAsked = true;
+            candidate.IsQueried = true;
             next = candidate.Node.EndPoint;
         }
 
@@ -82,18 +82,18 @@ internal sealed class Lookup
         return next;
     }
 
-    public void OnAnswer(DhtContact from, ReadOnlyMemory<byte>? token, IEnumerable<DhtContact> nodes, MutableItem? item)
+    public void OnResponse(DhtContact from, ReadOnlyMemory<byte>? token, IEnumerable<DhtContact> nodes, MutableItem? item)
     {
         InFlight--;
-        Answers++;
+        ResponseCount++;
         Remove(from.EndPoint); // its real id may differ from the id that another node reported
-        if (RoutingTable.MayJoin(_candidates.Select(static c => c.Node), from))
-            Insert(new Candidate(from) { IsAsked = true });
-        if (token is { } given)
-            _responders.Add((from, given));
+        if (RoutingTable.IsWithinAddressLimit(_candidates.Select(static c => c.Node), from))
+            Insert(new Candidate(from) { IsQueried = true });
+        if (token is { } writeToken)
+            _responders.Add((from, writeToken));
         // A node with a public address must not be able to direct queries to private addresses.
         foreach (var node in nodes.Where(n => !NodeId.IsPrivate(n.EndPoint.Address) || NodeId.IsPrivate(from.EndPoint.Address)))
-            Add(node);
+            AddCandidate(node);
         if (item is not null && item.IsMoreRecentThan(Item) && item.IsValid())
             Item = item;
     }
@@ -117,12 +117,12 @@ internal sealed class Lookup
 
     private bool IsBetter(DhtContact node, DhtContact other) => node.IsSecure != other.IsSecure
         ? node.IsSecure
-        : node.Id.DistanceTo(Target).Order.CompareTo(other.Id.DistanceTo(Target).Order) < 0;
+        : node.Id.DistanceTo(Target).SortKey.CompareTo(other.Id.DistanceTo(Target).SortKey) < 0;
 
     private sealed class Candidate(DhtContact node)
     {
         public DhtContact Node { get; } = node;
 
-        public bool IsAsked { get; set; }
+        public bool IsQueried { get; set; }
     }
 }

@@ -15,12 +15,12 @@ internal sealed record MutableItem(
     ReadOnlyMemory<byte> PublicKey, ReadOnlyMemory<byte> Salt, long Sequence, ReadOnlyMemory<byte> Value, ReadOnlyMemory<byte> Signature)
 {
     /// <summary>The maximum value size, in bytes, that every node accepts. Some nodes include the length prefix in their limit.</summary>
-    public const int MaxPublished = 996;
+    public const int MaxPublishedLength = 996;
 
     /// <summary>The maximum value size, in bytes, accepted from other nodes.</summary>
-    public const int MaxStored = 1000;
+    public const int MaxStoredLength = 1000;
 
-    public const int MaxSalt = 64;
+    public const int MaxSaltLength = 64;
 
     /// <summary>The DHT key under which the item is stored.</summary>
     public NodeId Target => TargetOf(PublicKey.Span, Salt.Span);
@@ -43,21 +43,21 @@ internal sealed record MutableItem(
     {
         byte[] publicKey = new byte[32], signature = new byte[64];
         Ed25519Strict.GetPublicKey(seed, publicKey);
-        Ed25519Strict.Sign(seed, Signed(salt.Span, sequence, value.Span), signature);
+        Ed25519Strict.Sign(seed, GetSignedBytes(salt.Span, sequence, value.Span), signature);
         return new MutableItem(publicKey, salt, sequence, value, signature);
     }
 
     /// <summary>Returns the bytes that the signature covers.</summary>
-    public static byte[] Signed(ReadOnlySpan<byte> salt, long sequence, ReadOnlySpan<byte> value)
+    public static byte[] GetSignedBytes(ReadOnlySpan<byte> salt, long sequence, ReadOnlySpan<byte> value)
     {
-        byte[] before = salt.IsEmpty ? [] : [.. Ascii($"4:salt{salt.Length}:"), .. salt];
-        return [.. before, .. Ascii($"3:seqi{sequence}e1:v{value.Length}:"), .. value];
+        byte[] saltField = salt.IsEmpty ? [] : [.. Ascii($"4:salt{salt.Length}:"), .. salt];
+        return [.. saltField, .. Ascii($"3:seqi{sequence}e1:v{value.Length}:"), .. value];
     }
 
     /// <summary>Verifies the signature against the public key.</summary>
     public bool IsValid() =>
         PublicKey.Length == 32 && Signature.Length == 64
-        && Ed25519Strict.Verify(PublicKey.Span, Signed(Salt.Span, Sequence, Value.Span), Signature.Span);
+        && Ed25519Strict.Verify(PublicKey.Span, GetSignedBytes(Salt.Span, Sequence, Value.Span), Signature.Span);
 
     /// <summary>Whether this item supersedes <paramref name="other"/>. If the sequence numbers are equal, the larger value wins.</summary>
     public bool IsMoreRecentThan(MutableItem? other) =>

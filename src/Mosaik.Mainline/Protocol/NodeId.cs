@@ -18,14 +18,14 @@ internal readonly record struct NodeId(UInt128 High, uint Low)
     private const int SecureBits = 21;
     private const uint AddressMask = 0x030f3fff;
 
-    public (UInt128 High, uint Low) Order => (High, Low);
+    public (UInt128 High, uint Low) SortKey => (High, Low);
 
     /// <summary>Parses an id. Returns null unless the input has 20 bytes.</summary>
     public static NodeId? Read(ReadOnlyMemory<byte>? bytes) => bytes is { Length: Length } id
         ? new NodeId(BinaryPrimitives.ReadUInt128BigEndian(id.Span), BinaryPrimitives.ReadUInt32BigEndian(id.Span[16..]))
         : null;
 
-    public static NodeId Draw(RandomSource random)
+    public static NodeId CreateRandom(RandomSource random)
     {
         var bytes = new byte[Length];
         random.Fill(bytes);
@@ -35,12 +35,12 @@ internal readonly record struct NodeId(UInt128 High, uint Low)
     /// <summary>
     /// Creates a random id that is valid for an IP address. BEP 42 ties ids to addresses, so nodes cannot choose their position.
     /// </summary>
-    public static NodeId DrawFor(IPAddress address, RandomSource random)
+    public static NodeId CreateSecure(IPAddress address, RandomSource random)
     {
-        var drawn = Draw(random);
-        var prefix = (UInt128)PrefixOf(address, (byte)drawn.Low) << 96;
+        var randomId = CreateRandom(random);
+        var prefix = (UInt128)PrefixOf(address, (byte)randomId.Low) << 96;
         var mask = UInt128.MaxValue << (128 - SecureBits);
-        return drawn with { High = (prefix & mask) | (drawn.High & ~mask) };
+        return randomId with { High = (prefix & mask) | (randomId.High & ~mask) };
     }
 
     /// <summary>Whether the id is valid for the address (BEP 42). Every id is valid for a private address.</summary>
@@ -48,7 +48,7 @@ internal readonly record struct NodeId(UInt128 High, uint Low)
         IsPrivate(address) || (uint)(High >> 96) >> (32 - SecureBits) == PrefixOf(address, (byte)Low) >> (32 - SecureBits);
 
     /// <summary>Whether the first 21 bits are the same.</summary>
-    public bool IsBeside(NodeId other) => (High ^ other.High) >> (128 - SecureBits) == 0;
+    public bool HasSameSecurePrefix(NodeId other) => (High ^ other.High) >> (128 - SecureBits) == 0;
 
     /// <summary>Returns the XOR distance.</summary>
     public NodeId DistanceTo(NodeId other) => new(High ^ other.High, Low ^ other.Low);

@@ -18,28 +18,28 @@ internal sealed class Publication(MutableItem item, long? cas)
     public PutResult? Result { get; private set; }
 
     /// <summary>The callbacks that receive the result.</summary>
-    public List<Action<PutResult>> Waiting { get; } = [];
+    public List<Action<PutResult>> Callbacks { get; } = [];
 
     /// <summary>Records the number of nodes that the item was sent to.</summary>
     public void OnSent(int nodes)
     {
         _sent = nodes;
-        Judge();
+        UpdateResult();
     }
 
     /// <summary>Records one node's response or timeout.</summary>
     /// <param name="isStored">Whether the node stored the item.</param>
     /// <param name="error">The error that the node returned, if any.</param>
-    public void OnAnswer(bool isStored, KrpcError? error)
+    public void OnResponse(bool isStored, KrpcError? error)
     {
         _answered++;
         _stored += isStored ? 1 : 0;
         _mismatched += error?.Code == KrpcError.CasMismatch.Code ? 1 : 0;
         _outdated += error?.Code == KrpcError.NotMostRecent.Code ? 1 : 0;
-        Judge();
+        UpdateResult();
     }
 
-    private void Judge()
+    private void UpdateResult()
     {
         if (Result is not null)
             return;

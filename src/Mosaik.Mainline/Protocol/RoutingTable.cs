@@ -5,7 +5,7 @@ namespace Mosaik.Mainline.Protocol;
 /// The table contains only nodes that have responded. One IP address may have one node with an insecure id or 8 with secure ids (BEP 42),
 /// so that one host cannot fill the table. A full bucket accepts a new node only by evicting a node not seen for 15 minutes.
 /// </remarks>
-internal sealed class RoutingTable(NodeId own)
+internal sealed class RoutingTable(NodeId localId)
 {
     /// <summary>Kademlia's k: the number of nodes per bucket and per response, and the number that store an item.</summary>
     public const int BucketSize = 20;
@@ -14,7 +14,7 @@ internal sealed class RoutingTable(NodeId own)
 
     private readonly List<Entry>[] _buckets = [.. Enumerable.Range(0, 161).Select(static _ => new List<Entry>())]; // least recently seen first
 
-    public NodeId Own { get; } = own;
+    public NodeId LocalId { get; } = localId;
 
     public int Count => _buckets.Sum(static b => b.Count);
 
@@ -23,22 +23,22 @@ internal sealed class RoutingTable(NodeId own)
     /// <summary>Adds or refreshes a node that has responded. Returns false if the node is rejected.</summary>
     public bool Add(DhtContact node, TimeSpan now)
     {
-        if (node.Id == Own)
+        if (node.Id == LocalId)
             return false;
-        var bucket = _buckets[Own.BucketOf(node.Id)];
+        var bucket = _buckets[LocalId.BucketOf(node.Id)];
         var known = bucket.FindIndex(e => e.Node.Id == node.Id);
         if (known >= 0)
         {
             var old = bucket[known].Node;
-            var moves = node.IsSecure || (!old.IsSecure && old.EndPoint.Address.Equals(node.EndPoint.Address));
-            if (!old.EndPoint.Equals(node.EndPoint) && !moves)
+            var mayChangeEndPoint = node.IsSecure || (!old.IsSecure && old.EndPoint.Address.Equals(node.EndPoint.Address));
+            if (!old.EndPoint.Equals(node.EndPoint) && !mayChangeEndPoint)
                 return false;
             bucket.RemoveAt(known);
             bucket.Add(new Entry(node, now));
             return true;
         }
 
-        if (!MayJoin(Nodes, node))
+        if (!IsWithinAddressLimit(Nodes, node))
             return false;
         if (bucket.Count >= BucketSize)
         {
@@ -51,18 +51,18 @@ internal sealed class RoutingTable(NodeId own)
         return true;
     }
 
-    public IEnumerable<DhtContact> Closest(NodeId target) => Nodes.OrderBy(n => n.Id.DistanceTo(target).Order).Take(BucketSize);
+    public IEnumerable<DhtContact> Closest(NodeId target) => Nodes.OrderBy(n => n.Id.DistanceTo(target).SortKey).Take(BucketSize);
 
-    /// <summary>Removes stale nodes. Returns the nodes to ping: those not seen within <paramref name="quietAfter"/>.</summary>
-    public DhtContact[] Tend(TimeSpan now, TimeSpan quietAfter)
+    /// <summary>Removes stale nodes. Returns the nodes to ping: those not seen within <paramref name="pingAfter"/>.</summary>
+    public DhtContact[] Prune(TimeSpan now, TimeSpan pingAfter)
     {
         foreach (var bucket in _buckets)
             bucket.RemoveAll(e => now - e.SeenAt >= StaleAfter);
-        return [.. _buckets.SelectMany(static b => b).Where(e => now - e.SeenAt > quietAfter).Select(static e => e.Node)];
+        return [.. _buckets.SelectMany(static b => b).Where(e => now - e.SeenAt > pingAfter).Select(static e => e.Node)];
     }
 
     /// <summary>Rebuilds the table for a new local id.</summary>
-    public RoutingTable For(NodeId id)
+    public RoutingTable WithLocalId(NodeId id)
     {
         var table = new RoutingTable(id);
         foreach (var entry in _buckets.SelectMany(static b => b).OrderBy(static e => e.SeenAt))
@@ -71,9 +71,9 @@ internal sealed class RoutingTable(NodeId own)
     }
 
     /// <summary>Whether <paramref name="node"/> can join <paramref name="nodes"/> without exceeding the limit per IP address.</summary>
-    public static bool MayJoin(IEnumerable<DhtContact> nodes, DhtContact node) => !nodes.Any(
+    public static bool IsWithinAddressLimit(IEnumerable<DhtContact> nodes, DhtContact node) => !nodes.Any(
         other => other.EndPoint.Address.Equals(node.EndPoint.Address)
-            && (!node.IsSecure || !other.IsSecure || node.Id.IsBeside(other.Id)));
+            && (!node.IsSecure || !other.IsSecure || node.Id.HasSameSecurePrefix(other.Id)));
 
     private readonly record struct Entry(DhtContact Node, TimeSpan SeenAt);
 }

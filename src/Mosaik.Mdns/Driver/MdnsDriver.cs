@@ -8,12 +8,12 @@ namespace Mosaik.Mdns.Driver;
 /// <summary>Runs mDNS discovery on all network interfaces. A single loop owns one <see cref="MdnsCore"/> per interface.</summary>
 internal sealed class MdnsDriver : IAsyncDisposable
 {
-    private const int MaxWaiting = 256; // datagrams; excess datagrams are dropped
+    private const int ReceiveQueueCapacity = 256; // datagrams; excess datagrams are dropped
 
-    private static readonly TimeSpan LongestSleep = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan MaxSleep = TimeSpan.FromMinutes(1);
 
     /// <summary>Debounces interface changes, which come in bursts. A failed socket is reopened after the same delay.</summary>
-    private static readonly TimeSpan Settling = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan RejoinDelay = TimeSpan.FromMilliseconds(200);
 
     private readonly MdnsOptions _options;
     private readonly IMulticast _multicast;
@@ -25,9 +25,9 @@ internal sealed class MdnsDriver : IAsyncDisposable
     private readonly long _epoch;
     private Task _loop = Task.CompletedTask;
     private TimeSpan? _joinAt = TimeSpan.Zero;
-    private bool? _isReached;
+    private bool? _isAvailable;
     private int _changed;
-    private int _hurry;
+    private int _boostRequested;
     private volatile bool _stopping;
 
     /// <summary>Creates the driver without starting it.</summary>
@@ -37,10 +37,10 @@ internal sealed class MdnsDriver : IAsyncDisposable
     {
         _options = options;
         _multicast = multicast;
-        _received = new Mailbox<MulticastDatagram>(MaxWaiting, options.Scheduler);
+        _received = new Mailbox<MulticastDatagram>(ReceiveQueueCapacity, options.Scheduler);
         _wake = new Signal(options.Scheduler, options.TimeProvider);
         _query = MdnsMessage.WriteQuery(options.Service);
-        _self = options.Own().Instance;
+        _self = options.GetLocalAnnouncement().Instance;
         _epoch = options.TimeProvider.GetTimestamp();
     }
 
@@ -54,9 +54,9 @@ internal sealed class MdnsDriver : IAsyncDisposable
     }
 
     /// <summary>Temporarily raises the query rate, for example while a peer is being looked up.</summary>
-    public void Hurry()
+    public void BoostQueryRate()
     {
-        Volatile.Write(ref _hurry, 1);
+        Volatile.Write(ref _boostRequested, 1);
         _wake.Set();
     }
 
@@ -89,7 +89,7 @@ internal sealed class MdnsDriver : IAsyncDisposable
         }
         catch (Exception e)
         {
-            _options.Reached(e); // the node continues without mDNS
+            _options.OnAvailabilityChanged(e); // the node continues without mDNS
         }
     }
 
@@ -98,20 +98,20 @@ internal sealed class MdnsDriver : IAsyncDisposable
         while (!_stopping)
         {
             if (Interlocked.Exchange(ref _changed, 0) != 0)
-                _joinAt = _joinAt is { } at && at < Now + Settling ? at : Now + Settling; // also shortens the retry delay after a failed join
+                _joinAt = _joinAt is { } at && at < Now + RejoinDelay ? at : Now + RejoinDelay; // also shortens the retry delay after a failed join
             if (_joinAt <= Now)
                 Join();
-            if (Interlocked.Exchange(ref _hurry, 0) != 0)
+            if (Interlocked.Exchange(ref _boostRequested, 0) != 0)
             {
                 foreach (var core in _networks.Values)
-                    core.Hurry(Now);
+                    core.BoostQueryRate(Now);
             }
 
-            for (var i = 0; i < MaxWaiting && _received.TryRead(out var datagram); i++)
-                Take(datagram);
+            for (var i = 0; i < ReceiveQueueCapacity && _received.TryRead(out var datagram); i++)
+                HandleDatagram(datagram);
             SendDue();
             var next = _networks.Values.Select(static c => c.NextTimeout).Append(_joinAt ?? TimeSpan.MaxValue).Min() - Now;
-            await _wake.WaitAsync(next < LongestSleep ? RoundUp(next) : LongestSleep).ConfigureAwait(false);
+            await _wake.WaitAsync(next < MaxSleep ? RoundUp(next) : MaxSleep).ConfigureAwait(false);
         }
     }
 
@@ -131,50 +131,50 @@ internal sealed class MdnsDriver : IAsyncDisposable
                 if (!_networks.TryGetValue(network.Index, out var core))
                     _networks[network.Index] = core = new MdnsCore(_self, _options.Random, Now);
                 core.HasIpv4 = network.HasIpv4;
-                core.Hurry(Now);
+                core.BoostQueryRate(Now);
             }
 
-            Tell(null);
+            ReportAvailability(null);
         }
         catch (Exception e) when (e is SocketException or NetworkInformationException)
         {
             _networks.Clear();
-            _joinAt = Now + LongestSleep; // the port may be free then
-            Tell(e);
+            _joinAt = Now + MaxSleep; // the port may be free then
+            ReportAvailability(e);
         }
     }
 
-    private void Tell(Exception? problem)
+    private void ReportAvailability(Exception? error)
     {
-        if (_isReached == (problem is null))
+        if (_isAvailable == (error is null))
             return;
-        _isReached = problem is null;
-        _options.Reached(problem);
+        _isAvailable = error is null;
+        _options.OnAvailabilityChanged(error);
     }
 
-    private void Take(MulticastDatagram datagram)
+    private void HandleDatagram(MulticastDatagram datagram)
     {
         if (!_networks.TryGetValue(datagram.Network, out var core))
             return;
         var now = Now;
-        var heard = MdnsMessage.Read(datagram.Message, _options.Service, _options.Identify, out var isQuery);
+        var announcements = MdnsMessage.Read(datagram.Message, _options.Service, _options.NormalizeInstance, out var isQuery);
         if (isQuery)
             core.OnQuery(datagram.OverIpv6, now);
-        foreach (var node in heard.Where(n => n.Instance != _self))
+        foreach (var node in announcements.Where(n => n.Instance != _self))
         {
-            var isNews = core.OnAnswer(node, now);
-            _options.Heard(node, core.LifetimeAt(now), isNews);
+            var isNewOrMoved = core.OnResponse(node, now);
+            _options.OnAnnouncement(node, core.LifetimeAt(now), isNewOrMoved);
         }
     }
 
     private void SendDue()
     {
-        var isAlone = _options.IsAlone();
+        var isIsolated = _options.IsIsolated();
         foreach (var (network, core) in _networks)
         {
-            if (core.TakeDue(Now, isAlone) is not { } due)
+            if (core.TakeDue(Now, isIsolated) is not { } due)
                 continue;
-            if ((due.IsQuery ? _query : MdnsMessage.WriteResponse(_options.Service, _options.Own())) is { } message)
+            if ((due.IsQuery ? _query : MdnsMessage.WriteResponse(_options.Service, _options.GetLocalAnnouncement())) is { } message)
                 _multicast.Send(network, due.OverIpv6, message);
         }
     }

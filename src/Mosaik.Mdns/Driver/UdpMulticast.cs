@@ -11,7 +11,7 @@ namespace Mosaik.Mdns.Driver;
 internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = null, int port = UdpMulticast.MdnsPort) : IMulticast
 {
     private const int MdnsPort = 5353;
-    private const int Hops = 16;
+    private const int HopLimit = 16;
 
     private static readonly IPEndPoint Group4 = new(IPAddress.Parse("224.0.0.251"), 0);
     private static readonly IPEndPoint Group6 = new(IPAddress.Parse("ff02::fb"), 0);
@@ -39,11 +39,11 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
         lock (_lock)
         {
             ObjectDisposedException.ThrowIf(_disposed, this);
-            SocketException? problem = null;
-            _ipv4 ??= TryOpen(AddressFamily.InterNetwork, ref problem);
-            _ipv6 ??= TryOpen(AddressFamily.InterNetworkV6, ref problem);
+            SocketException? error = null;
+            _ipv4 ??= TryOpen(AddressFamily.InterNetwork, ref error);
+            _ipv6 ??= TryOpen(AddressFamily.InterNetworkV6, ref error);
             if (_ipv4 is null && _ipv6 is null)
-                throw problem!; // not null: set by the failed TryOpen
+                throw error!; // not null: set by the failed TryOpen
             var found = new List<(int Index, bool IsIpv6)>();
             foreach (var nic in NetworkInterface.GetAllNetworkInterfaces().Where(IsUsed))
                 found.AddRange(FamiliesOf(nic));
@@ -135,7 +135,7 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
         return _joined.Add(network);
     }
 
-    private Socket? TryOpen(AddressFamily family, ref SocketException? problem)
+    private Socket? TryOpen(AddressFamily family, ref SocketException? error)
     {
         var isIpv6 = family == AddressFamily.InterNetworkV6;
         Socket? socket = null;
@@ -146,7 +146,7 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
                 socket.DualMode = false; // IPv4 uses a separate socket
             socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.ReuseAddress, true);
             var level = isIpv6 ? SocketOptionLevel.IPv6 : SocketOptionLevel.IP;
-            socket.SetSocketOption(level, SocketOptionName.MulticastTimeToLive, Hops);
+            socket.SetSocketOption(level, SocketOptionName.MulticastTimeToLive, HopLimit);
             socket.SetSocketOption(level, SocketOptionName.MulticastLoopback, true);
             socket.Bind(new IPEndPoint(isIpv6 ? IPAddress.IPv6Any : IPAddress.Any, port));
             _joined.RemoveWhere(j => j.IsIpv6 == isIpv6);
@@ -156,7 +156,7 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
         }
         catch (SocketException e)
         {
-            problem = e;
+            error = e;
             socket?.Dispose();
             return null;
         }
@@ -165,13 +165,13 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
     private async Task ReceiveAsync(Socket socket, bool isIpv6)
     {
         await Task.Yield(); // the caller holds the lock
-        var buffer = new byte[MdnsMessage.MaxReceived];
-        var anybody = new IPEndPoint(isIpv6 ? IPAddress.IPv6Any : IPAddress.Any, 0);
+        var buffer = new byte[MdnsMessage.MaxReceiveLength];
+        var anyEndPoint = new IPEndPoint(isIpv6 ? IPAddress.IPv6Any : IPAddress.Any, 0);
         while (true)
         {
             try
             {
-                var read = await socket.ReceiveMessageFromAsync(buffer, SocketFlags.None, anybody).ConfigureAwait(false);
+                var read = await socket.ReceiveMessageFromAsync(buffer, SocketFlags.None, anyEndPoint).ConfigureAwait(false);
                 _received!(new MulticastDatagram(read.PacketInformation.Interface, isIpv6, buffer[..read.ReceivedBytes]));
             }
             catch (SocketException e) when (e.SocketErrorCode is SocketError.MessageSize or SocketError.ConnectionReset)

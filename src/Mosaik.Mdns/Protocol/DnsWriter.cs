@@ -31,12 +31,12 @@ internal sealed class DnsWriter
 
     /// <summary>Writes a name.</summary>
     /// <param name="name">Dot-separated labels of at most 63 bytes each.</param>
-    /// <param name="isWhole">Disables compression for this name. Later names may still point to it.</param>
-    public void WriteName(string name, bool isWhole = false)
+    /// <param name="uncompressed">Disables compression for this name. Later names may still point to it.</param>
+    public void WriteName(string name, bool uncompressed = false)
     {
         for (var rest = name; rest.Length > 0;)
         {
-            if (!isWhole && _names.TryGetValue(rest, out var at))
+            if (!uncompressed && _names.TryGetValue(rest, out var at))
             {
                 WriteUInt16((ushort)(0xc000 | at));
                 return;
@@ -75,7 +75,7 @@ internal sealed class DnsWriter
     }
 
     /// <summary>Writes the data of a TXT record as length-prefixed strings.</summary>
-    public void WriteTexts(IEnumerable<string> texts)
+    public void WriteTxtStrings(IEnumerable<string> texts)
     {
         foreach (var text in texts)
         {

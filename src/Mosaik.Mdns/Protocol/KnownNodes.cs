@@ -7,20 +7,20 @@ namespace Mosaik.Mdns.Protocol;
 internal sealed class KnownNodes
 {
     /// <summary>The maximum number of nodes. When it is reached, the node that expires first is evicted.</summary>
-    public const int Max = 4096;
+    public const int Capacity = 4096;
 
     private readonly Dictionary<string, (TimeSpan Expiry, ImmutableArray<IPEndPoint> EndPoints)> _nodes = new(StringComparer.Ordinal);
 
     public int Count => _nodes.Count;
 
     /// <summary>Records an announcement. Returns true if the node is new or its endpoints changed.</summary>
-    public bool Hear(MdnsAnnouncement heard, TimeSpan expiry)
+    public bool AddOrUpdate(MdnsAnnouncement announcement, TimeSpan expiry)
     {
-        var isKnown = _nodes.TryGetValue(heard.Instance, out var before);
-        if (!isKnown && _nodes.Count >= Max)
+        var isKnown = _nodes.TryGetValue(announcement.Instance, out var previous);
+        if (!isKnown && _nodes.Count >= Capacity)
             _nodes.Remove(_nodes.MinBy(static n => n.Value.Expiry).Key);
-        _nodes[heard.Instance] = (expiry, heard.EndPoints);
-        return !isKnown || !before.EndPoints.ToHashSet().SetEquals(heard.EndPoints);
+        _nodes[announcement.Instance] = (expiry, announcement.EndPoints);
+        return !isKnown || !previous.EndPoints.ToHashSet().SetEquals(announcement.EndPoints);
     }
 
     /// <summary>Removes the nodes whose announcements have expired.</summary>

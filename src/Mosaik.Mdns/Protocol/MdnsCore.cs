@@ -10,29 +10,29 @@ namespace Mosaik.Mdns.Protocol;
 /// </remarks>
 internal sealed class MdnsCore
 {
-    private const int Enough = 2; // 2.5 responses per second times the query interval, rounded up
-    private const int MaxExtraSteps = 10;
+    private const int ResponsesPerQuery = 2; // 2.5 responses per second times the query interval, rounded up
+    private const int MaxBackoffSteps = 10;
 
-    private static readonly TimeSpan ActiveWait = TimeSpan.FromSeconds(0.7);
-    private static readonly TimeSpan ActiveSpread = ActiveWait / 10;
-    private static readonly TimeSpan IdleWait = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan IdleSpread = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan AnswerSpread = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan ActiveInterval = TimeSpan.FromSeconds(0.7);
+    private static readonly TimeSpan ActiveJitter = ActiveInterval / 10;
+    private static readonly TimeSpan IdleInterval = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan IdleJitter = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan ResponseSlot = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan ActiveAfterEvent = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan ActiveWhileAlone = TimeSpan.FromSeconds(60);
-    private static readonly TimeSpan ShortestLifetime = TimeSpan.FromSeconds(30);
-    private static readonly TimeSpan LongestLifetime = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan ActiveWhileIsolated = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan MinLifetime = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan MaxLifetime = TimeSpan.FromMinutes(5);
     private static readonly TimeSpan ActiveRound = TimeSpan.FromSeconds(0.735);
     private static readonly TimeSpan IdleRound = TimeSpan.FromSeconds(10.5);
 
     private readonly string _self;
     private readonly Func<double> _random;
     private readonly KnownNodes _known = new();
-    private readonly HashSet<string> _answered = new(StringComparer.Ordinal);
-    private bool _isAnswering;
+    private readonly HashSet<string> _responders = new(StringComparer.Ordinal);
+    private bool _isResponsePending;
     private bool _overIpv6;
-    private bool _isAlone = true;
-    private int _extraSteps;
+    private bool _isIsolated = true;
+    private int _backoffSteps;
     private TimeSpan _lastEvent;
 
     /// <summary>Schedules the first query.</summary>
@@ -44,7 +44,7 @@ internal sealed class MdnsCore
         _self = self;
         _random = random;
         _lastEvent = now;
-        Wait(now);
+        ScheduleQuery(now);
     }
 
     /// <summary>Whether the interface has IPv4. Queries use IPv4 if it does, and IPv6 otherwise.</summary>
@@ -54,80 +54,80 @@ internal sealed class MdnsCore
     public TimeSpan NextTimeout { get; private set; }
 
     /// <summary>The number of other nodes known on this interface, but at least 1, because it scales the delays.</summary>
-    public int Size => Math.Max(1, _known.Count);
+    public int NodeCount => Math.Max(1, _known.Count);
 
     /// <summary>Returns how long an announcement received at <paramref name="now"/> stays valid.</summary>
     public TimeSpan LifetimeAt(TimeSpan now)
     {
-        var lifetime = (IsActive(now) ? ActiveRound : IdleRound) * (1.5 * Size);
-        return lifetime < ShortestLifetime ? ShortestLifetime : lifetime > LongestLifetime ? LongestLifetime : lifetime;
+        var lifetime = (IsActive(now) ? ActiveRound : IdleRound) * (1.5 * NodeCount);
+        return lifetime < MinLifetime ? MinLifetime : lifetime > MaxLifetime ? MaxLifetime : lifetime;
     }
 
     /// <summary>Switches to the short query interval.</summary>
-    public void Hurry(TimeSpan now)
+    public void BoostQueryRate(TimeSpan now)
     {
         _lastEvent = now;
-        if (!_isAnswering && NextTimeout > now + ActiveWait + ActiveSpread)
-            Wait(now);
+        if (!_isResponsePending && NextTimeout > now + ActiveInterval + ActiveJitter)
+            ScheduleQuery(now);
     }
 
     /// <summary>Handles a query, which may be this node's own.</summary>
     public void OnQuery(bool overIpv6, TimeSpan now)
     {
-        if (!_isAnswering)
-            DrawAnswer(overIpv6, now);
+        if (!_isResponsePending)
+            ScheduleResponse(overIpv6, now);
     }
 
     /// <summary>Handles a response. Returns true if the node is new or its endpoints changed.</summary>
-    public bool OnAnswer(MdnsAnnouncement heard, TimeSpan now)
+    public bool OnResponse(MdnsAnnouncement announcement, TimeSpan now)
     {
-        if (heard.Instance == _self)
+        if (announcement.Instance == _self)
             return false;
-        var isNews = _known.Hear(heard, now + LifetimeAt(now));
-        if (_isAnswering && _answered.Add(heard.Instance) && _answered.Count >= Enough)
+        var isNewOrMoved = _known.AddOrUpdate(announcement, now + LifetimeAt(now));
+        if (_isResponsePending && _responders.Add(announcement.Instance) && _responders.Count >= ResponsesPerQuery)
         {
-            _extraSteps = Math.Max(0, _extraSteps - 1);
-            Wait(now);
+            _backoffSteps = Math.Max(0, _backoffSteps - 1);
+            ScheduleQuery(now);
         }
 
-        return isNews;
+        return isNewOrMoved;
     }
 
     /// <summary>Returns the message to send, or null if none is due.</summary>
     /// <param name="now">The monotonic time.</param>
-    /// <param name="isAlone">Whether the node has no neighbors in its Mosaik network.</param>
-    public MdnsSending? TakeDue(TimeSpan now, bool isAlone)
+    /// <param name="isIsolated">Whether the node has no neighbors in its Mosaik network.</param>
+    public MdnsSendRequest? TakeDue(TimeSpan now, bool isIsolated)
     {
-        if (isAlone && !_isAlone)
+        if (isIsolated && !_isIsolated)
             _lastEvent = now;
-        _isAlone = isAlone;
+        _isIsolated = isIsolated;
         if (now < NextTimeout)
             return null;
         _known.Expire(now);
-        if (_isAnswering)
+        if (_isResponsePending)
         {
-            _extraSteps = Math.Min(MaxExtraSteps, Size / Enough);
-            Wait(now);
-            return new MdnsSending(IsQuery: false, _overIpv6);
+            _backoffSteps = Math.Min(MaxBackoffSteps, NodeCount / ResponsesPerQuery);
+            ScheduleQuery(now);
+            return new MdnsSendRequest(IsQuery: false, _overIpv6);
         }
 
-        DrawAnswer(!HasIpv4, now);
-        return new MdnsSending(IsQuery: true, _overIpv6);
+        ScheduleResponse(!HasIpv4, now);
+        return new MdnsSendRequest(IsQuery: true, _overIpv6);
     }
 
-    private bool IsActive(TimeSpan now) => now - _lastEvent < (_isAlone ? ActiveWhileAlone : ActiveAfterEvent);
+    private bool IsActive(TimeSpan now) => now - _lastEvent < (_isIsolated ? ActiveWhileIsolated : ActiveAfterEvent);
 
-    private void Wait(TimeSpan now)
+    private void ScheduleQuery(TimeSpan now)
     {
-        _isAnswering = false;
-        NextTimeout = now + (IsActive(now) ? ActiveWait + (ActiveSpread * Size * _random()) : IdleWait + (IdleSpread * _random()));
+        _isResponsePending = false;
+        NextTimeout = now + (IsActive(now) ? ActiveInterval + (ActiveJitter * NodeCount * _random()) : IdleInterval + (IdleJitter * _random()));
     }
 
-    private void DrawAnswer(bool overIpv6, TimeSpan now)
+    private void ScheduleResponse(bool overIpv6, TimeSpan now)
     {
-        _isAnswering = true;
+        _isResponsePending = true;
         _overIpv6 = overIpv6;
-        _answered.Clear();
-        NextTimeout = now + (AnswerSpread * ((_random() * Size / Enough) + _extraSteps));
+        _responders.Clear();
+        NextTimeout = now + (ResponseSlot * ((_random() * NodeCount / ResponsesPerQuery) + _backoffSteps));
     }
 }

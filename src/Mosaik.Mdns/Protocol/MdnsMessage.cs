@@ -14,13 +14,13 @@ namespace Mosaik.Mdns.Protocol;
 internal static class MdnsMessage
 {
     /// <summary>The maximum size of a sent message, in bytes. Peers accept up to 1472.</summary>
-    public const int MaxSent = 1400;
+    public const int MaxSendLength = 1400;
 
     /// <summary>The maximum size of a received message, in bytes.</summary>
-    public const int MaxReceived = 1472;
+    public const int MaxReceiveLength = 1472;
 
     private const int MaxAddresses = 32;
-    private const ushort Answer = 0x8400;
+    private const ushort ResponseFlags = 0x8400;
     private const string Local = "local";
 
     /// <summary>Encodes a PTR query for the service.</summary>
@@ -35,11 +35,11 @@ internal static class MdnsMessage
     }
 
     /// <summary>Encodes a response. Returns null if the node has no address that other hosts can use.</summary>
-    public static byte[]? WriteResponse(string service, MdnsAnnouncement own)
+    public static byte[]? WriteResponse(string service, MdnsAnnouncement announcement)
     {
         IPEndPoint[] endPoints =
         [
-            .. own.EndPoints.Where(static e => IsAnnounced(e.Address)).Distinct()
+            .. announcement.EndPoints.Where(static e => ShouldAnnounce(e.Address)).Distinct()
                 .OrderBy(static e => IsIpv6(e.Address))
                 .ThenBy(static e => Convert.ToHexString(e.Address.GetAddressBytes()), StringComparer.Ordinal)
                 .ThenBy(static e => e.Port)
@@ -47,8 +47,8 @@ internal static class MdnsMessage
         ];
         for (var count = endPoints.Length; count > 0; count--)
         {
-            var message = Write(service, own, endPoints[..count]);
-            if (message.Length <= MaxSent)
+            var message = Write(service, announcement, endPoints[..count]);
+            if (message.Length <= MaxSendLength)
                 return message;
         }
 
@@ -58,11 +58,11 @@ internal static class MdnsMessage
     /// <summary>Reads a message.</summary>
     /// <param name="message">The datagram.</param>
     /// <param name="service">The service that is searched for.</param>
-    /// <param name="identify">See <see cref="MdnsOptions.Identify"/>.</param>
+    /// <param name="normalizeInstance">See <see cref="MdnsOptions.NormalizeInstance"/>.</param>
     /// <param name="isQuery">Whether the message is a query for the service. Answer records in a query are ignored.</param>
     /// <returns>The announcements; empty if the message is malformed or concerns another service.</returns>
     public static IReadOnlyList<MdnsAnnouncement> Read(
-        ReadOnlySpan<byte> message, string service, Func<string, string?> identify, out bool isQuery)
+        ReadOnlySpan<byte> message, string service, Func<string, string?> normalizeInstance, out bool isQuery)
     {
         isQuery = false;
         var reader = new DnsReader(message);
@@ -73,16 +73,16 @@ internal static class MdnsMessage
         {
             if (!reader.TryReadName(out var name) || !reader.TryReadUInt16(out var type) || !reader.TryReadUInt16(out var @class))
                 return [];
-            isQuery |= type == DnsType.Ptr && @class == DnsType.Internet && IsSame(name, service);
+            isQuery |= type == DnsType.Ptr && @class == DnsType.Internet && NameEquals(name, service);
         }
 
         if (isQuery)
             return [];
-        var heard = new Dictionary<string, Heard>(StringComparer.Ordinal);
+        var builders = new Dictionary<string, AnnouncementBuilder>(StringComparer.Ordinal);
         var addresses = new List<(string Owner, IPAddress Address)>();
         for (var i = 0; i < answers; i++)
         {
-            if (!reader.TryReadRecord(out var record) || !TakeAnswer(message, record, service, identify, heard))
+            if (!reader.TryReadRecord(out var record) || !TryAddAnswer(message, record, service, normalizeInstance, builders))
                 return [];
         }
 
@@ -90,36 +90,36 @@ internal static class MdnsMessage
         {
             if (!reader.TryReadRecord(out var record))
                 return [];
-            if (i >= authorities && AddressIn(message, record) is { } address)
+            if (i >= authorities && ReadAddress(message, record) is { } address)
                 addresses.Add((record.Name, address));
         }
 
-        return [.. heard.Select(h => h.Value.With(h.Key, addresses)).Where(static a => a.EndPoints.Length > 0)];
+        return [.. builders.Select(h => h.Value.Build(h.Key, addresses)).Where(static a => a.EndPoints.Length > 0)];
     }
 
-    private static byte[] Write(string service, MdnsAnnouncement own, IPEndPoint[] endPoints)
+    private static byte[] Write(string service, MdnsAnnouncement announcement, IPEndPoint[] endPoints)
     {
-        var instance = $"{own.Instance}.{service}";
+        var instance = $"{announcement.Instance}.{service}";
         int[] ports = [.. endPoints.Select(static e => e.Port).Distinct().Order()];
         string[] texts =
         [
-            .. own.Texts.Where(static t => Encoding.UTF8.GetByteCount(t) <= DnsTexts.MaxLength)
+            .. announcement.Texts.Where(static t => Encoding.UTF8.GetByteCount(t) <= DnsTxtStrings.MaxLength)
                 .Order(StringComparer.Ordinal),
         ];
         var writer = new DnsWriter();
-        writer.WriteHeader(Answer, 0, ports.Length + (texts.Length > 0 ? 1 : 0), endPoints.Length);
+        writer.WriteHeader(ResponseFlags, 0, ports.Length + (texts.Length > 0 ? 1 : 0), endPoints.Length);
         foreach (var port in ports)
         {
             writer.WriteRecord(instance, DnsType.Srv, 0, data =>
             {
                 data.WriteBytes([0, 0, 0, 0]); // priority and weight
                 data.WriteUInt16((ushort)port);
-                data.WriteName(HostOf(port), isWhole: true); // RFC 2782 forbids pointers here
+                data.WriteName(HostOf(port), uncompressed: true); // RFC 2782 forbids pointers here
             });
         }
 
         if (texts.Length > 0)
-            writer.WriteRecord(instance, DnsType.Txt, 0, data => data.WriteTexts(texts));
+            writer.WriteRecord(instance, DnsType.Txt, 0, data => data.WriteTxtStrings(texts));
         foreach (var endPoint in endPoints)
         {
             var type = IsIpv6(endPoint.Address) ? DnsType.Aaaa : DnsType.A;
@@ -128,67 +128,67 @@ internal static class MdnsMessage
 
         return writer.ToArray();
 
-        string HostOf(int port) => $"{own.Instance}-{port}.{Local}";
+        string HostOf(int port) => $"{announcement.Instance}-{port}.{Local}";
     }
 
     /// <summary>Whether others on the network can use the address.</summary>
-    private static bool IsAnnounced(IPAddress address) =>
+    private static bool ShouldAnnounce(IPAddress address) =>
         !IPAddress.IsLoopback(address) && !address.IsIPv6LinkLocal
         && address.GetAddressBytes() is not [169, 254, _, _];
 
     private static bool IsIpv6(IPAddress address) => address.GetAddressBytes().Length == 16;
 
-    private static bool IsSame(string name, string other) => name.Equals(other, StringComparison.OrdinalIgnoreCase);
+    private static bool NameEquals(string name, string other) => name.Equals(other, StringComparison.OrdinalIgnoreCase);
 
     /// <summary>Adds an SRV or TXT record to its instance's builder. Returns false if the record is malformed.</summary>
-    private static bool TakeAnswer(
-        ReadOnlySpan<byte> message, DnsRecord record, string service, Func<string, string?> identify, Dictionary<string, Heard> heard)
+    private static bool TryAddAnswer(
+        ReadOnlySpan<byte> message, DnsRecord record, string service, Func<string, string?> normalizeInstance, Dictionary<string, AnnouncementBuilder> builders)
     {
         var dot = record.Name.IndexOf('.', StringComparison.Ordinal);
         if (record.Class != DnsType.Internet || record.Type is not (DnsType.Srv or DnsType.Txt)
-            || dot < 0 || !IsSame(record.Name[(dot + 1)..], service) || identify(record.Name[..dot]) is not { } instance)
+            || dot < 0 || !NameEquals(record.Name[(dot + 1)..], service) || normalizeInstance(record.Name[..dot]) is not { } instance)
             return true; // unrelated record
-        if (!heard.TryGetValue(instance, out var its))
-            heard[instance] = its = new Heard();
+        if (!builders.TryGetValue(instance, out var builder))
+            builders[instance] = builder = new AnnouncementBuilder();
         var data = message[..(record.DataStart + record.DataLength)]; // names may refer to earlier bytes, but must not extend past the data
         if (record.Type == DnsType.Txt)
         {
-            if (!DnsTexts.TryRead(data[record.DataStart..], out var texts))
+            if (!DnsTxtStrings.TryRead(data[record.DataStart..], out var texts))
                 return false;
-            its.Texts.AddRange(texts);
+            builder.Texts.AddRange(texts);
             return true;
         }
 
         var reader = new DnsReader(data) { Position = record.DataStart };
         if (!reader.TryReadUInt32(out _) || !reader.TryReadUInt16(out var port) || !reader.TryReadName(out var target))
             return false;
-        its.Hosts.Add((target, port));
+        builder.Hosts.Add((target, port));
         return true;
     }
 
-    private static IPAddress? AddressIn(ReadOnlySpan<byte> message, DnsRecord record)
+    private static IPAddress? ReadAddress(ReadOnlySpan<byte> message, DnsRecord record)
     {
         var dot = record.Name.IndexOf('.', StringComparison.Ordinal);
         var isAddress = record is { Type: DnsType.A, DataLength: 4 } or { Type: DnsType.Aaaa, DataLength: 16 };
-        return isAddress && record.Class == DnsType.Internet && dot > 0 && IsSame(record.Name[(dot + 1)..], Local)
+        return isAddress && record.Class == DnsType.Internet && dot > 0 && NameEquals(record.Name[(dot + 1)..], Local)
             ? new IPAddress(message.Slice(record.DataStart, record.DataLength))
             : null;
     }
 
     /// <summary>Collects the records of one instance while a message is parsed.</summary>
-    private sealed class Heard
+    private sealed class AnnouncementBuilder
     {
         public List<(string Target, ushort Port)> Hosts { get; } = [];
 
         public List<string> Texts { get; } = [];
 
-        public MdnsAnnouncement With(string instance, List<(string Owner, IPAddress Address)> addresses)
+        public MdnsAnnouncement Build(string instance, List<(string Owner, IPAddress Address)> addresses)
         {
             var endPoints =
                 from host in Hosts
                 where host.Port != 0
                 from address in addresses
-                where IsSame(address.Owner, host.Target)
+                where NameEquals(address.Owner, host.Target)
                 select new IPEndPoint(address.Address, host.Port);
             return new MdnsAnnouncement(instance, [.. endPoints.Distinct().Take(MaxAddresses)], [.. Texts]);
         }

@@ -32,7 +32,7 @@ internal sealed class Bbr : CongestionController
     private const double ProbeGain = 1.25;
     private const double PacingMargin = 0.99;           // slightly below the estimate, so that a standing queue drains
     private const int CyclePhases = 8;
-    private const int RoundsRemembered = 10;
+    private const int FilterRounds = 10;
     private const int RoundsWithoutGrowth = 3;
     private const int SmallestWindowDatagrams = 4;
     private const int HeavyLossDatagrams = 8;
@@ -43,8 +43,8 @@ internal sealed class Bbr : CongestionController
     private static readonly TimeSpan LongestBurst = TimeSpan.FromMilliseconds(100);
 
     private readonly DeliveryRate _rate;
-    private readonly RecentMaximum _bandwidth = new(RoundsRemembered);      // bytes per tick
-    private readonly RecentMaximum _burstBytes = new(RoundsRemembered);
+    private readonly RecentMaximum _bandwidth = new(FilterRounds);      // bytes per tick
+    private readonly RecentMaximum _burstBytes = new(FilterRounds);
     private (TimeSpan Shortest, TimeSpan SeenAt)? _roundTrip;
     private (long Number, long Delivered, long Lost) _round;
     private (TimeSpan Start, long Bytes) _burst;
@@ -65,7 +65,7 @@ internal sealed class Bbr : CongestionController
     /// <summary>The minimum RTT, but at least the timer granularity, which the window must cover.</summary>
     private TimeSpan RoundTrip => _roundTrip is { Shortest: var shortest } && shortest > Pacer.MinPacedRtt ? shortest : Pacer.MinPacedRtt;
 
-    private long PathBytes => (long)(_bandwidth.Value * RoundTrip.Ticks);
+    private long BandwidthDelayProduct => (long)(_bandwidth.Value * RoundTrip.Ticks);
 
     private long SmallestWindow => (long)SmallestWindowDatagrams * MaxDatagramSize;
 
@@ -117,10 +117,10 @@ internal sealed class Bbr : CongestionController
         if (delivery.Interval > TimeSpan.Zero && delivery.Interval >= _roundTrip?.Shortest)
         {
             var rate = (double)delivery.Bytes / delivery.Interval.Ticks;
-            if (!delivery.IsSenderLimited || rate > _bandwidth.Value)
+            if (!delivery.IsAppLimited || rate > _bandwidth.Value)
                 _bandwidth.Add(_round.Number, rate);
         }
-        if (!endsRound || _isPathFull || delivery.IsSenderLimited)
+        if (!endsRound || _isPathFull || delivery.IsAppLimited)
             return;
         _plateau = _bandwidth.Value >= _plateau.Bandwidth * ProbeGain ? (_bandwidth.Value, 0) : (_plateau.Bandwidth, _plateau.Rounds + 1);
         _isPathFull = _plateau.Rounds >= RoundsWithoutGrowth;
@@ -152,7 +152,7 @@ internal sealed class Bbr : CongestionController
     private void Advance(TimeSpan now)
     {
         var isPhaseOver = now - _cycle.Start > RoundTrip;
-        var isQueueEmpty = BytesInFlight <= Math.Max(PathBytes, SmallestWindow);
+        var isQueueEmpty = BytesInFlight <= Math.Max(BandwidthDelayProduct, SmallestWindow);
         switch (Phase)
         {
             case BbrPhase.Startup when _isPathFull:
@@ -178,8 +178,8 @@ internal sealed class Bbr : CongestionController
 
     private void ProbeRoundTrip(TimeSpan now)
     {
-        _rate.OnSenderLimited(BytesInFlight);
-        if (_probe.End is null && BytesInFlight <= Math.Max(PathBytes / 2, SmallestWindow))
+        _rate.OnAppLimited(BytesInFlight);
+        if (_probe.End is null && BytesInFlight <= Math.Max(BandwidthDelayProduct / 2, SmallestWindow))
             (_probe.End, _probe.Round) = (now + RoundTripProbeTime, _round.Number);
         if (!(now >= _probe.End) || _round.Number == _probe.Round)
             return;
@@ -195,11 +195,11 @@ internal sealed class Bbr : CongestionController
     {
         var gain = Phase is BbrPhase.Startup or BbrPhase.Drain ? StartupGain : WindowGain;
         var bursts = Math.Min(_burstBytes.Value, _bandwidth.Value * LongestBurst.Ticks);
-        var target = (long)((gain * PathBytes) + bursts) + ((long)Pacer.MinBurstDatagrams * MaxDatagramSize);
+        var target = (long)((gain * BandwidthDelayProduct) + bursts) + ((long)Pacer.MinBurstDatagrams * MaxDatagramSize);
         if (_isPathFull)
             Window = Math.Min(Window + acknowledged, target);
         else if (Window < target)
             Window += acknowledged;
-        Window = Math.Max(SmallestWindow, Math.Min(Window, Phase == BbrPhase.ProbeRoundTrip ? PathBytes / 2 : _ceiling));
+        Window = Math.Max(SmallestWindow, Math.Min(Window, Phase == BbrPhase.ProbeRoundTrip ? BandwidthDelayProduct / 2 : _ceiling));
     }
 }

@@ -10,9 +10,9 @@ namespace Mosaik.Quic.Congestion;
 /// </remarks>
 internal sealed class DeliveryRate
 {
-    private readonly Queue<Note> _notes = new();
-    private Note _newest = new() { SentAt = TimeSpan.MinValue };    // last acknowledged; kept for later ACKs of its batch
-    private TimeSpan _lastNoted = TimeSpan.MinValue;
+    private readonly Queue<DeliverySnapshot> _snapshots = new();
+    private DeliverySnapshot _newest = new() { SentAt = TimeSpan.MinValue };    // last acknowledged; kept for later ACKs of its batch
+    private TimeSpan _lastSnapshotAt = TimeSpan.MinValue;
     private TimeSpan _deliveredAt;
     private TimeSpan _deliveredSentAt;      // send time of the most recently delivered packet
     private long _limitedUntil;             // samples are application-limited until Delivered reaches this value
@@ -25,45 +25,45 @@ internal sealed class DeliveryRate
     {
         if (bytesInFlight == 0)
         {
-            _notes.Clear();
+            _snapshots.Clear();
             (_deliveredAt, _deliveredSentAt) = (now, now);
         }
-        else if (now == _lastNoted)
+        else if (now == _lastSnapshotAt)
         {
             return;
         }
-        _lastNoted = now;
-        _notes.Enqueue(new Note(now, Delivered, _deliveredAt, _deliveredSentAt, Delivered < _limitedUntil));
+        _lastSnapshotAt = now;
+        _snapshots.Enqueue(new DeliverySnapshot(now, Delivered, _deliveredAt, _deliveredSentAt, Delivered < _limitedUntil));
     }
 
     /// <summary>Marks the next round trip as application-limited: its samples may underestimate the bandwidth.</summary>
-    public void OnSenderLimited(long bytesInFlight) => _limitedUntil = Delivered + bytesInFlight + 1;
+    public void OnAppLimited(long bytesInFlight) => _limitedUntil = Delivered + bytesInFlight + 1;
 
     /// <summary>Records acknowledged bytes. Returns false if they yield no rate sample.</summary>
     public bool TrySample(TimeSpan now, TimeSpan newestTimeSent, long bytes, out RateSample sample)
     {
         Delivered += bytes;
         _deliveredAt = now;
-        Note? found = _newest.SentAt == newestTimeSent ? _newest : null;
-        while (_notes.TryPeek(out var first) && first.SentAt <= newestTimeSent)
-            found = _newest = _notes.Dequeue();
+        DeliverySnapshot? found = _newest.SentAt == newestTimeSent ? _newest : null;
+        while (_snapshots.TryPeek(out var first) && first.SentAt <= newestTimeSent)
+            found = _newest = _snapshots.Dequeue();
         sample = default;
-        if (found is not { } note)
+        if (found is not { } snapshot)
             return false;
-        _deliveredSentAt = note.SentAt;
-        var (sending, acknowledging) = (note.SentAt - note.DeliveredSentAt, now - note.DeliveredAt);
-        sample = new RateSample(Delivered - note.Delivered, sending > acknowledging ? sending : acknowledging, note.Delivered, note.IsLimited);
+        _deliveredSentAt = snapshot.SentAt;
+        var (sending, acknowledging) = (snapshot.SentAt - snapshot.DeliveredSentAt, now - snapshot.DeliveredAt);
+        sample = new RateSample(Delivered - snapshot.Delivered, sending > acknowledging ? sending : acknowledging, snapshot.Delivered, snapshot.IsLimited);
         return true;
     }
 
     [StructLayout(LayoutKind.Auto)]
-    private readonly record struct Note(TimeSpan SentAt, long Delivered, TimeSpan DeliveredAt, TimeSpan DeliveredSentAt, bool IsLimited);
+    private readonly record struct DeliverySnapshot(TimeSpan SentAt, long Delivered, TimeSpan DeliveredAt, TimeSpan DeliveredSentAt, bool IsLimited);
 }
 
 /// <summary>One delivery rate measurement.</summary>
 /// <param name="Bytes">The bytes delivered during the interval.</param>
 /// <param name="Interval">The duration of the measurement.</param>
 /// <param name="DeliveredBefore">The total bytes delivered when the newest acknowledged packet was sent.</param>
-/// <param name="IsSenderLimited">Whether the sender had too little data to fill the path.</param>
+/// <param name="IsAppLimited">Whether the sender had too little data to fill the path.</param>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct RateSample(long Bytes, TimeSpan Interval, long DeliveredBefore, bool IsSenderLimited);
+internal readonly record struct RateSample(long Bytes, TimeSpan Interval, long DeliveredBefore, bool IsAppLimited);

@@ -22,18 +22,18 @@ internal sealed class EcnMarking
     public const int LostRounds = 3;
 
     private int _tested;
-    private int _lostInARow;
+    private int _consecutiveLosses;
     private TimeSpan _lossNoticedAt = TimeSpan.MinValue;
     private bool _hasPassed;
-    private bool _haveVanished;
-    private bool _areMiscounted;
+    private bool _markedPacketsLost;
+    private bool _hasInvalidCounts;
 
-    public bool HasFailed => _haveVanished || _areMiscounted;
+    public bool HasFailed => _markedPacketsLost || _hasInvalidCounts;
 
     public bool IsTesting => !HasFailed && !_hasPassed;
 
     /// <summary>Whether the next packets are to be marked.</summary>
-    public bool IsWanted => !HasFailed && (_hasPassed || _tested < TestPackets);
+    public bool ShouldMark => !HasFailed && (_hasPassed || _tested < TestPackets);
 
     /// <summary>A marked packet was sent.</summary>
     public void OnSent()
@@ -48,14 +48,14 @@ internal sealed class EcnMarking
         if (_hasPassed && sentAt <= _lossNoticedAt)
             return;
         _lossNoticedAt = now;
-        _haveVanished |= ++_lostInARow >= (_hasPassed ? LostRounds : LostTestPackets);
+        _markedPacketsLost |= ++_consecutiveLosses >= (_hasPassed ? LostRounds : LostTestPackets);
     }
 
     /// <summary>Restarts the test after spurious losses. A failure caused by invalid counts remains.</summary>
     public void OnLossesUndone()
     {
-        _haveVanished = false;
-        _lostInARow = 0;
+        _markedPacketsLost = false;
+        _consecutiveLosses = 0;
         _tested = 0;
     }
 
@@ -63,25 +63,25 @@ internal sealed class EcnMarking
     /// Validates the counts of an ACK frame that raises the largest acknowledged packet number. Returns true if they report congestion.
     /// </summary>
     /// <param name="acknowledged">The number of newly acknowledged marked packets, on any path.</param>
-    /// <param name="includesOwn">Whether any of those packets was sent on this path.</param>
+    /// <param name="includesThisPath">Whether any of those packets was sent on this path.</param>
     /// <param name="sent">Marked packets sent in this packet number space.</param>
     /// <param name="before">The previous ECN counts.</param>
     /// <param name="counts">The frame's ECN counts; all 0 if it has none.</param>
     public bool OnAcknowledged(
-        ulong acknowledged, bool includesOwn, ulong sent,
+        ulong acknowledged, bool includesThisPath, ulong sent,
         (ulong Ect0, ulong Ect1, ulong Experienced) before, (ulong Ect0, ulong Ect1, ulong Experienced) counts)
     {
-        if (includesOwn)
-            _lostInARow = 0;
-        var areLess = counts.Ect0 < before.Ect0 || counts.Experienced < before.Experienced;
+        if (includesThisPath)
+            _consecutiveLosses = 0;
+        var countsDecreased = counts.Ect0 < before.Ect0 || counts.Experienced < before.Experienced;
         var arrived = counts.Ect0 + counts.Experienced;
-        if (areLess || counts.Ect1 > 0 || arrived > sent
+        if (countsDecreased || counts.Ect1 > 0 || arrived > sent
             || arrived - before.Ect0 - before.Experienced < acknowledged)
         {
-            _areMiscounted = true;
+            _hasInvalidCounts = true;
             return false;
         }
-        _hasPassed |= includesOwn;
+        _hasPassed |= includesThisPath;
         return counts.Experienced > before.Experienced;
     }
 }

@@ -11,52 +11,52 @@ internal sealed class HyStart
     /// <summary>The number of RTT samples required to evaluate a round.</summary>
     public const int MinSamples = 8;
 
-    public const int CarefulRounds = 5;
+    public const int ConservativeRounds = 5;
 
-    private const int CarefulDivisor = 4;
+    private const int ConservativeDivisor = 4;
     private const int RttDivisor = 8;
     private static readonly TimeSpan MinRise = TimeSpan.FromMilliseconds(4);
     private static readonly TimeSpan MaxRise = TimeSpan.FromMilliseconds(16);
 
-    private TimeSpan _before = TimeSpan.MaxValue;
-    private TimeSpan _smallest = TimeSpan.MaxValue;
+    private TimeSpan _lastRoundMinRtt = TimeSpan.MaxValue;
+    private TimeSpan _currentRoundMinRtt = TimeSpan.MaxValue;
     private TimeSpan? _baseline;                        // minimum RTT when conservative slow start began
     private int _samples;
     private int _rounds;
 
     /// <summary>Whether the window grows more slowly, because a queue seems to build up.</summary>
-    public bool IsCareful => _baseline is not null;
+    public bool IsConservative => _baseline is not null;
 
     /// <summary>Whether slow start should end.</summary>
-    public bool IsOver => _rounds >= CarefulRounds;
+    public bool IsComplete => _rounds >= ConservativeRounds;
 
     /// <summary>Returns the window increase for <paramref name="bytes"/> acknowledged bytes.</summary>
-    public long GrowthFor(long bytes) => IsCareful ? Math.Max(1, bytes / CarefulDivisor) : bytes;
+    public long GrowthFor(long bytes) => IsConservative ? Math.Max(1, bytes / ConservativeDivisor) : bytes;
 
     /// <summary>A round trip has passed.</summary>
     public void OnRound()
     {
-        if (IsCareful)
+        if (IsConservative)
             _rounds++;
-        (_before, _smallest, _samples) = (_smallest, TimeSpan.MaxValue, 0);
+        (_lastRoundMinRtt, _currentRoundMinRtt, _samples) = (_currentRoundMinRtt, TimeSpan.MaxValue, 0);
     }
 
     /// <summary>A round-trip time was measured in this round.</summary>
     public void OnSample(TimeSpan rtt)
     {
-        if (rtt < _smallest)
-            _smallest = rtt;
+        if (rtt < _currentRoundMinRtt)
+            _currentRoundMinRtt = rtt;
         if (++_samples < MinSamples)
             return;
         if (_baseline is { } baseline)
         {
-            if (_smallest < baseline)
+            if (_currentRoundMinRtt < baseline)
                 (_baseline, _rounds) = (null, 0);
         }
-        else if (_before != TimeSpan.MaxValue
-            && _smallest - _before >= TimeSpan.FromTicks(Math.Clamp(_before.Ticks / RttDivisor, MinRise.Ticks, MaxRise.Ticks)))
+        else if (_lastRoundMinRtt != TimeSpan.MaxValue
+            && _currentRoundMinRtt - _lastRoundMinRtt >= TimeSpan.FromTicks(Math.Clamp(_lastRoundMinRtt.Ticks / RttDivisor, MinRise.Ticks, MaxRise.Ticks)))
         {
-            _baseline = _smallest;
+            _baseline = _currentRoundMinRtt;
         }
     }
 }

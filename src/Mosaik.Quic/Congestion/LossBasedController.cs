@@ -39,7 +39,7 @@ internal abstract class LossBasedController(int maxDatagramSize) : CongestionCon
         if (isFirstSlowStart)
         {
             Window += _firstSlowStart.GrowthFor(bytes);
-            if (_firstSlowStart.IsOver)
+            if (_firstSlowStart.IsComplete)
                 SlowStartThreshold = Window;
             return;
         }

@@ -3,9 +3,9 @@ namespace Mosaik.Quic.Congestion;
 /// <summary>A windowed maximum filter over the most recent rounds that had samples.</summary>
 internal sealed class RecentMaximum(int rounds)
 {
-    private readonly double[] _ofRound = new double[rounds];
+    private readonly double[] _roundMaxima = new double[rounds];
     private long _round;
-    private int _place;
+    private int _index;
 
     /// <summary>The maximum, or 0 before the first sample.</summary>
     public double Value { get; private set; }
@@ -15,11 +15,11 @@ internal sealed class RecentMaximum(int rounds)
     {
         if (round != _round)
         {
-            (_round, _place) = (round, (_place + 1) % _ofRound.Length);
-            _ofRound[_place] = 0;
-            Value = _ofRound.Max();
+            (_round, _index) = (round, (_index + 1) % _roundMaxima.Length);
+            _roundMaxima[_index] = 0;
+            Value = _roundMaxima.Max();
         }
-        _ofRound[_place] = Math.Max(_ofRound[_place], value);
+        _roundMaxima[_index] = Math.Max(_roundMaxima[_index], value);
         Value = Math.Max(Value, value);
     }
 }

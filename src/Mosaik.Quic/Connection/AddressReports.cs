@@ -33,7 +33,7 @@ internal sealed class AddressReports(bool isClient)
     public void OnLost(ulong number) => _isLost |= number == _number;
 
     /// <summary>Handles OBSERVED_ADDRESS on a client. Returns false if the frame is outdated.</summary>
-    public bool TryTake(in Frame frame)
+    public bool TryAccept(in Frame frame)
     {
         if (frame.SequenceNumber <= _number)
             return false;

@@ -12,9 +12,9 @@ internal sealed class CloseNotice(QuicCloseInfo info, ulong frameType)
     /// <summary>Longer reason phrases are truncated, so that the frame always fits in a datagram.</summary>
     private const int MaxReasonLength = 512;
 
-    private readonly byte[] _reason = Cut(info.Reason);
+    private readonly byte[] _reason = Truncate(info.Reason);
     private ulong _datagrams;
-    private ulong _nextAnswer = 1;
+    private ulong _resendThreshold = 1;
 
     /// <summary>Whether the frame needs to be sent.</summary>
     public bool IsPending { get; private set; } = true;
@@ -22,9 +22,9 @@ internal sealed class CloseNotice(QuicCloseInfo info, ulong frameType)
     /// <summary>Schedules the frame again in response to incoming datagrams, with exponential backoff.</summary>
     public void OnDatagram()
     {
-        if (++_datagrams < _nextAnswer)
+        if (++_datagrams < _resendThreshold)
             return;
-        _nextAnswer *= 2;
+        _resendThreshold *= 2;
         IsPending = true;
     }
 
@@ -49,7 +49,7 @@ internal sealed class CloseNotice(QuicCloseInfo info, ulong frameType)
             : writer.TryWriteConnectionClose((ulong)QuicError.ApplicationError, 0, default);
     }
 
-    private static byte[] Cut(string reason)
+    private static byte[] Truncate(string reason)
     {
         Span<byte> utf8 = stackalloc byte[MaxReasonLength];
         // Truncates at a character boundary.

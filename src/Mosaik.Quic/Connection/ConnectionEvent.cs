@@ -16,7 +16,7 @@ internal enum ConnectionEventKind
     Stream,
 
     /// <summary>A migration succeeded or failed; <see cref="QuicConnectionCore.Path"/> is the resulting path.</summary>
-    MoveEnded,
+    MigrationEnded,
 
     /// <summary>Multipath selected a different active path; see <see cref="QuicConnectionCore.Path"/>.</summary>
     PathChanged,
@@ -47,21 +47,21 @@ internal readonly record struct ConnectionEvent(ConnectionEventKind Kind, Stream
 /// <summary>The ordered queue of connection and stream events.</summary>
 internal sealed class ConnectionEvents(StreamSet streams)
 {
-    private readonly Queue<ConnectionEvent> _waiting = new();
+    private readonly Queue<ConnectionEvent> _queue = new();
     private bool _isClosed;
 
     /// <summary>Queues an event after all pending stream events.</summary>
     public void Raise(ConnectionEventKind kind)
     {
         while (streams.TryPollEvent(out var streamEvent))
-            _waiting.Enqueue(new ConnectionEvent(ConnectionEventKind.Stream, streamEvent));
-        _waiting.Enqueue(new ConnectionEvent(kind));
+            _queue.Enqueue(new ConnectionEvent(ConnectionEventKind.Stream, streamEvent));
+        _queue.Enqueue(new ConnectionEvent(kind));
         _isClosed |= kind == ConnectionEventKind.Closed;
     }
 
     public bool TryPoll(out ConnectionEvent e)
     {
-        if (_waiting.TryDequeue(out e))
+        if (_queue.TryDequeue(out e))
             return true;
         if (_isClosed || !streams.TryPollEvent(out var streamEvent))
             return false;
@@ -70,7 +70,7 @@ internal sealed class ConnectionEvents(StreamSet streams)
     }
 
     /// <summary>Discards the queued events.</summary>
-    public void Clear() => _waiting.Clear();
+    public void Clear() => _queue.Clear();
 }
 
 /// <summary>The upper layer's handler for a connection. The connection only stores it; the code that polls the endpoint calls it.</summary>

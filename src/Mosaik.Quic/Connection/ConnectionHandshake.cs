@@ -20,7 +20,7 @@ internal sealed class ConnectionHandshake : IDisposable
     private TlsHandshakeCore? _tls;
     private ConnectionId? _retrySource;
     private ConnectionId? _peerInitialId;
-    private bool _hasTlsNews;
+    private bool _hasTlsProgress;
     private bool _handshakeDonePending;
     private byte[]? _newToken;              // kept until the client acknowledges NEW_TOKEN
     private bool _newTokenPending;
@@ -71,7 +71,7 @@ internal sealed class ConnectionHandshake : IDisposable
     public bool IsComplete { get; private set; }
 
     /// <summary>Whether any packet from the peer has been authenticated.</summary>
-    public bool HasHeardPeer => _peerInitialId is not null;
+    public bool HasReceivedFromPeer => _peerInitialId is not null;
 
     /// <summary>The authenticated key of the peer; empty before the handshake is complete.</summary>
     public ReadOnlyMemory<byte> PeerPublicKey => IsComplete && _tls is not null ? _tls.PeerPublicKey : default;
@@ -106,12 +106,12 @@ internal sealed class ConnectionHandshake : IDisposable
     }
 
     /// <summary>Whether a long header's source id differs from that of the peer's first packet, which RFC 9000 §7.2 forbids.</summary>
-    public bool IsOtherSource(in PacketHeader header) => _peerInitialId is { } known && header.SourceConnectionId != known;
+    public bool IsSourceIdMismatch(in PacketHeader header) => _peerInitialId is { } known && header.SourceConnectionId != known;
 
     /// <summary>Records the source id of the first authenticated packet. Returns false for later packets.</summary>
     public bool TryAdoptPeerId(in ConnectionId id)
     {
-        if (HasHeardPeer)
+        if (HasReceivedFromPeer)
             return false;
         _peerInitialId = id;
         return true;
@@ -125,7 +125,7 @@ internal sealed class ConnectionHandshake : IDisposable
     {
         Span<byte> original = stackalloc byte[ConnectionId.MaxLength];
         original = original[..OriginalDestination.CopyTo(original)];
-        if (!IsUnansweredClient || packet.Header.SourceConnectionId == OriginalDestination
+        if (!IsAwaitingServer || packet.Header.SourceConnectionId == OriginalDestination
             || !RetryIntegrityTag.Verify(original, packet.Bytes))
         {
             return false;
@@ -140,7 +140,7 @@ internal sealed class ConnectionHandshake : IDisposable
     /// </summary>
     public bool IsRefusedBy(in IncomingPacket packet)
     {
-        if (!IsUnansweredClient || packet.Header.SourceConnectionId != OriginalDestination)
+        if (!IsAwaitingServer || packet.Header.SourceConnectionId != OriginalDestination)
             return false;
         (var offset, var length) = packet.Header.VersionsRange;
         for (var list = packet.Datagram.Slice(offset, length); !list.IsEmpty; list = list[4..])
@@ -166,17 +166,17 @@ internal sealed class ConnectionHandshake : IDisposable
                 return (QuicError)tls.ErrorCode;
             }
         }
-        _hasTlsNews = true;
+        _hasTlsProgress = true;
         reason = "";
         return null;
     }
 
     /// <summary>Returns whether TLS has received data since the last call.</summary>
-    public bool TakeTlsNews()
+    public bool TakeTlsProgress()
     {
-        if (!_hasTlsNews)
+        if (!_hasTlsProgress)
             return false;
-        _hasTlsNews = false;
+        _hasTlsProgress = false;
         return true;
     }
 
@@ -189,18 +189,18 @@ internal sealed class ConnectionHandshake : IDisposable
     /// <summary>Parses and validates the peer's transport parameters. Returns null if they are invalid.</summary>
     public TransportParameters? TryAcceptParameters(ReadOnlySpan<byte> encoded, out string reason)
     {
-        var parameters = TransportParameters.TryParse(encoded, out var wrong);
-        wrong ??= parameters?.Validate(senderIsServer: _isClient, _peerInitialId.GetValueOrDefault(), OriginalDestination, _retrySource);
+        var parameters = TransportParameters.TryParse(encoded, out var error);
+        error ??= parameters?.Validate(senderIsServer: _isClient, _peerInitialId.GetValueOrDefault(), OriginalDestination, _retrySource);
         if (OffersMultipath && parameters?.InitialMaxPathId is not null)
         {
             // Only the destination id identifies a packet's path.
-            wrong ??= _peerInitialId is { IsEmpty: false } ? null : "multipath without connection ids";
+            error ??= _peerInitialId is { IsEmpty: false } ? null : "multipath without connection ids";
             Extensions = FrameExtensions.Multipath | (parameters.MaxPeerAddresses > 0 ? FrameExtensions.NatTraversal : FrameExtensions.None);
         }
-        if (DiscoversAddress && parameters?.AddressDiscovery is { } role && role != OwnRole)
+        if (DiscoversAddress && parameters?.AddressDiscovery is { } role && role != LocalRole)
             Extensions |= FrameExtensions.ObservedAddress;
-        reason = wrong ?? "transport parameters";
-        return wrong is null ? PeerParameters = parameters : null;
+        reason = error ?? "transport parameters";
+        return error is null ? PeerParameters = parameters : null;
     }
 
     public void OnComplete() => IsComplete = true;
@@ -246,9 +246,9 @@ internal sealed class ConnectionHandshake : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _tls?.Dispose();
 
-    private AddressDiscoveryRole OwnRole => _isClient ? AddressDiscoveryRole.Asks : AddressDiscoveryRole.Tells;
+    private AddressDiscoveryRole LocalRole => _isClient ? AddressDiscoveryRole.Requester : AddressDiscoveryRole.Provider;
 
-    private bool IsUnansweredClient => _isClient && _retrySource is null && !HasHeardPeer;
+    private bool IsAwaitingServer => _isClient && _retrySource is null && !HasReceivedFromPeer;
 
     /// <summary>Deferred until CRYPTO data arrives, so that an Initial without any does not cost a TLS setup.</summary>
     private TlsHandshakeCore StartServer(ConnectionIds ids)
@@ -288,7 +288,7 @@ internal sealed class ConnectionHandshake : IDisposable
             RetrySourceConnectionId = _isClient ? null : _retrySource,
             MaxDatagramFrameSize = _settings.DatagramQueueLength > 0 ? ushort.MaxValue : 0ul,
             InitialMaxPathId = OffersMultipath ? PathTable.MaxPaths - 1 : null,
-            AddressDiscovery = DiscoversAddress ? OwnRole : null,
+            AddressDiscovery = DiscoversAddress ? LocalRole : null,
             MaxPeerAddresses = OffersMultipath ? AddressExchange.MaxPeerAddresses : default,
         }.Encode();
         return _settings.Knobs.TransportParameters?.Invoke(encoded) ?? encoded;

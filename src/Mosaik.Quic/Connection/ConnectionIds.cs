@@ -119,9 +119,9 @@ internal sealed class ConnectionIds
     }
 
     /// <summary>Switches to the remote id for a different address. Returns false if none is available.</summary>
-    public bool TryMove(IPEndPoint from, IPEndPoint to)
+    public bool TryMigrate(IPEndPoint from, IPEndPoint to)
     {
-        if (!Remote.TryMove(from, to))
+        if (!Remote.TryMigrate(from, to))
             return false;
         RegisterPeerToken();
         return true;

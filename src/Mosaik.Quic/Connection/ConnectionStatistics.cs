@@ -15,7 +15,7 @@ internal sealed class ConnectionStatistics
     public ulong DuplicatePackets;
 
     /// <summary>Packets whose authentication failed.</summary>
-    public ulong PacketsNotOpened;
+    public ulong DecryptionFailures;
 
     /// <summary>Peer address changes that the connection followed.</summary>
     public ulong Migrations;

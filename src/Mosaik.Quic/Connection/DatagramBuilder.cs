@@ -32,7 +32,7 @@ internal sealed class DatagramBuilder(
     {
         const int LengthSize = 2;       // a packet never needs more than 14 bits of length
         const int SmallestUsefulPayload = 32;
-        var room = datagram[Length..];
+        var remaining = datagram[Length..];
         var number = state.Space.NextPacketNumber;
         var numberLength = PacketNumber.EncodedLength(number, state.Space.LargestAcknowledged);
         var isApplication = state.Level == EncryptionLevel.OneRtt;
@@ -41,7 +41,7 @@ internal sealed class DatagramBuilder(
             : PacketHeaderWriter.LongHeaderLength(
                 state.PacketType, destination.Length, ConnectionId.LocalLength, handshake.Token.Length, LengthSize, numberLength);
         payload = default;
-        if (room.Length < headerLength + SmallestUsefulPayload + PacketProtection.TagLength)
+        if (remaining.Length < headerLength + SmallestUsefulPayload + PacketProtection.TagLength)
             return false;
         // The slot's frame list is empty: the previous packet's frames were moved to loss recovery or released.
         ref var packet = ref _packets[_count];
@@ -49,13 +49,13 @@ internal sealed class DatagramBuilder(
         packet.Start = Length;
         packet.Number = number;
         packet.Layout = isApplication
-            ? PacketHeaderWriter.WriteShort(room, destination, levels.OneRtt.WritePhase, number, numberLength)
+            ? PacketHeaderWriter.WriteShort(remaining, destination, levels.OneRtt.WritePhase, number, numberLength)
             : PacketHeaderWriter.WriteLong(
-                room, state.PacketType, destination, ids.LocalInitial,
+                remaining, state.PacketType, destination, ids.LocalInitial,
                 state.Level == EncryptionLevel.Initial ? handshake.Token : default, LengthSize, number, numberLength);
         if (!isApplication && handshake.IsClient && version != PacketHeader.Version1)
-            BinaryPrimitives.WriteUInt32BigEndian(room[1..], version);
-        payload = room[packet.Layout.HeaderLength..^PacketProtection.TagLength];
+            BinaryPrimitives.WriteUInt32BigEndian(remaining[1..], version);
+        payload = remaining[packet.Layout.HeaderLength..^PacketProtection.TagLength];
         return true;
     }
 

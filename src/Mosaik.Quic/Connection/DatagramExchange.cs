@@ -9,7 +9,7 @@ namespace Mosaik.Quic.Connection;
 internal sealed class DatagramExchange(int queueLength, ConnectionHandshake handshake, NumberedPath path)
 {
     /// <summary>The maximum 1-RTT header size without the connection id: flags and packet number.</summary>
-    private const int ShortHeaderRest = 1 + 4;
+    private const int ShortHeaderOverhead = 1 + 4;
 
     private readonly DatagramQueue _outgoing = new(queueLength);
     private readonly DatagramQueue _incoming = new(queueLength);
@@ -22,9 +22,9 @@ internal sealed class DatagramExchange(int queueLength, ConnectionHandshake hand
     {
         get
         {
-            var accepted = handshake.PeerParameters?.MaxDatagramFrameSize ?? 0;
-            var room = Path.Addresses.Current.MaxDatagramSize - ShortHeaderRest - Path.Ids.Remote.Current.Length - PacketProtection.TagLength;
-            var frame = (int)Math.Min(accepted, (ulong)room);
+            var peerLimit = handshake.PeerParameters?.MaxDatagramFrameSize ?? 0;
+            var capacity = Path.Addresses.Current.MaxDatagramSize - ShortHeaderOverhead - Path.Ids.Remote.Current.Length - PacketProtection.TagLength;
+            var frame = (int)Math.Min(peerLimit, (ulong)capacity);
             return Math.Max(0, frame - FrameWriter.DatagramHeaderLength(frame));
         }
     }
@@ -37,7 +37,7 @@ internal sealed class DatagramExchange(int queueLength, ConnectionHandshake hand
     /// <summary>Queues a datagram. Returns false if it exceeds <see cref="MaxLength"/>.</summary>
     public bool TrySend(ReadOnlySpan<byte> datagram)
     {
-        if (MaxLength is var most && (most == 0 || datagram.Length > most))
+        if (MaxLength is var maxLength && (maxLength == 0 || datagram.Length > maxLength))
             return false;
         _outgoing.Add(datagram);
         return true;
@@ -56,7 +56,7 @@ internal sealed class DatagramExchange(int queueLength, ConnectionHandshake hand
         {
             if (datagram.Length > MaxLength)
             {
-                _outgoing.Drop();
+                _outgoing.DropOldest();
                 continue;
             }
             if (!writer.TryWriteDatagram(datagram))

@@ -5,27 +5,27 @@ namespace Mosaik.Quic.Connection;
 /// <summary>A bounded datagram queue. When full, it drops the oldest datagram, which is the least useful.</summary>
 internal sealed class DatagramQueue(int capacity)
 {
-    private readonly Queue<byte[]> _waiting = new();
+    private readonly Queue<byte[]> _queue = new();
 
-    public int Count => _waiting.Count;
+    public int Count => _queue.Count;
 
     public long Dropped { get; private set; }
 
     /// <summary>Adds a copy.</summary>
     public void Add(ReadOnlySpan<byte> datagram)
     {
-        if (_waiting.Count == capacity)
-            Drop();
-        _waiting.Enqueue(datagram.ToArray());
+        if (_queue.Count == capacity)
+            DropOldest();
+        _queue.Enqueue(datagram.ToArray());
     }
 
-    public bool TryPeek([NotNullWhen(true)] out byte[]? datagram) => _waiting.TryPeek(out datagram);
+    public bool TryPeek([NotNullWhen(true)] out byte[]? datagram) => _queue.TryPeek(out datagram);
 
-    public bool TryTake([NotNullWhen(true)] out byte[]? datagram) => _waiting.TryDequeue(out datagram);
+    public bool TryTake([NotNullWhen(true)] out byte[]? datagram) => _queue.TryDequeue(out datagram);
 
-    public void Drop()
+    public void DropOldest()
     {
-        _waiting.Dequeue();
+        _queue.Dequeue();
         Dropped++;
     }
 }

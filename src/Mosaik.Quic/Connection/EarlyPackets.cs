@@ -7,27 +7,27 @@ internal sealed class EarlyPackets(ulong maxPacketBytes)
 {
     private const int MaxPackets = 8;
 
-    private readonly List<Kept> _kept = [];
+    private readonly List<BufferedPacket> _packets = [];
 
-    public int Count => _kept.Count;
+    public int Count => _packets.Count;
 
     /// <summary>Buffers a copy. Returns false if the buffer is full or the packet is too large.</summary>
-    public bool TryKeep(in IncomingPacket packet)
+    public bool TryAdd(in IncomingPacket packet)
     {
-        if (_kept.Count == MaxPackets || (ulong)packet.Size > maxPacketBytes)
+        if (_packets.Count == MaxPackets || (ulong)packet.Size > maxPacketBytes)
             return false;
-        _kept.Add(new Kept(packet.Path, packet.Ecn, packet.Bytes.ToArray(), packet.DatagramLength));
+        _packets.Add(new BufferedPacket(packet.Path, packet.Ecn, packet.Bytes.ToArray(), packet.DatagramLength));
         return true;
     }
 
     /// <summary>Removes and returns all packets. The caller may buffer them again if their keys are still missing.</summary>
-    public Kept[] TakeAll()
+    public BufferedPacket[] TakeAll()
     {
-        Kept[] all = [.. _kept];
-        _kept.Clear();
+        BufferedPacket[] all = [.. _packets];
+        _packets.Clear();
         return all;
     }
 
     /// <summary>A packet and the metadata of its datagram.</summary>
-    public readonly record struct Kept(PathAddress Path, Ecn Ecn, byte[] Bytes, int DatagramLength);
+    public readonly record struct BufferedPacket(PathAddress Path, Ecn Ecn, byte[] Bytes, int DatagramLength);
 }

@@ -7,10 +7,10 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Quic.Connection;
 
 /// <summary>The result of decrypting a packet.</summary>
-internal enum Opening
+internal enum DecryptionResult
 {
     /// <summary>The packet was decrypted and authenticated.</summary>
-    Opened,
+    Decrypted,
 
     /// <summary>The keys for the packet's level are not available yet or were discarded.</summary>
     NoKeys,
@@ -22,7 +22,7 @@ internal enum Opening
     Failed,
 
     /// <summary>Authentication failed and the AEAD integrity limit was reached (RFC 9001 §6.6).</summary>
-    FailedTooOften,
+    IntegrityLimitReached,
 
     /// <summary>The packet is authentic but violates a key update rule; see <see cref="OneRttKeys.Violation"/>.</summary>
     UpdateViolation,
@@ -35,7 +35,7 @@ internal sealed class EncryptionLevels
     private readonly LossDetector _loss;
     private readonly ConnectionTrace? _trace;
     private readonly bool _isClient;
-    private ulong _failedOpens;
+    private ulong _decryptionFailures;
 
     public EncryptionLevels(ConnectionSettings settings, bool isClient, LossDetector loss, ConnectionTrace? trace)
     {
@@ -119,7 +119,7 @@ internal sealed class EncryptionLevels
     /// <summary>Decrypts a packet in place and sets its number and payload.</summary>
     /// <param name="packet">The packet, with its header, level and path set.</param>
     /// <param name="isHandshakeComplete">1-RTT packets are decrypted only if this is true (RFC 9001 §5.7).</param>
-    public Opening TryOpen(ref IncomingPacket packet, bool isHandshakeComplete)
+    public DecryptionResult TryOpen(ref IncomingPacket packet, bool isHandshakeComplete)
     {
         var state = this[packet.Level];
         var isApplication = packet.Level == EncryptionLevel.OneRtt;
@@ -127,11 +127,11 @@ internal sealed class EncryptionLevels
             ? isHandshakeComplete && OneRtt.CanRead ? OneRtt.ReadHeaderProtection : null
             : state.Read?.HeaderProtection;
         if (protection is null)
-            return Opening.NoKeys;
+            return DecryptionResult.NoKeys;
         var bytes = packet.Bytes;
         var numberOffset = packet.Header.PacketNumberOffset - packet.Header.Start;
         if (!PacketProtection.TryRemoveHeaderProtection(protection, bytes, numberOffset, out var numberLength, out var truncated))
-            return Opening.HeaderInvalid;
+            return DecryptionResult.HeaderInvalid;
         packet.Number = PacketNumber.Decode(truncated, numberLength, packet.Space.Received.Largest);
         packet.KeyGeneration = 0;
         var header = bytes[..(numberOffset + numberLength)];
@@ -140,26 +140,26 @@ internal sealed class EncryptionLevels
         var result = !isApplication
             ? state.Read!.TryOpen(packet.Number, header, payload) ? OpenResult.Opened : OpenResult.Failed   // null-checked above
             : HasSeveralPaths
-                ? OneRtt.TryOpenOnPath(packet.Now + _loss.ThreeProbeTimeouts, phase, packet.On.Id, packet.Number, header, payload)
+                ? OneRtt.TryOpenOnPath(packet.Now + _loss.ThreeProbeTimeouts, phase, packet.ArrivalPath.Id, packet.Number, header, payload)
                 : OneRtt.TryOpen(
                     packet.Now, _loss.ThreeProbeTimeouts, phase, packet.Number, state.Space.NextPacketNumber,
                     header, payload, out packet.KeyGeneration);
         switch (result)
         {
             case OpenResult.Failed:
-                return ++_failedOpens >= OneRtt.IntegrityLimit && isApplication ? Opening.FailedTooOften : Opening.Failed;
+                return ++_decryptionFailures >= OneRtt.IntegrityLimit && isApplication ? DecryptionResult.IntegrityLimitReached : DecryptionResult.Failed;
             case OpenResult.UpdateViolation:
-                return Opening.UpdateViolation;
+                return DecryptionResult.UpdateViolation;
             case OpenResult.OpenedWithUpdate:
                 _trace?.KeyUpdated(packet.Now, packet.Level, write: false, OneRtt.ReadGeneration);
                 break;
         }
         packet.Payload = payload[..^PacketProtection.TagLength];
-        return Opening.Opened;
+        return DecryptionResult.Decrypted;
     }
 
     /// <summary>Updates the 1-RTT keys when they approach their usage limit. Returns false if they are exhausted.</summary>
-    public bool TryKeepUsable(TimeSpan now)
+    public bool TryRefreshKeys(TimeSpan now)
     {
         if (!OneRtt.NeedsUpdate)
             return true;

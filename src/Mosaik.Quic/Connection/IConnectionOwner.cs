@@ -28,7 +28,7 @@ internal interface IConnectionOwner
     byte[] CreateAddressToken(TimeSpan now, in PathAddress client);
 
     /// <summary>Stores a NEW_TOKEN token received from the connection's server.</summary>
-    void KeepAddressToken(QuicConnectionCore connection, ReadOnlySpan<byte> token);
+    void StoreAddressToken(QuicConnectionCore connection, ReadOnlySpan<byte> token);
 
     void RemovePeerResetToken(QuicConnectionCore connection, in StatelessResetToken token);
 }

@@ -51,13 +51,13 @@ internal sealed class IdleTimer(ConnectionSettings settings, LossDetector loss, 
     /// <summary>Adopts the shorter of the two idle timeouts.</summary>
     public void ApplyPeerParameters(TransportParameters peer)
     {
-        var theirs = TimeSpan.FromMilliseconds(
+        var peerTimeout = TimeSpan.FromMilliseconds(
             Math.Min(peer.MaxIdleTimeoutMilliseconds, ConnectionSettings.LongestTimeout.TotalMilliseconds));
-        if (_timeout == TimeSpan.Zero || (theirs != TimeSpan.Zero && theirs < _timeout))
-            _timeout = theirs;
+        if (_timeout == TimeSpan.Zero || (peerTimeout != TimeSpan.Zero && peerTimeout < _timeout))
+            _timeout = peerTimeout;
         // Keep-alives must be frequent enough to prevent the negotiated idle timeout.
-        var longestSilence = _timeout == TimeSpan.Zero ? TimeSpan.MaxValue : _timeout / 3;
-        _keepAliveInterval = settings.KeepAliveInterval < longestSilence ? settings.KeepAliveInterval : longestSilence;
+        var maxInterval = _timeout == TimeSpan.Zero ? TimeSpan.MaxValue : _timeout / 3;
+        _keepAliveInterval = settings.KeepAliveInterval < maxInterval ? settings.KeepAliveInterval : maxInterval;
     }
 
     /// <summary>Cancels the handshake timeout and enables keep-alives.</summary>
@@ -88,12 +88,12 @@ internal sealed class IdleTimer(ConnectionSettings settings, LossDetector loss, 
     {
         if (!(now >= _keepAliveDeadline))
             return false;
-        AskForPing();
+        RequestPing();
         _keepAliveDeadline = now + _keepAliveInterval;
         return true;
     }
 
-    public void AskForPing()
+    public void RequestPing()
     {
         IsPingPending = true;
     }

@@ -6,12 +6,12 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Quic.Connection;
 
 /// <summary>A received packet. Each processing step fills in more of its fields.</summary>
-internal ref struct IncomingPacket(TimeSpan now, NumberedPath on, in PathAddress path, Ecn ecn, Span<byte> datagram, int datagramLength)
+internal ref struct IncomingPacket(TimeSpan now, NumberedPath arrivalPath, in PathAddress path, Ecn ecn, Span<byte> datagram, int datagramLength)
 {
     public readonly TimeSpan Now = now;
 
     /// <summary>The path for which its destination id was issued.</summary>
-    public readonly NumberedPath On = on;
+    public readonly NumberedPath ArrivalPath = arrivalPath;
 
     /// <summary>The source and destination addresses.</summary>
     public readonly PathAddress Path = path;
@@ -28,7 +28,7 @@ internal ref struct IncomingPacket(TimeSpan now, NumberedPath on, in PathAddress
     public readonly int DatagramLength = datagramLength;
 
     /// <summary>Whether a client received the packet from an unknown server address. If so, it is decrypted but not processed.</summary>
-    public bool IsFromElsewhere;
+    public bool IsFromUnknownAddress;
 
     /// <summary>The unprotected header fields.</summary>
     public PacketHeader Header;
@@ -36,7 +36,7 @@ internal ref struct IncomingPacket(TimeSpan now, NumberedPath on, in PathAddress
     public EncryptionLevel Level;
 
     /// <summary>The packet number space, determined by the level and the path.</summary>
-    public PacketSpace Space = on.Application.Space;
+    public PacketSpace Space = arrivalPath.Application.Space;
 
     /// <summary>The packet number. Set by decryption.</summary>
     public ulong Number;

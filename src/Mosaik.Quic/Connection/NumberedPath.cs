@@ -11,9 +11,9 @@ namespace Mosaik.Quic.Connection;
 /// failure it is <em>suspect</em> until a packet sent after that point is acknowledged.
 /// </remarks>
 internal sealed class NumberedPath(
-    uint id, LevelState application, LossDetector loss, ConnectionIds ids, PathSet addresses, DatagramSizes sizes, DatagramBuilder builder)
+    uint id, LevelState application, LossDetector loss, ConnectionIds ids, PathSet addresses, PathMtuController mtu, DatagramBuilder builder)
 {
-    private ulong _doubtedFrom;     // the lowest packet number whose ACK clears the suspicion
+    private ulong _suspectFrom;     // the lowest packet number whose ACK clears the suspicion
     private (ulong Generation, ulong From) _keys;
 
     /// <summary>The path id. The handshake uses path 0.</summary>
@@ -29,39 +29,39 @@ internal sealed class NumberedPath(
     /// <summary>The path's addresses, which can change through migration (RFC 9000 §9).</summary>
     public PathSet Addresses { get; } = addresses;
 
-    public DatagramSizes Sizes { get; } = sizes;
+    public PathMtuController Mtu { get; } = mtu;
 
     public DatagramBuilder Builder { get; } = builder;
 
     /// <summary>Whether the peer's address has been validated at least once.</summary>
-    public bool IsProved { get; set; } = id == 0;
+    public bool IsValidated { get; set; } = id == 0;
 
     /// <summary>When the path became suspect; null if it is not suspect.</summary>
-    public TimeSpan? DoubtedSince { get; private set; }
+    public TimeSpan? SuspectSince { get; private set; }
 
-    public bool IsHealthy => IsProved && DoubtedSince is null;
+    public bool IsHealthy => IsValidated && SuspectSince is null;
 
-    public TimeSpan HeardAt { get; set; }
+    public TimeSpan LastReceivedAt { get; set; }
 
     /// <summary>When the path last received a packet or scheduled a keep-alive PING.</summary>
-    public TimeSpan QuietSince { get; set; }
+    public TimeSpan IdleSince { get; set; }
 
     public bool IsPingDue { get; set; }
 
     /// <summary>Whether the peer has issued a connection id for this path.</summary>
     public bool CanSend => !Ids.Remote.Current.IsEmpty;
 
-    public void Doubt(TimeSpan now)
+    public void MarkSuspect(TimeSpan now)
     {
-        DoubtedSince ??= now;
-        _doubtedFrom = Application.Space.NextPacketNumber;
+        SuspectSince ??= now;
+        _suspectFrom = Application.Space.NextPacketNumber;
     }
 
     /// <summary>Handles an ACK frame whose largest packet number is <paramref name="largest"/>.</summary>
     public void OnAcknowledged(ulong largest, OneRttKeys keys)
     {
-        if (largest >= _doubtedFrom)
-            DoubtedSince = null;
+        if (largest >= _suspectFrom)
+            SuspectSince = null;
         // To keep encryption cheap, the first packet with new keys is not recorded. The next packet number is a safe upper bound.
         if (_keys.Generation != keys.WriteGeneration)
             _keys = (keys.WriteGeneration, Application.Space.NextPacketNumber);

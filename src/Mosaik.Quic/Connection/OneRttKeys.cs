@@ -121,7 +121,7 @@ internal sealed class OneRttKeys : IDisposable
         {
             if (!read.TryOpen(packetNumber, header, payload))
                 return OpenResult.Failed;
-            NoteOpened(packetNumber);
+            RecordOpened(packetNumber);
             return OpenResult.Opened;
         }
         if (packetNumber < _readStart && _readHighest is not null)
@@ -131,7 +131,7 @@ internal sealed class OneRttKeys : IDisposable
             generation = ReadGeneration - 1;
             return _previousRead.TryOpen(packetNumber, header, payload) ? OpenResult.Opened : OpenResult.Failed;
         }
-        return TryOpenAbove(now, threeProbeTimeouts, packetNumber, nextWriteNumber, header, payload, out generation);
+        return TryOpenNextPhase(now, threeProbeTimeouts, packetNumber, nextWriteNumber, header, payload, out generation);
     }
 
     /// <summary>
@@ -145,14 +145,14 @@ internal sealed class OneRttKeys : IDisposable
         {
             if (!_read!.TryOpen(packetNumber, header, payload, path))   // CanRead was checked by the caller
                 return OpenResult.Failed;
-            NoteOpened(packetNumber);
+            RecordOpened(packetNumber);
             return OpenResult.Opened;
         }
-        if (_previousRead is not null && TryOpenOrKeep(_previousRead, path, packetNumber, header, payload))
+        if (_previousRead is not null && TryOpenOrRestore(_previousRead, path, packetNumber, header, payload))
             return OpenResult.Opened;
         if (!NextRead.TryOpen(packetNumber, header, payload, path))
             return OpenResult.Failed;
-        FollowPeer(previousExpiry, packetNumber, nextWriteNumber: 0);
+        RotateRead(previousExpiry, packetNumber, nextWriteNumber: 0);
         return OpenResult.OpenedWithUpdate;
     }
 
@@ -211,7 +211,7 @@ internal sealed class OneRttKeys : IDisposable
     }
 
     /// <summary>Decrypts in place, and restores the ciphertext on failure.</summary>
-    private static bool TryOpenOrKeep(PacketKeys keys, uint path, ulong packetNumber, ReadOnlySpan<byte> header, Span<byte> payload)
+    private static bool TryOpenOrRestore(PacketKeys keys, uint path, ulong packetNumber, ReadOnlySpan<byte> header, Span<byte> payload)
     {
         var copy = ArrayPool<byte>.Shared.Rent(payload.Length);
         payload.CopyTo(copy);
@@ -222,7 +222,7 @@ internal sealed class OneRttKeys : IDisposable
         return isOpen;
     }
 
-    private OpenResult TryOpenAbove(
+    private OpenResult TryOpenNextPhase(
         TimeSpan now, TimeSpan threeProbeTimeouts, ulong packetNumber, ulong nextWriteNumber,
         ReadOnlySpan<byte> header, Span<byte> payload, out ulong generation)
     {
@@ -246,7 +246,7 @@ internal sealed class OneRttKeys : IDisposable
                     Violation = "second key update before the first was acknowledged";
                     return OpenResult.UpdateViolation;
                 }
-                FollowPeer(now + threeProbeTimeouts, packetNumber, nextWriteNumber);
+                RotateRead(now + threeProbeTimeouts, packetNumber, nextWriteNumber);
                 return OpenResult.OpenedWithUpdate;
             }
             if (copy is null || !_previousRead!.TryOpen(packetNumber, header, copy.AsSpan(0, payload.Length)))
@@ -261,7 +261,7 @@ internal sealed class OneRttKeys : IDisposable
         }
     }
 
-    private void FollowPeer(TimeSpan previousExpiry, ulong packetNumber, ulong nextWriteNumber)
+    private void RotateRead(TimeSpan previousExpiry, ulong packetNumber, ulong nextWriteNumber)
     {
         DropPrevious();
         _previousRead = _read;
@@ -290,7 +290,7 @@ internal sealed class OneRttKeys : IDisposable
 
     private PacketKeys NextRead => _nextRead ??= _read!.NextGeneration();   // CanRead was checked by the caller
 
-    private void NoteOpened(ulong packetNumber)
+    private void RecordOpened(ulong packetNumber)
     {
         if (_openedInPhase < PacketsBeforeDerivation && ++_openedInPhase == PacketsBeforeDerivation)
             _ = NextRead;

@@ -10,8 +10,8 @@ namespace Mosaik.Quic.Connection;
 /// </summary>
 /// <remarks>
 /// <see cref="PathMigration"/> switches addresses, and this class then updates loss detection and connection ids. A server follows its
-/// client's address. A client migrates on request (<see cref="TryMove"/>), or when the server's packets arrive only from a new address
-/// (<see cref="Admit"/>).
+/// client's address. A client migrates on request (<see cref="TryMigrate"/>), or when the server's packets arrive only from a new address
+/// (<see cref="ShouldProcess"/>).
 /// </remarks>
 internal sealed class PathSet(
     PathMigration migration, bool isClient, LossDetector loss, ConnectionIds ids, ConnectionEvents events, RandomSource random,
@@ -27,24 +27,24 @@ internal sealed class PathSet(
     public const int MaxFrameBytes = 19;
 
     /// <summary>Limits the decryption attempts for packets from unexpected addresses.</summary>
-    private const int MaxStrayTrialsPerSecond = 100;
+    private const int MaxStrayPacketsPerSecond = 100;
 
-    private RateWindow _strayTrials = new(MaxStrayTrialsPerSecond, TimeSpan.FromSeconds(1));
-    private ConnectionId _lastPeerChoice;   // the local id that the peer used last
+    private RateWindow _strayPackets = new(MaxStrayPacketsPerSecond, TimeSpan.FromSeconds(1));
+    private ConnectionId _lastDestinationId;   // the local id that the peer used last
     private ulong? _responsePending;
     private (PathAddress To, ulong Data, int Room, bool HasNewId)? _offPathResponse;
     private PathTrial? _trial;
-    private bool _mayMove;
-    private bool _wantsFullSize;
+    private bool _mayMigrate;
+    private bool _needsPadding;
 
     /// <summary>The path that data is sent on.</summary>
     public PathState Current => migration.Current;
 
     /// <summary>Whether a client's requested migration is in progress.</summary>
-    public bool IsMoving => _trial is { IsChosen: true };
+    public bool IsMigrating => _trial is { IsRequested: true };
 
     /// <summary>The target of the requested migration, or null.</summary>
-    public PathAddress? MoveTo => _trial is { IsChosen: true } trial ? trial.Address : null;
+    public PathAddress? MigrationTarget => _trial is { IsRequested: true } trial ? trial.Address : null;
 
     /// <summary>Whether PATH_CHALLENGE or PATH_RESPONSE waits to be written for the path in use.</summary>
     public bool HasPendingFrames => Current.HasChallenge || _responsePending is not null;
@@ -79,17 +79,17 @@ internal sealed class PathSet(
             }
             return true;
         }
-        if (_trial is { HasAsked: true } trial && packet.Path == trial.Address)
+        if (_trial is { ExpectsResponse: true } trial && packet.Path == trial.Address)
         {
             trial.OnDatagramReceived(packet.DatagramLength);
             return true;
         }
-        if (migration.HasLeft(packet.Path) && (!isClient || migration.HasJustMoved(now)))
+        if (migration.IsPreviousAddress(packet.Path) && (!isClient || migration.HasJustMigrated(now)))
             return true;
         // iroh sends a client's first packets to every address it knows, so copies may arrive from any client address. They are processed,
         // but their source is neither credited nor answered.
-        packet.IsFromElsewhere = isClient;
-        return (!isClient || _mayMove) && _strayTrials.TryTake(now);
+        packet.IsFromUnknownAddress = isClient;
+        return (!isClient || _mayMigrate) && _strayPackets.TryTake(now);
     }
 
     /// <summary>Returns whether to process an authenticated packet.</summary>
@@ -98,21 +98,21 @@ internal sealed class PathSet(
     /// though. If such a packet is the newest and the current path then stays silent for a probe timeout, the client probes the new
     /// address. An attacker who forwards copies cannot trigger this, because the originals still arrive.
     /// </remarks>
-    public bool Admit(in IncomingPacket packet, bool isNewest)
+    public bool ShouldProcess(in IncomingPacket packet, bool isNewest)
     {
-        if (!packet.IsFromElsewhere)
+        if (!packet.IsFromUnknownAddress)
         {
-            if (_trial is { IsChosen: false } needless && packet.Path == Current.Address)
-                GiveUp(needless);
+            if (_trial is { IsRequested: false } obsolete && packet.Path == Current.Address)
+                AbandonTrial(obsolete);
             return true;
         }
-        if (!isNewest || IsMoving)
+        if (!isNewest || IsMigrating)
             return false;
         if (_trial is null || _trial.Address != packet.Path)
         {
             // Omit the local address: a client lets the OS choose it.
-            var to = new PathAddress(packet.Path.Remote, null, packet.Path.DialSocket) { SharedSocket = packet.Path.SharedSocket };
-            _trial = new PathTrial(to, isChosen: false);
+            var to = new PathAddress(packet.Path.Remote, null, packet.Path.DedicatedSocket) { SharedSocket = packet.Path.SharedSocket };
+            _trial = new PathTrial(to, isRequested: false);
             _trial.Begin(packet.Now + loss.ProbeTimeout, loss.ProbeTimeout);
         }
         _trial.OnDatagramReceived(packet.DatagramLength);
@@ -129,24 +129,24 @@ internal sealed class PathSet(
     }
 
     /// <summary>Migrates to the source address of the client's newest non-probing 1-RTT packet (RFC 9000 §9.3).</summary>
-    public void Follow(in IncomingPacket packet)
+    public void FollowClientAddress(in IncomingPacket packet)
     {
-        var hasNewId = packet.Header.DestinationConnectionId != _lastPeerChoice;
+        var hasNewId = packet.Header.DestinationConnectionId != _lastDestinationId;
         if (hasNewId)
-            _lastPeerChoice = packet.Header.DestinationConnectionId;
-        var left = Current.Address;
-        if (isClient || packet.Path.IsSamePath(left) || !loss.IsHandshakeConfirmed
+            _lastDestinationId = packet.Header.DestinationConnectionId;
+        var previous = Current.Address;
+        if (isClient || packet.Path.IsSamePath(previous) || !loss.IsHandshakeConfirmed
             || !migration.TryMigrate(packet.Now, packet.Path, loss.ProbeTimeout))
         {
             return;
         }
         // If only our local address changed, Accept has already credited this datagram.
-        if (packet.Path != left)
+        if (packet.Path != previous)
             Current.OnDatagramReceived(packet.DatagramLength);
         OnPathChanged(packet.Now);
         // If the peer switched connection ids, switch too, so that observers cannot link the paths (§9.5).
         if (hasNewId)
-            ids.TryMove(left.Remote, packet.Path.Remote);
+            ids.TryMigrate(previous.Remote, packet.Path.Remote);
     }
 
     /// <summary>Queues a PATH_RESPONSE to the challenge's source (RFC 9000 §8.2.2). Only the newest response is kept.</summary>
@@ -157,17 +157,17 @@ internal sealed class PathSet(
             _responsePending = data;
             return;
         }
-        var room = Math.Min(PathState.MinDatagramSize, PathState.AmplificationFactor * packet.DatagramLength);
-        _offPathResponse = (packet.Path, data, room, packet.Header.DestinationConnectionId != _lastPeerChoice);
+        var maxSize = Math.Min(PathState.MinDatagramSize, PathState.AmplificationFactor * packet.DatagramLength);
+        _offPathResponse = (packet.Path, data, maxSize, packet.Header.DestinationConnectionId != _lastDestinationId);
     }
 
     /// <summary>Handles PATH_RESPONSE.</summary>
     public void OnResponse(TimeSpan now, ulong data)
     {
-        if (TryFinishMove(now, data) || !migration.OnPathResponse(data))
+        if (TryFinishMigration(now, data) || !migration.OnPathResponse(data))
             return;
         if (!Current.IsValidating)
-            ids.Remote.LeaveAllBut(null);
+            ids.Remote.RetireReservedExcept(null);
         loss.SetAmplificationLimited(now, false);
         loss.OnPathValidated(now);
         trace?.PathChanged(now, Current.Address, validated: true);
@@ -175,19 +175,19 @@ internal sealed class PathSet(
 
     /// <summary>Starts migrating to another server address and cancels any attempt in progress.</summary>
     /// <returns>False if the connection already uses that address.</returns>
-    public bool TryMove(in PathAddress to)
+    public bool TryMigrate(in PathAddress to)
     {
-        _trial = to.IsSamePath(Current.Address) ? null : new PathTrial(to, isChosen: true);
-        return IsMoving;
+        _trial = to.IsSamePath(Current.Address) ? null : new PathTrial(to, isRequested: true);
+        return IsMigrating;
     }
 
-    public void GiveUpMove() => _trial = null;
+    public void CancelMigration() => _trial = null;
 
     /// <summary>Starts a pending migration. Call once the handshake is confirmed; RFC 9000 §9 forbids migrating earlier.</summary>
     public void BeginTrial(TimeSpan now, TransportParameters? peer)
     {
-        _mayMove = peer is not { DisableActiveMigration: true };
-        if (_mayMove)
+        _mayMigrate = peer is not { DisableActiveMigration: true };
+        if (_mayMigrate)
             _trial?.Begin(now, loss.ProbeTimeout);
         else
             EndTrial();
@@ -199,41 +199,41 @@ internal sealed class PathSet(
         var tried = Current.Address;
         if (now >= Current.NextTimeout && migration.OnTimeout(now))
         {
-            ids.TryMove(tried.Remote, Current.Address.Remote);
+            ids.TryMigrate(tried.Remote, Current.Address.Remote);
             OnPathChanged(now);
         }
         if (_trial is { } trial && trial.HasFailed(now))
-            GiveUp(trial);
+            AbandonTrial(trial);
     }
 
-    /// <summary>Writes the current path's pending frames that fit. <paramref name="datagramRoom"/> is the datagram's size limit.</summary>
-    public void WriteFrames(ref FrameWriter writer, ref SentFrameList frames, int datagramRoom)
+    /// <summary>Writes the current path's pending frames that fit. <paramref name="maxDatagramSize"/> is the datagram's size limit.</summary>
+    public void WriteFrames(ref FrameWriter writer, ref SentFrameList frames, int maxDatagramSize)
     {
         const int PathFrameLength = 9;
         if (_responsePending is { } data && writer.TryWritePathResponse(data))
         {
             _responsePending = null;
-            _wantsFullSize = true;
+            _needsPadding = true;
             frames.Add(new SentFrame(SentFrameKind.PathResponse, 0, data));
             // The PING makes this a non-probing packet, which brings the peer back if an attacker diverted it by forwarding our packets
             // (RFC 9000 §9.3.3).
             if (writer.TryWritePing())
                 frames.Add(new SentFrame(SentFrameKind.Ping));
         }
-        if (writer.Remaining >= PathFrameLength && Current.TryTakeChallenge(datagramRoom >= PathState.MinDatagramSize, out var challenge))
+        if (writer.Remaining >= PathFrameLength && Current.TryTakeChallenge(maxDatagramSize >= PathState.MinDatagramSize, out var challenge))
         {
             writer.TryWritePathChallenge(challenge);
-            _wantsFullSize = true;
+            _needsPadding = true;
             frames.Add(new SentFrame(SentFrameKind.PathChallenge, 0, challenge));
         }
     }
 
     /// <summary>Returns and clears whether to pad this datagram to 1200 bytes: it has a path frame or is the first after a migration.</summary>
-    public bool TakeWantsFullSize()
+    public bool TakeNeedsPadding()
     {
-        var isWanted = _wantsFullSize;
-        _wantsFullSize = false;
-        return isWanted;
+        var needsPadding = _needsPadding;
+        _needsPadding = false;
+        return needsPadding;
     }
 
     /// <summary>Takes a packet that is due outside the current path: a response, or a challenge to the previous or candidate address.</summary>
@@ -243,23 +243,23 @@ internal sealed class PathSet(
         {
             _offPathResponse = null;
             // If the challenge used a new connection id, the response does too (RFC 9000 §9.5).
-            var id = response.HasNewId && ids.Remote.TryUse(response.To.Remote, out var other)
+            var id = response.HasNewId && ids.Remote.TryReserve(response.To.Remote, out var other)
                 ? other : ids.Remote.UsedFor(response.To.Remote);
             // If only our local address differs, the challenge was also credited to the current path. Do not spend that credit twice.
-            var room = response.To == Current.Address ? (int)Math.Min(response.Room, Current.SendAllowance) : response.Room;
-            packet = new OffPathPacket(response.To, id, new SentFrame(SentFrameKind.PathResponse, 0, response.Data), room);
-            return room >= SmallestUsefulDatagram;
+            var maxSize = response.To == Current.Address ? (int)Math.Min(response.Room, Current.SendAllowance) : response.Room;
+            packet = new OffPathPacket(response.To, id, new SentFrame(SentFrameKind.PathResponse, 0, response.Data), maxSize);
+            return maxSize >= SmallestUsefulDatagram;
         }
-        if (migration.TryTakeFallbackChallenge(out var left, out var data))
+        if (migration.TryTakeFallbackChallenge(out var previous, out var data))
         {
-            packet = Challenge(left, ids.Remote.UsedFor(left.Remote), data);
+            packet = Challenge(previous, ids.Remote.UsedFor(previous.Remote), data);
             return true;
         }
         // Use an id that no other address has seen. A server whose address changed cannot supply one, so it may get the current id (§9.5).
         if (_trial is { } trial && trial.TryTakeChallenge(now, random, out data, out var size) && size >= SmallestUsefulDatagram
-            && (ids.Remote.TryUse(trial.Address.Remote, out var unseen) || !trial.IsChosen))
+            && (ids.Remote.TryReserve(trial.Address.Remote, out var unusedId) || !trial.IsRequested))
         {
-            packet = Challenge(trial.Address, unseen.IsEmpty ? ids.Remote.Current : unseen, data) with { Size = size };
+            packet = Challenge(trial.Address, unusedId.IsEmpty ? ids.Remote.Current : unusedId, data) with { Size = size };
             return true;
         }
         packet = default;
@@ -277,36 +277,36 @@ internal sealed class PathSet(
         new(to, id, new SentFrame(SentFrameKind.PathChallenge, 0, data), PathState.MinDatagramSize);
 
     /// <summary>Completes the migration and returns true if <paramref name="data"/> answers its challenge.</summary>
-    private bool TryFinishMove(TimeSpan now, ulong data)
+    private bool TryFinishMigration(TimeSpan now, ulong data)
     {
-        if (_trial is not { } trial || !trial.TryAnswer(now, data, out var roundTrip))
+        if (_trial is not { } trial || !trial.TryValidate(now, data, out var roundTrip))
             return false;
-        var left = Current.Address.Remote;
+        var previous = Current.Address.Remote;
         // The peer may have retired the id in the meantime. The next challenge then uses another.
-        if (!ids.TryMove(left, trial.Address.Remote) && trial.IsChosen)
+        if (!ids.TryMigrate(previous, trial.Address.Remote) && trial.IsRequested)
             return false;
-        ids.Remote.LeaveAllBut(left);
-        migration.MoveTo(now, trial.Address, roundTrip);
+        ids.Remote.RetireReservedExcept(previous);
+        migration.MigrateTo(now, trial.Address, roundTrip);
         OnPathChanged(now);
         // The server migrates on the first non-probing packet and may send three times that packet's size.
-        _wantsFullSize = true;
+        _needsPadding = true;
         loss.ProbeNow(now);
         EndTrial();
         return true;
     }
 
-    private void GiveUp(PathTrial trial)
+    private void AbandonTrial(PathTrial trial)
     {
         // Retire the ids only if the peer is reachable and can replace them.
-        if (trial.HasAsked && loss.ProbeTimeoutCount == 0)
-            ids.Remote.LeaveAllBut(null);
+        if (trial.ExpectsResponse && loss.ProbeTimeoutCount == 0)
+            ids.Remote.RetireReservedExcept(null);
         EndTrial();
     }
 
     private void EndTrial()
     {
-        if (IsMoving)
-            events.Raise(ConnectionEventKind.MoveEnded);
+        if (IsMigrating)
+            events.Raise(ConnectionEventKind.MigrationEnded);
         _trial = null;
     }
 

@@ -24,7 +24,7 @@ internal sealed partial class QuicConnectionCore
         ArgumentNullException.ThrowIfNull(reason);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(code, VarInt.MaxValue);
         EnterClosing(now, new QuicCloseInfo(QuicCloseKind.Application, IsRemote: false, code, reason), 0);
-        Check();
+        CheckInvariants();
     }
 
     /// <summary>Closes without notifying the peer. The endpoint removes the connection immediately.</summary>
@@ -32,9 +32,9 @@ internal sealed partial class QuicConnectionCore
     {
         if (State == ConnectionState.Drained)
             return;
-        End(new QuicCloseInfo(QuicCloseKind.Application, IsRemote: false, 0, ""));
+        MarkClosed(new QuicCloseInfo(QuicCloseKind.Application, IsRemote: false, 0, ""));
         EnterDrained(now);
-        Check();
+        CheckInvariants();
     }
 
     /// <summary>Discards a server connection whose first datagram was invalid, without raising events.</summary>
@@ -46,10 +46,10 @@ internal sealed partial class QuicConnectionCore
     }
 
     /// <summary>Called when the endpoint has removed the connection.</summary>
-    public void OnForgotten()
+    public void OnRemoved()
     {
         _events.Raise(ConnectionEventKind.Drained);
-        Touch();
+        SignalWork();
     }
 
     /// <summary>Closes with a locally detected transport error.</summary>
@@ -70,20 +70,20 @@ internal sealed partial class QuicConnectionCore
 
     private void BeginClosePeriod(TimeSpan now, QuicCloseInfo info, ConnectionState state)
     {
-        End(info);
+        MarkClosed(info);
         _closeDeadline = now + _loss.ThreeProbeTimeouts;
         SetState(now, state);
-        Touch();
+        SignalWork();
     }
 
     private void EnterDrained(TimeSpan now)
     {
         SetState(now, ConnectionState.Drained);
         ReleaseAll();
-        Touch();
+        SignalWork();
     }
 
-    private void End(QuicCloseInfo info)
+    private void MarkClosed(QuicCloseInfo info)
     {
         if (CloseInfo is not null)
             return;
@@ -95,8 +95,8 @@ internal sealed partial class QuicConnectionCore
     private void OnDatagramWhileClosing(CloseNotice notice, in IncomingPacket packet)
     {
         // Respond on the path that the peer is using.
-        if (packet.On != _carrier && packet.On is { IsProved: true, CanSend: true })
-            Carry(packet.On);
+        if (packet.ArrivalPath != _activePath && packet.ArrivalPath is { IsValidated: true, CanSend: true })
+            SetActivePath(packet.ArrivalPath);
         if (packet.Path == Path)
             _paths.Current.OnDatagramReceived(packet.DatagramLength);
         notice.OnDatagram();
@@ -104,7 +104,7 @@ internal sealed partial class QuicConnectionCore
 
     private void OnConnectionClose(TimeSpan now, in Frame frame) => EnterDraining(
         now, frame.Type == FrameType.ApplicationClose ? QuicCloseKind.Application : QuicCloseKind.Transport, frame.ErrorCode,
-        ForeignText.LineOf(Encoding.UTF8.GetString(frame.Data)));
+        UntrustedText.SanitizeLine(Encoding.UTF8.GetString(frame.Data)));
 
     /// <summary>Builds a datagram with CONNECTION_CLOSE at every level whose keys the peer may have (RFC 9000 §10.2.3).</summary>
     private bool PollClose(TimeSpan now, Span<byte> buffer, out Transmit transmit)

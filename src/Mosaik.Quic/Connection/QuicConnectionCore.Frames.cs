@@ -55,14 +55,14 @@ internal sealed partial class QuicConnectionCore
                 OnHandshakeConfirmed(packet.Now);
                 return null;
             case FrameType.NewToken:
-                _owner.KeepAddressToken(this, frame.Data);
+                _owner.StoreAddressToken(this, frame.Data);
                 return null;
             case FrameType.NewConnectionId:
                 reason = "connection ids";
-                return IdsOf(frame.Path) is { } given ? given.OnNewConnectionId(frame) : OnFrameOfClosedPath(frame.Path);
+                return IdsOf(frame.Path) is { } given ? given.OnNewConnectionId(frame) : OnFrameForClosedPath(frame.Path);
             case FrameType.RetireConnectionId:
                 reason = "retired connection id";
-                return IdsOf(frame.Path) is { } retired ? retired.OnRetireConnectionId(packet, frame) : OnFrameOfClosedPath(frame.Path);
+                return IdsOf(frame.Path) is { } retired ? retired.OnRetireConnectionId(packet, frame) : OnFrameForClosedPath(frame.Path);
             case FrameType.Datagram when _datagrams is not null:
                 _datagrams.OnReceived(frame.Data);
                 _events.Raise(ConnectionEventKind.Datagram);
@@ -71,7 +71,7 @@ internal sealed partial class QuicConnectionCore
                 reason = "a datagram that was not asked for";
                 return QuicError.ProtocolViolation;
             case FrameType.PathChallenge:
-                packet.On.Addresses.OnChallenge(packet, frame.PathData);
+                packet.ArrivalPath.Addresses.OnChallenge(packet, frame.PathData);
                 return null;
             case FrameType.PathResponse when _multipath is not null:
                 _multipath.OnResponse(packet.Now, frame.PathData);
@@ -80,7 +80,7 @@ internal sealed partial class QuicConnectionCore
                 _paths.OnResponse(packet.Now, frame.PathData);
                 return null;
             case FrameType.ObservedAddress:
-                if (_reports!.TryTake(frame))   // FrameReader accepts only negotiated frame types
+                if (_reports!.TryAccept(frame))   // FrameReader accepts only negotiated frame types
                     _events.Raise(ConnectionEventKind.AddressObserved);
                 return null;
             case >= FrameType.PathAbandon:
@@ -125,7 +125,7 @@ internal sealed partial class QuicConnectionCore
     {
         reason = "acknowledgement of a packet that was never sent";
         if (PathOf(frame.Path) is not { } path)
-            return _multipath!.Table.Find(frame.Path) is { IsUnused: true } ? QuicError.ProtocolViolation : OnFrameOfClosedPath(frame.Path);
+            return _multipath!.Table.Find(frame.Path) is { IsUnused: true } ? QuicError.ProtocolViolation : OnFrameForClosedPath(frame.Path);
         var loss = path.Loss;
         if (loss.BeginAck(packet.Space.Id, frame.LargestAcknowledged, frame.AckDelay) is { } error)
             return error;
@@ -146,7 +146,7 @@ internal sealed partial class QuicConnectionCore
         EcnCounts? ecn = frame.Type == FrameType.AckEcn ? frame.EcnCounts : null;
         var lostBefore = loss.LostPackets;
         loss.EndAck(packet.Now, ecn);
-        path.Sizes.Update(packet.Now);
+        path.Mtu.Update(packet.Now);
         TraceRecovery(packet.Now, loss, packet.Level, lostBefore);
         return null;
     }
@@ -169,7 +169,7 @@ internal sealed partial class QuicConnectionCore
             switch (frame.Kind)
             {
                 case SentFrameKind.Ack:
-                    PathOf(frame.Id)?.Loss[space].Received.ForgetThrough(frame.Offset);
+                    PathOf(frame.Id)?.Loss[space].Received.RemoveThrough(frame.Offset);
                     break;
                 case SentFrameKind.Crypto:
                     state.Crypto.OnAcknowledged(frame);
@@ -178,7 +178,7 @@ internal sealed partial class QuicConnectionCore
                     IdsOf(frame.Offset)?.Remote.OnAcknowledged(frame.Id);
                     break;
                 case SentFrameKind.MtuProbe:
-                    PathOf(frame.Id)?.Sizes.OnAcknowledged(frame.Length);
+                    PathOf(frame.Id)?.Mtu.OnAcknowledged(frame.Length);
                     break;
                 case SentFrameKind.NewToken:
                     _handshake.OnNewTokenAcknowledged();
@@ -216,7 +216,7 @@ internal sealed partial class QuicConnectionCore
                     IdsOf(frame.Offset)?.Remote.OnLost(frame.Id);
                     break;
                 case SentFrameKind.MtuProbe:
-                    PathOf(frame.Id)?.Sizes.OnLost(frame.Length);
+                    PathOf(frame.Id)?.Mtu.OnLost(frame.Length);
                     break;
                 case SentFrameKind.Ack or SentFrameKind.Ping or SentFrameKind.PathResponse or SentFrameKind.PathChallenge
                     or SentFrameKind.Datagram:

@@ -95,7 +95,7 @@ internal sealed partial class QuicConnectionCore
         _loss.OnHandshakeConfirmed(now);
         _levels.Discard(now, EncryptionLevel.Initial);
         _levels.Discard(now, EncryptionLevel.Handshake);
-        _sizes.OnHandshakeConfirmed();
+        _mtu.OnHandshakeConfirmed();
         _paths.BeginTrial(now, _handshake.PeerParameters);
         _events.Raise(ConnectionEventKind.Confirmed);
     }

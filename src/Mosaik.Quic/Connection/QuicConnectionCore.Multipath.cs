@@ -16,7 +16,7 @@ internal sealed partial class QuicConnectionCore
     public ReadOnlySpan<PathSlot> PathSlots => _multipath is null ? [] : _multipath.Table.Slots;
 
     /// <summary>The path that carries the data.</summary>
-    public NumberedPath Carrier => _carrier;
+    public NumberedPath ActivePath => _activePath;
 
     /// <summary>Called when <see cref="IConnectionOwner.OwnAddresses"/> has changed.</summary>
     public void OnOwnAddressesChanged(TimeSpan now)
@@ -24,11 +24,11 @@ internal sealed partial class QuicConnectionCore
         if (_multipath is null || !IsOpen)
             return;
         _multipath.SetOwnAddresses(now, _owner.OwnAddresses);
-        Touch();
+        SignalWork();
     }
 
     /// <summary>The path of an id; null if it is not open.</summary>
-    public NumberedPath? PathOf(ulong id) => _carrier.Id == id ? _carrier : _multipath?.Table.Find(id)?.Path;
+    public NumberedPath? PathOf(ulong id) => _activePath.Id == id ? _activePath : _multipath?.Table.Find(id)?.Path;
 
     /// <summary>Removes all local connection ids from the endpoint's routing table.</summary>
     public void RetireIds()
@@ -41,15 +41,15 @@ internal sealed partial class QuicConnectionCore
     private void BeginMultipath(TimeSpan now, TransportParameters peer)
     {
         var search = new PathSearch(new AddressExchange(IsClient, peer.MaxPeerAddresses), new PathProbes(_settings.Random), _settings.PathTo);
-        var table = new PathTable(_carrier, peer.InitialMaxPathId.GetValueOrDefault());
+        var table = new PathTable(_activePath, peer.InitialMaxPathId.GetValueOrDefault());
         _multipath = new PathManager(IsClient, table, search, _settings.IsRelayed!, NewPath, _events);  // multipath requires IsRelayed
         _multipath.SetOwnAddresses(now, _owner.OwnAddresses);
         _levels.HasSeveralPaths = true;
-        _carrier.QuietSince = now;
+        _activePath.IdleSince = now;
         // Hand a migration requested during the handshake to multipath, so that the first path stays on the relay.
-        if (_paths.MoveTo is { } to)
-            _multipath.BeginMove(now, to);
-        _paths.GiveUpMove();
+        if (_paths.MigrationTarget is { } to)
+            _multipath.BeginMigration(now, to);
+        _paths.CancelMigration();
     }
 
     private NumberedPath NewPath(PathSlot slot, PathAddress address)
@@ -60,7 +60,7 @@ internal sealed partial class QuicConnectionCore
         loss.SetPeerAckDelay((int)peer.AckDelayExponent, TimeSpan.FromMilliseconds(peer.MaxAckDelayMilliseconds));
         loss.OnHandshakeConfirmed(TimeSpan.Zero);
         var application = new LevelState(EncryptionLevel.OneRtt, loss[PacketSpaceId.Application], _levels.Application.Crypto);
-        var path = Assemble(slot.Id, state, loss, slot.Ids, application);
+        var path = AssemblePath(slot.Id, state, loss, slot.Ids, application);
         path.Addresses.BeginTrial(TimeSpan.Zero, peer);
         return path;
     }
@@ -71,15 +71,15 @@ internal sealed partial class QuicConnectionCore
         if ((datagram[0] & PacketHeader.LongHeaderBit) != 0 || datagram.Length <= ConnectionId.LocalLength)
             return PathOf(0);
         var destination = ConnectionId.FromUInt64(BinaryPrimitives.ReadUInt64BigEndian(datagram[1..]));
-        return _ids.Local.Contains(destination) ? _carrier : multipath.PathOf(destination, from);
+        return _ids.Local.Contains(destination) ? _activePath : multipath.PathOf(destination, from);
     }
 
     /// <summary>The connection ids of a path id; null if it is abandoned or unknown.</summary>
     private ConnectionIds? IdsOf(ulong path) =>
-        _carrier.Id == path ? _ids : _multipath?.Table.Find(path) is { IsAbandoned: false } slot ? slot.Ids : null;
+        _activePath.Id == path ? _ids : _multipath?.Table.Find(path) is { IsAbandoned: false } slot ? slot.Ids : null;
 
     /// <summary>Ignores a late frame for an abandoned path, and rejects a frame for a path id that was never allowed.</summary>
-    private QuicError? OnFrameOfClosedPath(uint path) => _multipath!.Table.IsAllowed(path) ? null : QuicError.ProtocolViolation;   // only reached with multipath
+    private QuicError? OnFrameForClosedPath(uint path) => _multipath!.Table.IsAllowed(path) ? null : QuicError.ProtocolViolation;   // only reached with multipath
 
     /// <summary>Whether a packet has only probing frames, so that a client may accept it from any address.</summary>
     private bool IsProbe(in IncomingPacket packet)
@@ -99,20 +99,20 @@ internal sealed partial class QuicConnectionCore
         transmit = default;
         if (!IsHandshakeConfirmed || buffer.Length < PathState.MinDatagramSize || OneRttKeys.IsExhausted)
             return false;
-        var wasMoving = multipath.IsMoving;
-        if (multipath.Settle(now, _carrier) is var chosen && chosen != _carrier)
+        var wasMigrating = multipath.IsMigrating;
+        if (multipath.Update(now, _activePath) is var chosen && chosen != _activePath)
         {
-            Carry(chosen);
+            SetActivePath(chosen);
             Statistics.Migrations++;
             _trace?.PathChanged(now, Path, _paths.Current.IsValidated);
             _events.Raise(ConnectionEventKind.PathChanged);
-            Touch();
+            SignalWork();
         }
-        if (wasMoving && !multipath.IsMoving)
-            Touch();
+        if (wasMigrating && !multipath.IsMigrating)
+            SignalWork();
         foreach (var slot in multipath.Table.Slots)
         {
-            if (slot.Path is { CanSend: true } path && path != _carrier
+            if (slot.Path is { CanSend: true } path && path != _activePath
                 && (PollOffPath(now, path, buffer, out transmit) || PollStandby(now, path, buffer, out transmit)))
             {
                 return true;
@@ -127,33 +127,33 @@ internal sealed partial class QuicConnectionCore
     }
 
     /// <summary>Builds a packet for a standby path: ACKs, path challenges and responses, or a PING.</summary>
-    private static bool PollStandby(TimeSpan now, NumberedPath on, Span<byte> buffer, out Transmit transmit)
+    private static bool PollStandby(TimeSpan now, NumberedPath standby, Span<byte> buffer, out Transmit transmit)
     {
         transmit = default;
-        var (space, path, builder) = (on.Application.Space, on.Addresses.Current, on.Builder);
-        var wantsAnswer = space.ProbesPending > 0 || on.IsPingDue;
+        var (space, path, builder) = (standby.Application.Space, standby.Addresses.Current, standby.Builder);
+        var needsPing = space.ProbesPending > 0 || standby.IsPingDue;
         var datagram = buffer[..(int)Math.Min(PathState.MinDatagramSize, path.SendAllowance)];
-        on.Loss.SetAmplificationLimited(now, on.Addresses.IsAmplificationLimited);
-        if (on.Addresses.IsAmplificationLimited || !(wantsAnswer || on.Addresses.HasPendingFrames || space.Acks.IsDue(now))
-            || !builder.TryBegin(datagram, on.Application, on.Ids.Remote.Current, out var payload))
+        standby.Loss.SetAmplificationLimited(now, standby.Addresses.IsAmplificationLimited);
+        if (standby.Addresses.IsAmplificationLimited || !(needsPing || standby.Addresses.HasPendingFrames || space.Acks.IsDue(now))
+            || !builder.TryBegin(datagram, standby.Application, standby.Ids.Remote.Current, out var payload))
         {
             return false;
         }
         var writer = new FrameWriter(payload);
-        if (space.Acks.IsOwed)
-            builder.WriteAck(now, ref writer, reserved: on.Addresses.HasPendingFrames ? PathSet.MaxFrameBytes : 0);
+        if (space.Acks.IsPending)
+            builder.WriteAck(now, ref writer, reserved: standby.Addresses.HasPendingFrames ? PathSet.MaxFrameBytes : 0);
         var ackBytes = writer.Written;
-        on.Addresses.WriteFrames(ref writer, ref builder.Frames, datagram.Length);
-        if ((wantsAnswer || space.ShouldElicitAck) && writer.Written == ackBytes && writer.TryWritePing())
+        standby.Addresses.WriteFrames(ref writer, ref builder.Frames, datagram.Length);
+        if ((needsPing || space.ShouldElicitAck) && writer.Written == ackBytes && writer.TryWritePing())
             builder.Frames.Add(new SentFrame(SentFrameKind.Ping));
         if (writer.Written == 0)
         {
             builder.Abandon();
             return false;
         }
-        on.IsPingDue &= writer.Written == ackBytes;
+        standby.IsPingDue &= writer.Written == ackBytes;
         builder.Add(ref writer, ackEliciting: writer.Written > ackBytes);
-        if (on.Addresses.TakeWantsFullSize())
+        if (standby.Addresses.TakeNeedsPadding())
             builder.PadTo(datagram, datagram.Length);
         var length = builder.Seal(now, datagram);
         path.OnDatagramSent(length);
@@ -163,40 +163,40 @@ internal sealed partial class QuicConnectionCore
 
     /// <summary>When a path's keep-alive is due. With several paths each needs its own, because they fail independently.</summary>
     private TimeSpan? PingTime(PathManager multipath, NumberedPath path) =>
-        _idle.KeepAliveInterval > TimeSpan.Zero && multipath.OpenCount > 1 ? path.QuietSince + _idle.KeepAliveInterval : null;
+        _idle.KeepAliveInterval > TimeSpan.Zero && multipath.OpenCount > 1 ? path.IdleSince + _idle.KeepAliveInterval : null;
 
-    private void AddTimeoutsOfPaths(PathManager multipath, ref TimeSpan next)
+    private void AddMultipathTimeouts(PathManager multipath, ref TimeSpan next)
     {
         if (!IsHandshakeConfirmed)
             return;
-        Earlier(ref next, multipath.NextTimeout);
+        KeepEarliest(ref next, multipath.NextTimeout);
         foreach (var slot in multipath.Table.Slots)
         {
             if (slot.Path is not { CanSend: true } path)
                 continue;
-            Earlier(ref next, PingTime(multipath, path));
-            if (path == _carrier)
+            KeepEarliest(ref next, PingTime(multipath, path));
+            if (path == _activePath)
                 continue;
-            Earlier(ref next, path.Loss.NextTimeout);
-            Earlier(ref next, path.Addresses.NextTimeout);
+            KeepEarliest(ref next, path.Loss.NextTimeout);
+            KeepEarliest(ref next, path.Addresses.NextTimeout);
             if (!path.Addresses.IsAmplificationLimited)
-                Earlier(ref next, path.Application.Space.Acks.Deadline);
+                KeepEarliest(ref next, path.Application.Space.Acks.Deadline);
         }
     }
 
-    private void HandleTimersOfPaths(TimeSpan now, PathManager multipath)
+    private void HandleMultipathTimers(TimeSpan now, PathManager multipath)
     {
         foreach (var slot in multipath.Table.Slots)
         {
             if (slot.Path is not { CanSend: true } path)
                 continue;
-            if (path != _carrier)
-                HandleTimersOfPath(now, path);
+            if (path != _activePath)
+                HandlePathTimers(now, path);
             if (!(now >= PingTime(multipath, path)))
                 continue;
-            path.QuietSince = now;
-            if (path == _carrier)
-                _idle.AskForPing();
+            path.IdleSince = now;
+            if (path == _activePath)
+                _idle.RequestPing();
             else
                 path.IsPingDue = true;
             path.Application.Space.Sent.Trim();

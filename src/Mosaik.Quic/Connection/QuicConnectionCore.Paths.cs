@@ -23,8 +23,8 @@ internal sealed partial class QuicConnectionCore
     /// <summary>The current maximum datagram size, in bytes.</summary>
     public int DatagramSize => _paths.Current.MaxDatagramSize;
 
-    /// <summary>Whether a migration is in progress. <see cref="ConnectionEventKind.MoveEnded"/> is raised when it ends.</summary>
-    public bool IsMoving => _multipath?.IsMoving ?? _paths.IsMoving;
+    /// <summary>Whether a migration is in progress. <see cref="ConnectionEventKind.MigrationEnded"/> is raised when it ends.</summary>
+    public bool IsMigrating => _multipath?.IsMigrating ?? _paths.IsMigrating;
 
     /// <summary>The number of consecutive probe timeouts on the active path.</summary>
     public int UnansweredProbes => _loss.ProbeTimeoutCount;
@@ -33,23 +33,23 @@ internal sealed partial class QuicConnectionCore
     /// Probes another server address and migrates if it responds. Until then, data stays on the current path. Cancels any migration in
     /// progress.
     /// </summary>
-    public void TryMove(TimeSpan now, in PathAddress to)
+    public void TryMigrate(TimeSpan now, in PathAddress to)
     {
-        GiveUpMove();
+        CancelMigration();
         if (!IsAlive || to.IsSamePath(Path))
             return;
         if (_multipath is not null)
-            _multipath.BeginMove(now, to);
-        else if (_paths.TryMove(to) && IsHandshakeConfirmed)
+            _multipath.BeginMigration(now, to);
+        else if (_paths.TryMigrate(to) && IsHandshakeConfirmed)
             _paths.BeginTrial(now, _handshake.PeerParameters);
-        Touch();
-        Check();
+        SignalWork();
+        CheckInvariants();
     }
 
-    public void GiveUpMove()
+    public void CancelMigration()
     {
-        _multipath?.GiveUpMove();
-        _paths.GiveUpMove();
+        _multipath?.CancelMigration();
+        _paths.CancelMigration();
     }
 
     /// <summary>
@@ -63,17 +63,17 @@ internal sealed partial class QuicConnectionCore
         // A client switches ids so that observers cannot link the two paths (RFC 9000 §9.5). Servers do not migrate.
         if (IsClient)
             _ids.Switch();
-        _sizes.OnRouteChanged(now);
+        _mtu.OnRouteChanged(now);
         _loss.ProbeNow(now);
         foreach (var slot in PathSlots)
         {
-            if (slot.Path is { } other && other != _carrier)
+            if (slot.Path is { } other && other != _activePath)
                 other.Loss.ProbeNow(now);
         }
-        Touch();
-        Check();
+        SignalWork();
+        CheckInvariants();
     }
 
     /// <summary>Handles the OS rejecting a datagram as too large. Returns false if it already had the minimum size.</summary>
-    public bool OnDatagramRefused(TimeSpan now, int size) => _sizes.OnRefused(now, size);
+    public bool OnDatagramRefused(TimeSpan now, int size) => _mtu.OnRefused(now, size);
 }

@@ -24,16 +24,16 @@ internal sealed partial class QuicConnectionCore
         Statistics.BytesReceived += (ulong)datagram.Length;
         if (datagram.IsEmpty || State is ConnectionState.Draining or ConnectionState.Drained)
             return;
-        Touch();
-        var on = _multipath is null ? _carrier : FindPath(_multipath, path, datagram);
-        var packet = new IncomingPacket(now, on ?? _carrier, path, ecn, datagram, datagram.Length);
+        SignalWork();
+        var arrivalPath = _multipath is null ? _activePath : FindPath(_multipath, path, datagram);
+        var packet = new IncomingPacket(now, arrivalPath ?? _activePath, path, ecn, datagram, datagram.Length);
         if (_closeNotice is { } notice)
             OnDatagramWhileClosing(notice, packet);
-        else if (on is not null && on.Addresses.Accept(ref packet))
+        else if (arrivalPath is not null && arrivalPath.Addresses.Accept(ref packet))
             HandlePackets(ref packet);
         else
             _trace?.PacketDropped(now, PacketDropReason.UnexpectedPath, datagram.Length);
-        Check();
+        CheckInvariants();
     }
 
     /// <summary>Checks whether a datagram that could not be routed or decrypted is a stateless reset.</summary>
@@ -44,14 +44,14 @@ internal sealed partial class QuicConnectionCore
             isReset |= slot.Path is not null && slot.Ids.IsStatelessReset(datagram);
         if (IsAlive && isReset)
             EnterDraining(now, QuicCloseKind.StatelessReset);
-        Check();
+        CheckInvariants();
     }
 
     private void HandlePackets(ref IncomingPacket packet)
     {
         var datagram = packet.Datagram;
         ConnectionId first = default;
-        var anyOpened = false;
+        var anyDecrypted = false;
         for (var offset = 0; offset < datagram.Length && IsAlive; offset = packet.Header.End)
         {
             if (!PacketHeader.TryParse(datagram, offset, out packet.Header))
@@ -63,11 +63,11 @@ internal sealed partial class QuicConnectionCore
                 first = packet.Header.DestinationConnectionId;
             // RFC 9000 §12.2: ignore coalesced packets with a different destination id.
             if (offset == 0 || packet.Header.DestinationConnectionId == first)
-                anyOpened |= HandlePacket(ref packet);
+                anyDecrypted |= HandlePacket(ref packet);
             else
                 Drop(packet, PacketDropReason.ConnectionIdMismatch);
         }
-        if (!anyOpened && (datagram[0] & PacketHeader.LongHeaderBit) == 0)
+        if (!anyDecrypted && (datagram[0] & PacketHeader.LongHeaderBit) == 0)
             HandleStatelessReset(packet.Now, datagram);
     }
 
@@ -102,44 +102,44 @@ internal sealed partial class QuicConnectionCore
     private bool HandleProtected(ref IncomingPacket packet, EncryptionLevel level)
     {
         packet.Level = level;
-        packet.Space = (level == EncryptionLevel.OneRtt ? packet.On.Application : _levels[level]).Space;
-        if (packet.Header.HasSample && level != EncryptionLevel.OneRtt && _handshake.IsOtherSource(packet.Header))
+        packet.Space = (level == EncryptionLevel.OneRtt ? packet.ArrivalPath.Application : _levels[level]).Space;
+        if (packet.Header.HasSample && level != EncryptionLevel.OneRtt && _handshake.IsSourceIdMismatch(packet.Header))
         {
             Drop(packet, PacketDropReason.ConnectionIdMismatch);
             return false;
         }
-        var opening = packet.Header.HasSample ? _levels.TryOpen(ref packet, IsHandshakeComplete) : Opening.HeaderInvalid;
-        switch (opening)
+        var result = packet.Header.HasSample ? _levels.TryOpen(ref packet, IsHandshakeComplete) : DecryptionResult.HeaderInvalid;
+        switch (result)
         {
-            case Opening.Opened when packet.Number > PacketNumber.MaxValue || PacketHeader.HasReservedBits(packet.Bytes[0]):
+            case DecryptionResult.Decrypted when packet.Number > PacketNumber.MaxValue || PacketHeader.HasReservedBits(packet.Bytes[0]):
                 CloseWithError(packet.Now, QuicError.ProtocolViolation, 0, "reserved bits are set");
                 return true;
-            case Opening.Opened:
-                OnPacketOpened(ref packet);
+            case DecryptionResult.Decrypted:
+                OnPacketDecrypted(ref packet);
                 return true;
-            case Opening.UpdateViolation:
+            case DecryptionResult.UpdateViolation:
                 CloseWithError(packet.Now, QuicError.KeyUpdateError, 0, OneRttKeys.Violation);
                 return true;
-            case Opening.NoKeys:
-                KeepEarlyPacket(packet);
+            case DecryptionResult.NoKeys:
+                BufferEarlyPacket(packet);
                 return false;
-            case Opening.HeaderInvalid:
+            case DecryptionResult.HeaderInvalid:
                 Drop(packet, PacketDropReason.HeaderInvalid);
                 return false;
             default:
-                Statistics.PacketsNotOpened++;
+                Statistics.DecryptionFailures++;
                 Drop(packet, PacketDropReason.AuthenticationFailed);
-                if (opening == Opening.FailedTooOften)
+                if (result == DecryptionResult.IntegrityLimitReached)
                     CloseWithError(packet.Now, QuicError.AeadLimitReached, 0, "integrity limit of the packet keys");
                 return false;
         }
     }
 
-    private void OnPacketOpened(ref IncomingPacket packet)
+    private void OnPacketDecrypted(ref IncomingPacket packet)
     {
         var space = packet.Space;
         var isNewest = space.Received.Largest is not { } largest || packet.Number > largest;
-        if (!(packet.IsFromElsewhere && _multipath is not null && IsProbe(packet)) && !packet.On.Addresses.Admit(packet, isNewest))
+        if (!(packet.IsFromUnknownAddress && _multipath is not null && IsProbe(packet)) && !packet.ArrivalPath.Addresses.ShouldProcess(packet, isNewest))
         {
             Drop(packet, PacketDropReason.UnexpectedPath);
             return;
@@ -152,8 +152,8 @@ internal sealed partial class QuicConnectionCore
         }
         space.Received.TryAdd(packet.Number);
         Statistics.PacketsReceived++;
-        _trace?.PacketReceived(packet.Now, packet.Level, packet.On.Id, packet.Number, packet.Size, packet.Payload);
-        _multipath?.OnPacket(packet.Now, packet.On);
+        _trace?.PacketReceived(packet.Now, packet.Level, packet.ArrivalPath.Id, packet.Number, packet.Size, packet.Payload);
+        _multipath?.OnPacket(packet.Now, packet.ArrivalPath);
         OnAuthenticated(packet);
         if (!ProcessFrames(ref packet))
             return;
@@ -164,8 +164,8 @@ internal sealed partial class QuicConnectionCore
             return;
         }
         if (packet.Level == EncryptionLevel.OneRtt && isNewest && !packet.IsProbing)
-            packet.On.Addresses.Follow(packet);
-        if (_handshake.TakeTlsNews())
+            packet.ArrivalPath.Addresses.FollowClientAddress(packet);
+        if (_handshake.TakeTlsProgress())
             DrainTlsEvents(packet.Now);
     }
 
@@ -183,11 +183,11 @@ internal sealed partial class QuicConnectionCore
         _levels.Discard(packet.Now, EncryptionLevel.Initial);
     }
 
-    private void KeepEarlyPacket(in IncomingPacket packet)
+    private void BufferEarlyPacket(in IncomingPacket packet)
     {
         if (_levels[packet.Level].IsDiscarded)
             Drop(packet, PacketDropReason.KeysDiscarded);
-        else if (State != ConnectionState.Handshaking || !(_early ??= new EarlyPackets(_settings.MaxUdpPayloadSize)).TryKeep(packet))
+        else if (State != ConnectionState.Handshaking || !(_early ??= new EarlyPackets(_settings.MaxUdpPayloadSize)).TryAdd(packet))
             Drop(packet, PacketDropReason.KeysUnavailable);
     }
 
@@ -197,7 +197,7 @@ internal sealed partial class QuicConnectionCore
         foreach (var early in _early?.TakeAll() ?? [])
         {
             // The amplification allowance must come from the packet's own datagram, not from the datagram that delivered the keys.
-            var packet = new IncomingPacket(now, _carrier, early.Path, early.Ecn, early.Bytes, early.DatagramLength);
+            var packet = new IncomingPacket(now, _activePath, early.Path, early.Ecn, early.Bytes, early.DatagramLength);
             if (IsAlive && PacketHeader.TryParse(early.Bytes, 0, out packet.Header))
                 HandlePacket(ref packet);
         }

@@ -27,8 +27,8 @@ internal sealed partial class QuicConnectionCore
             return false;
         }
         var opened = _streams.TryOpen(bidirectional, out id);
-        Touch();
-        Check();
+        SignalWork();
+        CheckInvariants();
         return opened;
     }
 
@@ -39,8 +39,8 @@ internal sealed partial class QuicConnectionCore
             return new StreamResult(StreamStatus.ConnectionEnded);
         var result = _streams.Write(id, data);
         if (!data.IsEmpty)
-            Touch();
-        Check();
+            SignalWork();
+        CheckInvariants();
         return result;
     }
 
@@ -53,8 +53,8 @@ internal sealed partial class QuicConnectionCore
         if (!IsOpen)
             return;
         _streams.Finish(id);
-        Touch();
-        Check();
+        SignalWork();
+        CheckInvariants();
     }
 
     /// <summary>Ends the sending half with RESET_STREAM.</summary>
@@ -63,8 +63,8 @@ internal sealed partial class QuicConnectionCore
         if (!IsOpen)
             return;
         _streams.Reset(id, code);
-        Touch();
-        Check();
+        SignalWork();
+        CheckInvariants();
     }
 
     /// <summary>Raises the limit on the peer's concurrent streams.</summary>
@@ -73,7 +73,7 @@ internal sealed partial class QuicConnectionCore
         if (!IsOpen)
             return;
         _streams.Allow(bidirectional, count);
-        Touch();
+        SignalWork();
     }
 
     /// <summary>Asks the peer to stop sending.</summary>
@@ -82,8 +82,8 @@ internal sealed partial class QuicConnectionCore
         if (!IsOpen)
             return;
         _streams.StopSending(id, code);
-        Touch();
-        Check();
+        SignalWork();
+        CheckInvariants();
     }
 
     /// <summary>See <see cref="StreamSet.Read"/>. Received data remains readable after the connection has closed.</summary>
@@ -92,8 +92,8 @@ internal sealed partial class QuicConnectionCore
         var result = _streams.Read(id, destination);
         // A small read leaves no work. Signaling it anyway would cost an event loop turn per message.
         if (IsOpen && (result.Status != StreamStatus.Open || _streams.HasPendingFrames || Hooks.BufferedBytes > MaxStaleBytes))
-            Touch();
-        Check();
+            SignalWork();
+        CheckInvariants();
         return result;
     }
 
@@ -124,7 +124,7 @@ internal sealed partial class QuicConnectionCore
     {
         if (!IsOpen || _datagrams is null || !_datagrams.TrySend(datagram))
             return false;
-        Touch();
+        SignalWork();
         return true;
     }
 

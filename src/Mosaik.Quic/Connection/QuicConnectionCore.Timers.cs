@@ -13,15 +13,15 @@ internal sealed partial class QuicConnectionCore
             if (!IsAlive)
                 return _closeDeadline;
             var next = _idle.NextTimeout;
-            Earlier(ref next, _loss.NextTimeout);
-            Earlier(ref next, OneRttKeys.PreviousExpiry);
-            Earlier(ref next, _paths.NextTimeout);
+            KeepEarliest(ref next, _loss.NextTimeout);
+            KeepEarliest(ref next, OneRttKeys.PreviousExpiry);
+            KeepEarliest(ref next, _paths.NextTimeout);
             if (!_blockedByAmplification && OneRttKeys.CanWrite)
-                Earlier(ref next, _levels.Application.Space.Acks.Deadline);
+                KeepEarliest(ref next, _levels.Application.Space.Acks.Deadline);
             if (_blockedByPacer)
-                Earlier(ref next, _paths.Current.Pacer.NextSendTime);
+                KeepEarliest(ref next, _paths.Current.Pacer.NextSendTime);
             if (_multipath is not null)
-                AddTimeoutsOfPaths(_multipath, ref next);
+                AddMultipathTimeouts(_multipath, ref next);
             return next == TimeSpan.MaxValue ? null : next;
         }
     }
@@ -31,7 +31,7 @@ internal sealed partial class QuicConnectionCore
     {
         if (State == ConnectionState.Drained)
             return;
-        Touch();
+        SignalWork();
         if (!IsAlive)
         {
             if (now >= _closeDeadline)
@@ -39,29 +39,29 @@ internal sealed partial class QuicConnectionCore
         }
         else if (_idle.Expiry(now) is { } kind)
         {
-            End(new QuicCloseInfo(kind, IsRemote: false, 0, ""));
+            MarkClosed(new QuicCloseInfo(kind, IsRemote: false, 0, ""));
             EnterDrained(now);
         }
         else
         {
-            HandleTimersOfLife(now);
+            HandleTimersWhileAlive(now);
         }
-        Check();
+        CheckInvariants();
     }
 
-    private void HandleTimersOfLife(TimeSpan now)
+    private void HandleTimersWhileAlive(TimeSpan now)
     {
         if (now >= OneRttKeys.PreviousExpiry)
             OneRttKeys.DropPrevious();
-        HandleTimersOfPath(now, _carrier);
+        HandlePathTimers(now, _activePath);
         if (_multipath is not null)
-            HandleTimersOfPaths(now, _multipath);
+            HandleMultipathTimers(now, _multipath);
         // An idle connection releases the memory that it needed at peak load.
         if (_idle.TryKeepAlive(now))
             _levels.Application.Space.Sent.Trim();
     }
 
-    private void HandleTimersOfPath(TimeSpan now, NumberedPath path)
+    private void HandlePathTimers(TimeSpan now, NumberedPath path)
     {
         if (now >= path.Loss.NextTimeout)
         {
@@ -70,13 +70,13 @@ internal sealed partial class QuicConnectionCore
             path.Loss.OnTimeout(now);
             if (UnansweredProbes > unanswered && IsHandshakeConfirmed)
                 _events.Raise(ConnectionEventKind.Unanswered);
-            path.Sizes.Update(now);
+            path.Mtu.Update(now);
             TraceRecovery(now, path.Loss, EncryptionLevel.OneRtt, lostBefore);
         }
         path.Addresses.HandleTimeout(now);
     }
 
-    private static void Earlier(ref TimeSpan next, TimeSpan? candidate)
+    private static void KeepEarliest(ref TimeSpan next, TimeSpan? candidate)
     {
         if (candidate is { } deadline && deadline < next)
             next = deadline;

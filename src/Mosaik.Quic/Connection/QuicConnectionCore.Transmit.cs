@@ -25,7 +25,7 @@ internal sealed partial class QuicConnectionCore
     public bool PollTransmit(TimeSpan now, Span<byte> buffer, out Transmit transmit)
     {
         var hasOutput = IsAlive ? PollWhileAlive(now, buffer, out transmit) : PollClose(now, buffer, out transmit);
-        Check();
+        CheckInvariants();
         return hasOutput;
     }
 
@@ -33,37 +33,37 @@ internal sealed partial class QuicConnectionCore
     {
         if (_multipath is not null && PollOtherPaths(now, _multipath, buffer, out transmit))
             return true;
-        if (PollOffPath(now, _carrier, buffer, out transmit) || PollSizeProbe(now, buffer, out transmit))
+        if (PollOffPath(now, _activePath, buffer, out transmit) || PollMtuProbe(now, buffer, out transmit))
             return true;
-        if (_levels.TryKeepUsable(now))
+        if (_levels.TryRefreshKeys(now))
             return PollBatch(now, buffer, out transmit);
         CloseWithError(now, QuicError.AeadLimitReached, 0, "confidentiality limit of the packet keys");
         return PollClose(now, buffer, out transmit);
     }
 
     /// <summary>Builds a PATH_CHALLENGE or PATH_RESPONSE for an address other than the path's current address.</summary>
-    private bool PollOffPath(TimeSpan now, NumberedPath on, Span<byte> buffer, out Transmit transmit)
+    private bool PollOffPath(TimeSpan now, NumberedPath path, Span<byte> buffer, out Transmit transmit)
     {
         transmit = default;
-        if (!OneRttKeys.CanWrite || buffer.Length < PathState.MinDatagramSize || !on.Addresses.TryTakeOffPath(now, out var packet))
+        if (!OneRttKeys.CanWrite || buffer.Length < PathState.MinDatagramSize || !path.Addresses.TryTakeOffPath(now, out var packet))
             return false;
-        var challenge = packet.Frame.Kind == SentFrameKind.PathResponse ? _multipath?.ChallengeInAnswer(now, packet.To) : null;
-        if (!on.Builder.TryBuildProbe(now, buffer[..packet.Size], packet.Destination, packet.Frame, isOffPath: true, challenge))
+        var challenge = packet.Frame.Kind == SentFrameKind.PathResponse ? _multipath?.GetReverseChallenge(now, packet.To) : null;
+        if (!path.Builder.TryBuildProbe(now, buffer[..packet.Size], packet.Destination, packet.Frame, isOffPath: true, challenge))
             return false;
-        on.Addresses.OnOffPathSent(packet.To, packet.Size);
+        path.Addresses.OnOffPathSent(packet.To, packet.Size);
         transmit = new Transmit(packet.To, packet.Size, packet.Size, Ecn.NotEct);
         return true;
     }
 
     /// <summary>Builds an MTU probe (a padded PING) if one is due.</summary>
-    private bool PollSizeProbe(TimeSpan now, Span<byte> buffer, out Transmit transmit)
+    private bool PollMtuProbe(TimeSpan now, Span<byte> buffer, out Transmit transmit)
     {
         transmit = default;
         var path = _paths.Current;
         // DATAGRAM frames cannot be split, so always probe when they are enabled.
-        var isWorthIt = path.IsValidated
-            && ((Statistics.BytesSent >= DatagramSizes.BytesWorthProbing && _streams.HasPendingFrames) || _datagrams is { MaxLength: > 0 });
-        if (!_sizes.TryTakeProbe(now, isWorthIt, out var size, out var frame) || buffer.Length < size
+        var shouldProbe = path.IsValidated
+            && ((Statistics.BytesSent >= PathMtuController.MinBytesBeforeProbing && _streams.HasPendingFrames) || _datagrams is { MaxLength: > 0 });
+        if (!_mtu.TryTakeProbe(now, shouldProbe, out var size, out var frame) || buffer.Length < size
             || !_builder.TryBuildProbe(now, buffer[..size], RemoteIds.Current, frame, isOffPath: false))
         {
             return false;
@@ -82,7 +82,7 @@ internal sealed partial class QuicConnectionCore
         var pacing = path.Pacer.Budget(now, _loss.Rtt.Smoothed, _loss.Congestion.Window, segment, _loss.Congestion.PacingRate);
         _blockedByPacer = false;
         _blockedByAmplification = false;
-        _loss.IsMarking = pacing >= segment && IsMarkWanted(segment);
+        _loss.IsMarking = pacing >= segment && ShouldMarkEcn(segment);
         var ecn = _loss.IsMarking ? Ecn.Ect0 : Ecn.NotEct;
         // ACK-only packets are not paced and do not consume the pacing budget (RFC 9002 §7.7).
         var before = _loss.Congestion.BytesSent;
@@ -90,22 +90,22 @@ internal sealed partial class QuicConnectionCore
         var count = 0;
         while (count < Transmit.MaxSegments && limit - length >= segment)
         {
-            var room = segment;
+            var maxSize = segment;
             if (_paths.IsAmplificationLimited)
             {
                 _blockedByAmplification = true;
                 break;
             }
             if (path.SendAllowance < segment)
-                room = (int)path.SendAllowance;
-            var paced = pacing - (_loss.Congestion.BytesSent - before) < segment;
-            var mayFly = !paced && _loss.Congestion.Available >= segment;
-            var written = BuildDatagram(now, buffer.Slice(length, room), mayFly);
+                maxSize = (int)path.SendAllowance;
+            var isPacingLimited = pacing - (_loss.Congestion.BytesSent - before) < segment;
+            var canSendData = !isPacingLimited && _loss.Congestion.Available >= segment;
+            var written = BuildDatagram(now, buffer.Slice(length, maxSize), canSendData);
             if (written == 0)
             {
-                _blockedByPacer = paced && (HasApplicationFrames || _levels.HasHandshakeData);
-                if (mayFly)
-                    _loss.Congestion.Rate?.OnSenderLimited(_loss.Congestion.BytesInFlight);
+                _blockedByPacer = isPacingLimited && (HasApplicationFrames || _levels.HasHandshakeData);
+                if (canSendData)
+                    _loss.Congestion.Rate?.OnAppLimited(_loss.Congestion.BytesInFlight);
                 break;
             }
             length += written;
@@ -129,35 +129,35 @@ internal sealed partial class QuicConnectionCore
     /// Whether to mark this batch as ECN-capable. Some paths drop marked packets, so ACK-only packets (whose loss goes unnoticed) and
     /// packets after a probe timeout are never marked.
     /// </summary>
-    private bool IsMarkWanted(int segment) =>
-        IsHandshakeConfirmed && _loss is { ProbeTimeoutCount: 0, Congestion: { Ecn.IsWanted: true, Rate: null } congestion }
+    private bool ShouldMarkEcn(int segment) =>
+        IsHandshakeConfirmed && _loss is { ProbeTimeoutCount: 0, Congestion: { Ecn.ShouldMark: true, Rate: null } congestion }
         && congestion.Available >= segment && HasApplicationFrames;
 
     /// <summary>Builds one datagram and returns its length, 0 when there is nothing to send.</summary>
-    private int BuildDatagram(TimeSpan now, Span<byte> datagram, bool mayFly)
+    private int BuildDatagram(TimeSpan now, Span<byte> datagram, bool canSendData)
     {
         var padToMinimum = false;
         foreach (var state in _levels.All)
         {
-            if (_levels.CanSeal(state) && TryBuildPacket(now, datagram, state, mayFly, out var ackEliciting))
+            if (_levels.CanSeal(state) && TryBuildPacket(now, datagram, state, canSendData, out var ackEliciting))
                 padToMinimum |= state.Level == EncryptionLevel.Initial && (IsClient || ackEliciting);
         }
         if (_builder.Length == 0)
             return 0;
-        if (_paths.TakeWantsFullSize() || padToMinimum)
+        if (_paths.TakeNeedsPadding() || padToMinimum)
             _builder.PadTo(datagram, PacketHeader.MinInitialDatagram);
-        else if (datagram.Length - _builder.Length is > 0 and <= MaxSegmentPadding && mayFly && _streams.HasPendingFrames)
+        else if (datagram.Length - _builder.Length is > 0 and <= MaxSegmentPadding && canSendData && _streams.HasPendingFrames)
             _builder.PadTo(datagram, datagram.Length);
         return _builder.Seal(now, datagram);
     }
 
-    private bool TryBuildPacket(TimeSpan now, Span<byte> datagram, LevelState state, bool mayFly, out bool ackEliciting)
+    private bool TryBuildPacket(TimeSpan now, Span<byte> datagram, LevelState state, bool canSendData, out bool ackEliciting)
     {
         ackEliciting = false;
         var space = state.Space;
         var isApplication = state.Level == EncryptionLevel.OneRtt;
         var probe = space.ProbesPending > 0;
-        var wantsData = probe || (mayFly && (isApplication ? HasApplicationFrames : state.Crypto.HasPendingFrames));
+        var wantsData = probe || (canSendData && (isApplication ? HasApplicationFrames : state.Crypto.HasPendingFrames));
         // Validating a path must not wait for a window that packets to the old address keep full.
         var wantsPathFrames = isApplication && _paths.HasPendingFrames;
         if ((!wantsData && !wantsPathFrames && !space.Acks.IsDue(now))
@@ -165,12 +165,12 @@ internal sealed partial class QuicConnectionCore
         {
             return false;
         }
-        if (state.Level == EncryptionLevel.Initial && _settings.Knobs.MaxInitialFrameBytes is > 0 and int most)
-            payload = payload[..Math.Min(payload.Length, most)];
+        if (state.Level == EncryptionLevel.Initial && _settings.Knobs.MaxInitialFrameBytes is > 0 and int maxBytes)
+            payload = payload[..Math.Min(payload.Length, maxBytes)];
         var writer = new FrameWriter(payload);
         ref var frames = ref _builder.Frames;
         // Under the amplification limit, many ACK ranges would displace the challenge that lifts that limit.
-        if (space.Acks.IsOwed)
+        if (space.Acks.IsPending)
             _builder.WriteAck(now, ref writer, reserved: wantsPathFrames ? PathSet.MaxFrameBytes : 0);
         var ackBytes = writer.Written;
         if (wantsData)
@@ -186,7 +186,7 @@ internal sealed partial class QuicConnectionCore
         {
             _paths.WriteFrames(ref writer, ref frames, datagram.Length);
         }
-        else if (space.ShouldElicitAck && mayFly && writer.TryWritePing())
+        else if (space.ShouldElicitAck && canSendData && writer.TryWritePing())
         {
             frames.Add(new SentFrame(SentFrameKind.Ping));
         }
@@ -205,12 +205,12 @@ internal sealed partial class QuicConnectionCore
         || _ids.HasPendingFrames || _paths.HasPendingFrames || _levels.Application.Crypto.HasPendingFrames
         || _multipath is { HasPendingFrames: true } || _reports?.IsDue(Path.Remote) == true;
 
-    private void WriteApplicationFrames(TimeSpan now, ref FrameWriter writer, ref SentFrameList frames, int datagramRoom)
+    private void WriteApplicationFrames(TimeSpan now, ref FrameWriter writer, ref SentFrameList frames, int maxDatagramSize)
     {
         if (_handshake.HasPendingFrames)
             _handshake.WriteFrames(ref writer, ref frames);
         if (_paths.HasPendingFrames)
-            _paths.WriteFrames(ref writer, ref frames, datagramRoom);
+            _paths.WriteFrames(ref writer, ref frames, maxDatagramSize);
         _ids.WriteFrames(ref writer, ref frames);
         _multipath?.WriteFrames(ref writer, ref frames);
         _reports?.WriteFrame(Path.Remote, ref writer, ref frames);

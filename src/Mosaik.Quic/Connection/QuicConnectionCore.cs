@@ -34,23 +34,23 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     private readonly DatagramExchange? _datagrams;
 
     // The active path and its components, cached because every packet needs them. Only SetActivePath assigns them.
-    private NumberedPath _carrier;
+    private NumberedPath _activePath;
     private LossDetector _loss;
     private ConnectionIds _ids;
     private PathSet _paths;
-    private DatagramSizes _sizes;
+    private PathMtuController _mtu;
     private DatagramBuilder _builder;
 
     private QuicConnectionCore(
         ConnectionSettings settings, IConnectionOwner owner, ulong id, TimeSpan now, in PathAddress path,
-        ConnectionHandshake handshake, bool isAddressProved)
+        ConnectionHandshake handshake, bool isAddressValidated)
     {
         _settings = settings;
         _owner = owner;
         _handshake = handshake;
         Id = id;
         _trace = settings.Trace?.Invoke(IsClient);
-        var first = NewPathState(path, isAddressProved);
+        var first = NewPathState(path, isAddressValidated);
         var loss = NewLossDetector(first);
         _levels = new EncryptionLevels(settings, IsClient, loss, _trace);
         _streams = new StreamSet(
@@ -60,9 +60,9 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
         _idle = new IdleTimer(settings, loss, now);
         var ids = new ConnectionIds(owner, this, IsClient ? handshake.OriginalDestination : ConnectionId.Empty);
         LocalInitialId = ids.LocalInitial;
-        Carry(Assemble(0, first, loss, ids, _levels.Application));
+        SetActivePath(AssemblePath(0, first, loss, ids, _levels.Application));
         if (settings.DatagramQueueLength > 0)
-            _datagrams = new DatagramExchange(settings.DatagramQueueLength, handshake, _carrier);
+            _datagrams = new DatagramExchange(settings.DatagramQueueLength, handshake, _activePath);
         _trace?.Started(now, IsClient, path);
     }
 
@@ -80,7 +80,7 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     public bool IsHandshakeConfirmed => _loss.IsHandshakeConfirmed;
 
     /// <summary>Whether any packet has been authenticated. The endpoint discards a new server connection without one.</summary>
-    public bool HasReceivedAuthenticPacket => _handshake.HasHeardPeer;
+    public bool HasReceivedAuthenticPacket => _handshake.HasReceivedFromPeer;
 
     /// <summary>The authenticated key of the peer; empty before the handshake is complete.</summary>
     public ReadOnlyMemory<byte> PeerPublicKey => _handshake.PeerPublicKey;
@@ -135,14 +135,14 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
         var handshake = new ConnectionHandshake(settings, isClient: true, alpn, new ConnectionId(destination), token: addressToken)
         {
             DiscoversAddress = peerKey.IsEmpty,
-            OffersMultipath = IsWorthMorePaths(settings, path),
+            OffersMultipath = ShouldOfferMultipath(settings, path),
         };
-        var core = new QuicConnectionCore(settings, owner, id, now, path, handshake, isAddressProved: true);
+        var core = new QuicConnectionCore(settings, owner, id, now, path, handshake, isAddressValidated: true);
         core._levels.InstallInitial(handshake.OriginalDestination);
         handshake.StartClient(core._ids, peerKey, serverName);
         core.DrainTlsEvents(now);
-        core.Touch();
-        core.Check();
+        core.SignalWork();
+        core.CheckInvariants();
         return core;
     }
 
@@ -156,18 +156,18 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     /// <param name="originalDestination">The destination id of the client's first Initial, before any Retry.</param>
     /// <param name="initialKeys">The keys derived from the packet's destination id. The connection takes ownership.</param>
     /// <param name="retrySource">The source id of our Retry, if the Initial carries its token. This validates the address.</param>
-    /// <param name="isAddressProved">Whether a token from an earlier connection has validated the address.</param>
+    /// <param name="isAddressValidated">Whether a token from an earlier connection has validated the address.</param>
     public static QuicConnectionCore Accept(
         ConnectionSettings settings, IConnectionOwner owner, ulong id, TimeSpan now, in PathAddress path,
         IReadOnlyList<string> alpn, in ConnectionId originalDestination,
-        (PacketKeys Client, PacketKeys Server) initialKeys, ConnectionId? retrySource = null, bool isAddressProved = false)
+        (PacketKeys Client, PacketKeys Server) initialKeys, ConnectionId? retrySource = null, bool isAddressValidated = false)
     {
         var handshake = new ConnectionHandshake(settings, isClient: false, alpn, originalDestination, retrySource)
         {
             DiscoversAddress = settings.Certificate is not null,
-            OffersMultipath = IsWorthMorePaths(settings, path),
+            OffersMultipath = ShouldOfferMultipath(settings, path),
         };
-        var core = new QuicConnectionCore(settings, owner, id, now, path, handshake, retrySource is not null || isAddressProved);
+        var core = new QuicConnectionCore(settings, owner, id, now, path, handshake, retrySource is not null || isAddressValidated);
         core._levels.InstallInitial(initialKeys);
         return core;
     }
@@ -183,8 +183,8 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     }
 
     /// <summary>Multipath only helps a connection that starts on a relay. A connection with a dedicated socket cannot use other paths.</summary>
-    private static bool IsWorthMorePaths(ConnectionSettings settings, in PathAddress first) =>
-        first.DialSocket == 0 && settings.IsRelayed?.Invoke(first.Remote) == true;
+    private static bool ShouldOfferMultipath(ConnectionSettings settings, in PathAddress first) =>
+        first.DedicatedSocket == 0 && settings.IsRelayed?.Invoke(first.Remote) == true;
 
     private PathState NewPathState(in PathAddress address, bool isValidated) =>
         new(address, isValidated, _settings.Random, new RttEstimator(), _settings.NewCongestionController(PathState.MinDatagramSize));
@@ -192,24 +192,24 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     private LossDetector NewLossDetector(PathState path) =>
         new(!IsClient, path.Rtt, path.Congestion, this, _settings.SkipPacketNumbers ? _settings.Random : null);
 
-    private NumberedPath Assemble(uint id, PathState first, LossDetector loss, ConnectionIds ids, LevelState application)
+    private NumberedPath AssemblePath(uint id, PathState first, LossDetector loss, ConnectionIds ids, LevelState application)
     {
         var migration = new PathMigration(first, _settings.Random, _settings.NewCongestionController);
         return new NumberedPath(
             id, application, loss, ids,
             new PathSet(migration, IsClient, loss, ids, _events, _settings.Random, Statistics, _trace),
-            new DatagramSizes(id, _settings, _handshake, loss, _trace),
+            new PathMtuController(id, _settings, _handshake, loss, _trace),
             new DatagramBuilder(id, application, _levels, loss, ids, _handshake, _idle, _settings.InitialVersion, Statistics, _trace));
     }
 
-    [MemberNotNull(nameof(_carrier), nameof(_loss), nameof(_ids), nameof(_paths), nameof(_sizes), nameof(_builder))]
-    private void Carry(NumberedPath path)
+    [MemberNotNull(nameof(_activePath), nameof(_loss), nameof(_ids), nameof(_paths), nameof(_mtu), nameof(_builder))]
+    private void SetActivePath(NumberedPath path)
     {
-        _carrier = path;
+        _activePath = path;
         _loss = path.Loss;
         _ids = path.Ids;
         _paths = path.Addresses;
-        _sizes = path.Sizes;
+        _mtu = path.Mtu;
         _builder = path.Builder;
         _levels.Use(path.Application);
         _idle.Loss = path.Loss;
@@ -227,7 +227,7 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     };
 
     /// <summary>Notifies the endpoint that there may be data to send, a new deadline or an event.</summary>
-    private void Touch() => _owner.OnWork(this);
+    private void SignalWork() => _owner.OnWork(this);
 
     private void SetState(TimeSpan now, ConnectionState state)
     {
@@ -238,7 +238,7 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
 
     /// <summary>Checks the invariants that hold whenever a public method returns.</summary>
     [Conditional("CHECKED")]
-    private void Check()
+    private void CheckInvariants()
     {
         Invariant.Holds(IsAlive == (CloseInfo is null), "CloseInfo is set exactly when the connection has closed");
         Invariant.Holds(!IsAlive || IsOpen == IsHandshakeComplete, "a live connection is open once its handshake completes");
@@ -259,8 +259,8 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
             !IsAlive || (RemoteIds.Count <= RemoteConnectionIds.MaxActive && LocalIds.MissingCount == 0),
             "remote ids are within the limit, and all local ids are issued");
         Invariant.Holds(
-            _multipath is null || (_carrier.CanSend && _multipath.Table.Find(_carrier.Id)?.Path == _carrier), "the active path is open");
+            _multipath is null || (_activePath.CanSend && _multipath.Table.Find(_activePath.Id)?.Path == _activePath), "the active path is open");
         Invariant.Holds(_builder.Length == 0, "no datagram is left half built");
-        _streams.Check();
+        _streams.CheckInvariants();
     }
 }

@@ -84,12 +84,12 @@ internal static class Ed25519Curve
         Ed25519Multiples negatedKey,
         Span<byte> destination)
     {
-        Span<sbyte> ofBase = stackalloc sbyte[Ed25519Multiples.Parts * Digits];
-        Span<sbyte> ofKey = stackalloc sbyte[Ed25519Multiples.Parts * Digits];
+        Span<sbyte> baseDigits = stackalloc sbyte[Ed25519Multiples.Parts * Digits];
+        Span<sbyte> keyDigits = stackalloc sbyte[Ed25519Multiples.Parts * Digits];
         for (var part = 0; part < Ed25519Multiples.Parts; part++)
         {
-            WriteDigits(s[part], BaseWidth, ofBase.Slice(part * Digits, Digits));
-            WriteDigits(k[part], KeyWidth, ofKey.Slice(part * Digits, Digits));
+            WriteDigits(s[part], BaseWidth, baseDigits.Slice(part * Digits, Digits));
+            WriteDigits(k[part], KeyWidth, keyDigits.Slice(part * Digits, Digits));
         }
         var sum = new Ed25519Accumulator();
         for (var bit = Digits - 1; bit >= 0; bit--)
@@ -98,10 +98,10 @@ internal static class Ed25519Curve
                 sum.Double();
             for (var part = 0; part < Ed25519Multiples.Parts; part++)
             {
-                var digit = ofBase[(part * Digits) + bit];
+                var digit = baseDigits[(part * Digits) + bit];
                 if (digit != 0)
                     sum.Add(BasePoint[part, digit], digit < 0);
-                digit = ofKey[(part * Digits) + bit];
+                digit = keyDigits[(part * Digits) + bit];
                 if (digit != 0)
                     sum.Add(negatedKey[part, digit], digit < 0);
             }

@@ -38,7 +38,7 @@ internal sealed class PacketKeys : IDisposable
         else
         {
             _shared = shared;
-            _shared.Users++;
+            _shared.ReferenceCount++;
         }
         CryptographicOperations.ZeroMemory(key);
     }
@@ -111,7 +111,7 @@ internal sealed class PacketKeys : IDisposable
         CryptographicOperations.ZeroMemory(_secret);
         CryptographicOperations.ZeroMemory(_iv);
         _aead.Dispose();
-        if (--_shared.Users == 0)
+        if (--_shared.ReferenceCount == 0)
             _shared.Protection.Dispose();
     }
 
@@ -138,6 +138,6 @@ internal sealed class PacketKeys : IDisposable
     {
         internal HeaderProtection Protection { get; } = protection;
 
-        internal int Users { get; set; } = 1;
+        internal int ReferenceCount { get; set; } = 1;
     }
 }

@@ -25,7 +25,7 @@ internal readonly struct SipHash
         _key1 = BinaryPrimitives.ReadUInt64LittleEndian(secret[8..]);
     }
 
-    internal ulong Of(ReadOnlySpan<byte> message)
+    internal ulong Compute(ReadOnlySpan<byte> message)
     {
         ArgumentOutOfRangeException.ThrowIfNotEqual(message.Length, Length, nameof(message));
         var state = new State
@@ -35,9 +35,9 @@ internal readonly struct SipHash
             V2 = _key0 ^ 0x6c7967656e657261,
             V3 = _key1 ^ 0x7465646279746573,
         };
-        state.Take(BinaryPrimitives.ReadUInt64LittleEndian(message));
-        state.Take(BinaryPrimitives.ReadUInt64LittleEndian(message[8..]));
-        state.Take((ulong)Length << 56);
+        state.Absorb(BinaryPrimitives.ReadUInt64LittleEndian(message));
+        state.Absorb(BinaryPrimitives.ReadUInt64LittleEndian(message[8..]));
+        state.Absorb((ulong)Length << 56);
         state.V2 ^= 0xff;
         state.Round();
         state.Round();
@@ -51,7 +51,7 @@ internal readonly struct SipHash
     {
         public ulong V0, V1, V2, V3;
 
-        public void Take(ulong word)
+        public void Absorb(ulong word)
         {
             V3 ^= word;
             Round();

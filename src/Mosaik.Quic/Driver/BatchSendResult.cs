@@ -10,5 +10,5 @@ internal enum BatchSendResult
     NothingLeft,
 
     /// <summary>A socket's send buffer is full. The batch is retried later.</summary>
-    NoRoom,
+    WouldBlock,
 }

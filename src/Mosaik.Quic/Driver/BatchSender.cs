@@ -8,11 +8,11 @@ namespace Mosaik.Quic.Driver;
 /// <summary>Polls the connections for datagrams and writes them to the sockets. Requires the driver lock (<see cref="TurnGate"/>).</summary>
 /// <param name="core">The connections.</param>
 /// <param name="sockets">The sockets.</param>
-/// <param name="isWatched">
+/// <param name="isKeyLogging">
 /// Disables segmentation offload, because a capture shows a segmented send as one packet that tools cannot decrypt.
 /// </param>
 /// <param name="logger">The log.</param>
-internal sealed class BatchSender(QuicEndpointCore core, EndpointSockets sockets, bool isWatched, ILogger logger)
+internal sealed class BatchSender(QuicEndpointCore core, EndpointSockets sockets, bool isKeyLogging, ILogger logger)
 {
     /// <summary>The minimum interval between warnings about a path MTU that is too small.</summary>
     private static readonly TimeSpan TooLargeMessageInterval = TimeSpan.FromSeconds(10);
@@ -33,10 +33,10 @@ internal sealed class BatchSender(QuicEndpointCore core, EndpointSockets sockets
         if (_isBlocked)
         {
             if (now < _retryAt)
-                return BatchSendResult.NoRoom;
+                return BatchSendResult.WouldBlock;
             _isBlocked = false;
             if (!TrySend(now, _blocked, _blockedOffset))
-                return BatchSendResult.NoRoom;
+                return BatchSendResult.WouldBlock;
         }
 
         for (var i = 0; i < batches; i++)
@@ -44,7 +44,7 @@ internal sealed class BatchSender(QuicEndpointCore core, EndpointSockets sockets
             if (!core.PollTransmit(now, _buffer, out var transmit))
                 return BatchSendResult.NothingLeft;
             if (!TrySend(now, transmit, 0))
-                return BatchSendResult.NoRoom;
+                return BatchSendResult.WouldBlock;
         }
 
         return BatchSendResult.MayHaveMore;
@@ -57,7 +57,7 @@ internal sealed class BatchSender(QuicEndpointCore core, EndpointSockets sockets
             return true; // drop the batch: the connection's dedicated socket is closed, or the socket is being replaced
         while (offset < transmit.Length)
         {
-            var segments = isWatched ? 1 : Math.Max(1, socket.MaxSegments);
+            var segments = isKeyLogging ? 1 : Math.Max(1, socket.MaxSegments);
             var length = Math.Min(transmit.Length - offset, segments * transmit.SegmentSize);
             var datagrams = new OutgoingDatagrams(
                 _buffer.AsSpan(offset, length), transmit.SegmentSize, transmit.Path.Remote, transmit.Ecn)

@@ -13,7 +13,7 @@ internal sealed class ConnectOperation(
     {
         if (Driver.ClosedError is { } error)
         {
-            EndWith(error);
+            SetException(error);
             return;
         }
         try
@@ -22,7 +22,7 @@ internal sealed class ConnectOperation(
         }
         catch (QuicException e)
         {
-            EndWith(e);
+            SetException(e);
             return;
         }
         _connection.Connecting = this;

@@ -3,11 +3,11 @@ namespace Mosaik.Quic.Driver;
 // Unreliable datagrams (RFC 9221).
 internal sealed partial class ConnectionDriver
 {
-    private WaitingLine<byte[]>? _readingDatagrams;
+    private OperationQueue<byte[]>? _readingDatagrams;
 
-    public int MaxDatagramLength => Look(static core => core.MaxDatagramLength);
+    public int MaxDatagramLength => ReadLocked(static core => core.MaxDatagramLength);
 
-    public long DroppedDatagrams => Look(static core => core.DroppedDatagrams);
+    public long DroppedDatagrams => ReadLocked(static core => core.DroppedDatagrams);
 
     public bool TrySendDatagram(ReadOnlySpan<byte> datagram)
     {
@@ -18,25 +18,25 @@ internal sealed partial class ConnectionDriver
         }
         finally
         {
-            Driver.Turns.LeaveWritten(datagram.Length);
+            Driver.Turns.LeaveAfterWrite(datagram.Length);
         }
     }
 
     public ValueTask<byte[]> ReceiveDatagramAsync(CancellationToken cancellationToken)
     {
-        if (!Driver.ExchangesDatagrams)
+        if (!Driver.DatagramsEnabled)
             throw new InvalidOperationException($"{nameof(QuicOptions)}.{nameof(QuicOptions.DatagramQueueLength)} is 0, so receiving datagrams is disabled.");
         return cancellationToken.IsCancellationRequested
             ? ValueTask.FromCanceled<byte[]>(cancellationToken)
             : Driver.Start(new ReceiveDatagramOperation(this), cancellationToken);
     }
 
-    private T Look<T>(Func<Connection.QuicConnectionCore, T> look)
+    private T ReadLocked<T>(Func<Connection.QuicConnectionCore, T> read)
     {
         Driver.Turns.Enter();
         try
         {
-            return look(Core);
+            return read(Core);
         }
         finally
         {
@@ -49,7 +49,7 @@ internal sealed partial class ConnectionDriver
         while (_readingDatagrams is { IsEmpty: false } && Core.TryReadDatagram(out var datagram)
             && _readingDatagrams.TryTake(out var operation))
         {
-            operation.End(datagram);
+            operation.SetResult(datagram);
         }
     }
 
@@ -58,11 +58,11 @@ internal sealed partial class ConnectionDriver
         protected override void Attempt()
         {
             if (connection.Core.TryReadDatagram(out var datagram))
-                End(datagram);
+                SetResult(datagram);
             else if (connection.ClosedError is { } error)
-                EndWith(error);
+                SetException(error);
             else
-                (connection._readingDatagrams ??= new WaitingLine<byte[]>()).Add(this);
+                (connection._readingDatagrams ??= new OperationQueue<byte[]>()).Add(this);
         }
 
         protected override void Withdraw() => connection._readingDatagrams!.Remove(this);   // created when this operation was queued

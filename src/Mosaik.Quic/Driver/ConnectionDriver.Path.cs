@@ -7,7 +7,7 @@ namespace Mosaik.Quic.Driver;
 internal sealed partial class ConnectionDriver
 {
     private readonly List<SilenceOperation> _waitingForSilence = [];
-    private MoveOperation? _moving;
+    private MigrateOperation? _migration;
     private ObserveOperation? _observing;
     private int _unansweredProbes;
 
@@ -19,7 +19,7 @@ internal sealed partial class ConnectionDriver
             throw new InvalidOperationException("Only the client side of a connection can migrate it to another path.");
         return cancellationToken.IsCancellationRequested
             ? ValueTask.FromCanceled<bool>(cancellationToken)
-            : Driver.Start(new MoveOperation(this, remote), cancellationToken);
+            : Driver.Start(new MigrateOperation(this, remote), cancellationToken);
     }
 
     public ValueTask WaitSilentAsync(int unansweredProbes, CancellationToken cancellationToken)
@@ -34,12 +34,12 @@ internal sealed partial class ConnectionDriver
     public ValueTask<AddressReport> WaitObservedAsync(CancellationToken cancellationToken) =>
         Driver.Start(new ObserveOperation(this), cancellationToken);
 
-    private void OnMoveEnded()
+    private void OnMigrationEnded()
     {
         PublishPath();
         // A new migration may have started before this event was handled.
-        if (!Core.IsMoving)
-            _moving?.Conclude();
+        if (!Core.IsMigrating)
+            _migration?.Finish();
     }
 
     private void OnPathChanged()
@@ -52,7 +52,7 @@ internal sealed partial class ConnectionDriver
     {
         PublishPath();
         for (var i = _waitingForSilence.Count - 1; i >= 0; i--)
-            _waitingForSilence[i].Check();
+            _waitingForSilence[i].CompleteIfReady();
     }
 
     private void PublishPath()
@@ -64,75 +64,75 @@ internal sealed partial class ConnectionDriver
             Volatile.Write(ref _unansweredProbes, Core.UnansweredProbes);
     }
 
-    private void EndPathOperations(QuicException error)
+    private void FailPathOperations(QuicException error)
     {
-        _moving?.EndWith(error);
-        _moving = null;
-        _observing?.EndWith(error);
+        _migration?.SetException(error);
+        _migration = null;
+        _observing?.SetException(error);
         _observing = null;
         foreach (var operation in _waitingForSilence)
-            operation.EndWith(error);
+            operation.SetException(error);
         _waitingForSilence.Clear();
     }
 
-    private sealed class MoveOperation(ConnectionDriver connection, IPEndPoint remote) : DriverOperation<bool>(connection.Driver)
+    private sealed class MigrateOperation(ConnectionDriver connection, IPEndPoint remote) : DriverOperation<bool>(connection.Driver)
     {
         // With TLS key logging, a connection keeps its dedicated socket.
-        private readonly PathAddress _to = connection.Core.Path.DialSocket is var own and not 0
-            ? new PathAddress(remote, null, own)
+        private readonly PathAddress _to = connection.Core.Path.DedicatedSocket is var dedicated and not 0
+            ? new PathAddress(remote, null, dedicated)
             : connection.Driver.PathTo(remote);
 
         /// <summary>Completes the operation when the migration has ended or is superseded.</summary>
-        public void Conclude()
+        public void Finish()
         {
-            connection._moving = null;
-            End(connection.Core.Path == _to);
+            connection._migration = null;
+            SetResult(connection.Core.Path == _to);
         }
 
         protected override void Attempt()
         {
             if (connection.ClosedError is { } error)
             {
-                EndWith(error);
+                SetException(error);
                 return;
             }
 
-            connection._moving?.Conclude();
-            connection._moving = this;
-            connection.Core.TryMove(Driver.Now, _to);
-            if (connection.Core.IsMoving)
+            connection._migration?.Finish();
+            connection._migration = this;
+            connection.Core.TryMigrate(Driver.Now, _to);
+            if (connection.Core.IsMigrating)
                 Driver.Turns.Request();
             else
-                Conclude();
+                Finish();
         }
 
         protected override void Withdraw()
         {
-            connection._moving = null;
-            connection.Core.GiveUpMove();
+            connection._migration = null;
+            connection.Core.CancelMigration();
         }
     }
 
     private sealed class ObserveOperation(ConnectionDriver connection) : DriverOperation<AddressReport>(connection.Driver)
     {
-        public void Check()
+        public void CompleteIfReady()
         {
-            if (connection.Core.ObservedAddress is not { } seen)
+            if (connection.Core.ObservedAddress is not { } observed)
                 return;
             connection._observing = null;
-            End(new AddressReport(seen, connection.Core.PeerCertificates));
+            SetResult(new AddressReport(observed, connection.Core.PeerCertificates));
         }
 
         protected override void Attempt()
         {
             if (connection.ClosedError is { } error)
             {
-                EndWith(error);
+                SetException(error);
                 return;
             }
 
             connection._observing = this;
-            Check();
+            CompleteIfReady();
         }
 
         protected override void Withdraw() => connection._observing = null;
@@ -141,24 +141,24 @@ internal sealed partial class ConnectionDriver
     private sealed class SilenceOperation(ConnectionDriver connection, int unansweredProbes)
         : DriverOperation<bool>(connection.Driver)
     {
-        public void Check()
+        public void CompleteIfReady()
         {
             if (connection.Core.UnansweredProbes < unansweredProbes)
                 return;
             connection._waitingForSilence.Remove(this);
-            End(true);
+            SetResult(true);
         }
 
         protected override void Attempt()
         {
             if (connection.ClosedError is { } error)
             {
-                EndWith(error);
+                SetException(error);
                 return;
             }
 
             connection._waitingForSilence.Add(this);
-            Check();
+            CompleteIfReady();
         }
 
         protected override void Withdraw() => connection._waitingForSilence.Remove(this);

@@ -18,9 +18,9 @@ internal sealed partial class ConnectionDriver : IConnectionListener
 
     private readonly Dictionary<ulong, StreamDriver> _streams = [];
     private readonly LinkedList<StreamDriver> _streamsByAge = new();
-    private readonly StreamLines _bidirectional = new();
-    private readonly StreamLines _unidirectional = new();
-    private readonly WaitingLine<bool> _closing = new();
+    private readonly StreamQueues _bidirectional = new();
+    private readonly StreamQueues _unidirectional = new();
+    private readonly OperationQueue<bool> _closing = new();
     private readonly Completion<QuicCloseInfo> _closed;
     private TimeSpan _nextRttSample;
     private long _smoothedRttTicks;
@@ -60,7 +60,7 @@ internal sealed partial class ConnectionDriver : IConnectionListener
     public QuicException? ClosedError { get; private set; }
 
     /// <summary>This connection's node in the endpoint's connection list.</summary>
-    public LinkedListNode<ConnectionDriver>? Place { get; set; }
+    public LinkedListNode<ConnectionDriver>? ListNode { get; set; }
 
     /// <summary>The connect operation that is waiting for the handshake.</summary>
     public ConnectOperation? Connecting { get; set; }
@@ -91,13 +91,13 @@ internal sealed partial class ConnectionDriver : IConnectionListener
 
     public ValueTask CloseAsync(ulong code, string reason)
     {
-        CheckClose(code, reason);
+        ValidateCloseArguments(code, reason);
         return Driver.StartUntyped(new CloseOperation(this, code, reason), CancellationToken.None);
     }
 
     public void Abort(ulong code, string reason)
     {
-        CheckClose(code, reason);
+        ValidateCloseArguments(code, reason);
         Driver.Turns.Run(
             static state => state.Self.Core.Close(state.Self.Driver.Now, state.Code, state.Reason),
             (Self: this, Code: code, Reason: reason));
@@ -135,14 +135,14 @@ internal sealed partial class ConnectionDriver : IConnectionListener
             case ConnectionEventKind.Datagram:
                 OnDatagram();
                 break;
-            case ConnectionEventKind.MoveEnded:
-                OnMoveEnded();
+            case ConnectionEventKind.MigrationEnded:
+                OnMigrationEnded();
                 break;
             case ConnectionEventKind.PathChanged:
                 OnPathChanged();
                 break;
             case ConnectionEventKind.AddressObserved:
-                _observing?.Check();
+                _observing?.CompleteIfReady();
                 break;
             case ConnectionEventKind.Unanswered:
                 OnUnanswered();
@@ -160,7 +160,7 @@ internal sealed partial class ConnectionDriver : IConnectionListener
     public void OnReceived(TimeSpan now)
     {
         PublishPath();
-        if (now < _nextRttSample || (!Core.Recovery.Rtt.HasSample && Core.Carrier.Id != 0))
+        if (now < _nextRttSample || (!Core.Recovery.Rtt.HasSample && Core.ActivePath.Id != 0))
             return;
         _nextRttSample = now + RttSamplingInterval;
         Volatile.Write(ref _smoothedRttTicks, Core.SmoothedRtt.Ticks);
@@ -170,14 +170,14 @@ internal sealed partial class ConnectionDriver : IConnectionListener
     public void OnCloseSent()
     {
         while (_closing.TryTake(out var operation))
-            operation.End(true);
+            operation.SetResult(true);
     }
 
     /// <summary>Fails all operations without notifying the peer, because the endpoint has stopped.</summary>
-    public void OnEndpointGone(QuicException error)
+    public void OnEndpointStopped(QuicException error)
     {
         if (ClosedError is null)
-            End(Core.CloseInfo ?? new QuicCloseInfo(QuicCloseKind.Application, IsRemote: false, 0, ""), error);
+            FailOperations(Core.CloseInfo ?? new QuicCloseInfo(QuicCloseKind.Application, IsRemote: false, 0, ""), error);
         OnCloseSent();
     }
 
@@ -192,18 +192,18 @@ internal sealed partial class ConnectionDriver : IConnectionListener
         if (Connecting is not { } operation)
             return;
         Connecting = null;
-        operation.End(Connection);
+        operation.SetResult(Connection);
     }
 
     private void OnClosed()
     {
         // The core sets CloseInfo before it raises the event.
         var info = Core.CloseInfo!;
-        End(info, new QuicException(QuicErrorKind.ConnectionClosed, $"The connection was {info}.", info));
+        FailOperations(info, new QuicException(QuicErrorKind.ConnectionClosed, $"The connection was {info}.", info));
         Driver.Connections.OnClosed(this, info);
     }
 
-    private void End(QuicCloseInfo info, QuicException error)
+    private void FailOperations(QuicCloseInfo info, QuicException error)
     {
         ClosedError = error;
         // Set this first, so that CloseInfo is available to any caller whose operation fails.
@@ -211,19 +211,19 @@ internal sealed partial class ConnectionDriver : IConnectionListener
         if (Connecting is { } operation)
         {
             Connecting = null;
-            operation.EndWith(error.Kind == QuicErrorKind.EndpointClosed
+            operation.SetException(error.Kind == QuicErrorKind.EndpointClosed
                 ? error
                 : new QuicException(QuicErrorKind.ConnectFailed, $"The connection could not be established: {info}.", info));
         }
 
         for (var node = _streamsByAge.First; node is not null; node = node.Next)
             node.Value.OnConnectionClosed();
-        _bidirectional.Accepting.EndAllWith(error);
-        _unidirectional.Accepting.EndAllWith(error);
-        _bidirectional.Opening.EndAllWith(error);
-        _unidirectional.Opening.EndAllWith(error);
-        EndPathOperations(error);
-        _readingDatagrams?.EndAllWith(error);
+        _bidirectional.Accepting.FailAll(error);
+        _unidirectional.Accepting.FailAll(error);
+        _bidirectional.Opening.FailAll(error);
+        _unidirectional.Opening.FailAll(error);
+        FailPathOperations(error);
+        _readingDatagrams?.FailAll(error);
     }
 
     private void OnStreamEvent(in StreamEvent e)
@@ -256,7 +256,7 @@ internal sealed partial class ConnectionDriver : IConnectionListener
                 break;
             case StreamEventKind.Finished:
                 stream.OnFinished();
-                Forget(stream);
+                Remove(stream);
                 break;
         }
     }
@@ -264,40 +264,40 @@ internal sealed partial class ConnectionDriver : IConnectionListener
     private void OnOpened(ulong id)
     {
         var stream = Add(id, isLocal: false);
-        var line = LinesOf(stream.IsBidirectional);
-        if (line.Accepting.TryTake(out var operation))
-            operation.EndReceived(stream.Stream);
+        var queue = QueuesFor(stream.IsBidirectional);
+        if (queue.Accepting.TryTake(out var operation))
+            operation.SetReceivedResult(stream.Stream);
         else
-            line.Ready.AddLast(stream);
+            queue.Ready.AddLast(stream);
     }
 
     private void OpenWaiting(bool bidirectional)
     {
-        var line = LinesOf(bidirectional).Opening;
-        while (!line.IsEmpty && Core.TryOpenStream(bidirectional, out var id) && line.TryTake(out var operation))
-            operation.End(Add(id.Value, isLocal: true).Stream);
+        var queue = QueuesFor(bidirectional).Opening;
+        while (!queue.IsEmpty && Core.TryOpenStream(bidirectional, out var id) && queue.TryTake(out var operation))
+            operation.SetResult(Add(id.Value, isLocal: true).Stream);
     }
 
     private StreamDriver Add(ulong id, bool isLocal)
     {
         var stream = new StreamDriver(this, id, isLocal);
-        stream.PlaceByAge = _streamsByAge.AddLast(stream);
+        stream.ListNode = _streamsByAge.AddLast(stream);
         _streams.Add(id, stream);
         return stream;
     }
 
-    private void Forget(StreamDriver stream)
+    private void Remove(StreamDriver stream)
     {
         _streams.Remove(stream.Id);
-        _streamsByAge.Remove(stream.PlaceByAge!); // set when it was added
+        _streamsByAge.Remove(stream.ListNode!); // set when it was added
         // A stream that finished before it was accepted has been reset. Drop it, so that a peer cannot accumulate such streams.
         if (!stream.IsLocal)
-            LinesOf(stream.IsBidirectional).Ready.Remove(stream);
+            QueuesFor(stream.IsBidirectional).Ready.Remove(stream);
     }
 
-    private StreamLines LinesOf(bool bidirectional) => bidirectional ? _bidirectional : _unidirectional;
+    private StreamQueues QueuesFor(bool bidirectional) => bidirectional ? _bidirectional : _unidirectional;
 
-    private static void CheckClose(ulong code, string reason)
+    private static void ValidateCloseArguments(ulong code, string reason)
     {
         ArgumentNullException.ThrowIfNull(reason);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(code, (1UL << 62) - 1);
@@ -307,13 +307,13 @@ internal sealed partial class ConnectionDriver : IConnectionListener
     /// The queues for one stream type: unaccepted incoming streams, pending accepts, and opens blocked by the peer's limit. At least one of
     /// the first two is always empty.
     /// </summary>
-    private sealed class StreamLines
+    private sealed class StreamQueues
     {
         public LinkedList<StreamDriver> Ready { get; } = new();
 
-        public WaitingLine<QuicStream> Accepting { get; } = new();
+        public OperationQueue<QuicStream> Accepting { get; } = new();
 
-        public WaitingLine<QuicStream> Opening { get; } = new();
+        public OperationQueue<QuicStream> Opening { get; } = new();
     }
 
     private sealed class OpenOperation(ConnectionDriver connection, QuicStreamDirection direction)
@@ -321,44 +321,44 @@ internal sealed partial class ConnectionDriver : IConnectionListener
     {
         private bool IsBidirectional => direction == QuicStreamDirection.Bidirectional;
 
-        private WaitingLine<QuicStream> Line => connection.LinesOf(IsBidirectional).Opening;
+        private OperationQueue<QuicStream> Waiters => connection.QueuesFor(IsBidirectional).Opening;
 
         protected override void Attempt()
         {
             if (connection.ClosedError is { } error)
-                EndWith(error);
-            else if (Line.IsEmpty && connection.Core.TryOpenStream(IsBidirectional, out var id))
-                End(connection.Add(id.Value, isLocal: true).Stream);
+                SetException(error);
+            else if (Waiters.IsEmpty && connection.Core.TryOpenStream(IsBidirectional, out var id))
+                SetResult(connection.Add(id.Value, isLocal: true).Stream);
             else
-                Line.Add(this);
+                Waiters.Add(this);
         }
 
-        protected override void Withdraw() => Line.Remove(this);
+        protected override void Withdraw() => Waiters.Remove(this);
     }
 
     private sealed class AcceptOperation(ConnectionDriver connection, QuicStreamDirection direction)
         : DriverOperation<QuicStream>(connection.Driver)
     {
-        private StreamLines Lines => connection.LinesOf(direction == QuicStreamDirection.Bidirectional);
+        private StreamQueues Queues => connection.QueuesFor(direction == QuicStreamDirection.Bidirectional);
 
         protected override void Attempt()
         {
-            if (Lines.Ready.First is { } first)
+            if (Queues.Ready.First is { } first)
             {
-                Lines.Ready.RemoveFirst();
-                End(first.Value.Stream);
+                Queues.Ready.RemoveFirst();
+                SetResult(first.Value.Stream);
             }
             else if (connection.ClosedError is { } error)
             {
-                EndWith(error);
+                SetException(error);
             }
             else
             {
-                Lines.Accepting.Add(this);
+                Queues.Accepting.Add(this);
             }
         }
 
-        protected override void Withdraw() => Lines.Accepting.Remove(this);
+        protected override void Withdraw() => Queues.Accepting.Remove(this);
     }
 
     private sealed class CloseOperation(ConnectionDriver connection, ulong code, string reason)
@@ -368,12 +368,12 @@ internal sealed partial class ConnectionDriver : IConnectionListener
         {
             if (connection.ClosedError is not null)
             {
-                End(true);
+                SetResult(true);
                 return;
             }
             connection._closing.Add(this);
             connection.Core.Close(Driver.Now, code, reason);
-            Driver.Connections.SayGoodbye(connection);
+            Driver.Connections.AddPendingClose(connection);
             Driver.Turns.Request();
         }
 

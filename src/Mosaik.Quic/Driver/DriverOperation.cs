@@ -8,13 +8,13 @@ namespace Mosaik.Quic.Driver;
 /// </summary>
 /// <remarks>
 /// All state except the token requires the driver lock (<see cref="TurnGate"/>). The caller posts the operation, or marks it as waiting if
-/// it already holds the lock. The operation completes exactly once, through <see cref="End"/> or <see cref="EndWith"/>, and can be reused
+/// it already holds the lock. The operation completes exactly once, through <see cref="SetResult"/> or <see cref="SetException"/>, and can be reused
 /// after its result is fetched. Cancellation is also posted as work, so it never races with a running operation, and has no effect on a
 /// completed one.
 /// </remarks>
 internal abstract class DriverOperation<T>(QuicEndpointDriver driver) : WaitSource<T>(driver.Scheduler), IWork
 {
-    private bool _isExpected;
+    private bool _isPendingReader;
 
     IWork? IWork.Next { get; set; }
 
@@ -32,22 +32,22 @@ internal abstract class DriverOperation<T>(QuicEndpointDriver driver) : WaitSour
     /// <summary>Marks the operation as pending because it could not complete immediately.</summary>
     public void BeginWaiting() => IsWaiting = true;
 
-    public void End(T result)
+    public void SetResult(T result)
     {
         IsWaiting = false;
         Succeed(result);
     }
 
     /// <summary>Completes the operation with received data. The continuation may run inline on the receive thread.</summary>
-    public void EndReceived(T result)
+    public void SetReceivedResult(T result)
     {
         IsWaiting = false;
-        _isExpected = true;
-        driver.Turns.Expect();
+        _isPendingReader = true;
+        driver.Turns.OnReaderNotified();
         SucceedCollected(result);
     }
 
-    public void EndWith(Exception error)
+    public void SetException(Exception error)
     {
         IsWaiting = false;
         Fail(error);
@@ -63,10 +63,10 @@ internal abstract class DriverOperation<T>(QuicEndpointDriver driver) : WaitSour
 
     protected override void OnReleased()
     {
-        if (!_isExpected)
+        if (!_isPendingReader)
             return;
-        _isExpected = false;
-        driver.Turns.OnCame();
+        _isPendingReader = false;
+        driver.Turns.OnReaderResumed();
     }
 
     private void Cancel(CancellationToken token)
@@ -74,7 +74,7 @@ internal abstract class DriverOperation<T>(QuicEndpointDriver driver) : WaitSour
         if (!IsWaiting || Token != token)
             return;
         Withdraw();
-        EndWith(new OperationCanceledException(token));
+        SetException(new OperationCanceledException(token));
     }
 
     private sealed class Cancellation(DriverOperation<T> operation, CancellationToken token) : IWork

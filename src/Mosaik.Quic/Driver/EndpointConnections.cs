@@ -14,17 +14,17 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
 
     private readonly LinkedList<ConnectionDriver> _all = new();
     private readonly LinkedList<ConnectionDriver> _ready = new();
-    private readonly WaitingLine<QuicConnection> _accepting = new();
-    private readonly List<ConnectionDriver> _sayingGoodbye = [];
+    private readonly OperationQueue<QuicConnection> _accepting = new();
+    private readonly List<ConnectionDriver> _pendingCloses = [];
     private int _queuedReports;
 
     /// <summary>Creates and registers the driver of a connection.</summary>
-    public ConnectionDriver Adopt(QuicConnectionCore connectionCore)
+    public ConnectionDriver Register(QuicConnectionCore connectionCore)
     {
         var connection = new ConnectionDriver(driver, connectionCore);
         connectionCore.Listener = connection;
-        connection.Place = _all.AddLast(connection);
-        driver.Turns.FineTimers.Need(true);
+        connection.ListNode = _all.AddLast(connection);
+        driver.Turns.TimerResolution.SetHighResolution(true);
         return connection;
     }
 
@@ -37,7 +37,7 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
             any = true;
             // An incoming connection gets a driver only when its handshake completes.
             if (connectionCore.Listener is null && e.Kind == ConnectionEventKind.Connected)
-                Adopt(connectionCore);
+                Register(connectionCore);
             connectionCore.Listener?.OnEvent(e);
         }
 
@@ -58,7 +58,7 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
         if (_accepting.TryTake(out var operation))
         {
             core.OnAccepted(connection.Core);
-            operation.End(connection.Connection);
+            operation.SetResult(connection.Connection);
         }
         else
         {
@@ -82,18 +82,18 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
     /// <summary>Removes a drained connection, also from the accept queue, so that dead connections cannot accumulate there.</summary>
     public void OnDrained(ConnectionDriver connection)
     {
-        if (connection.Place is { } place)
-            _all.Remove(place);
-        connection.Place = null;
+        if (connection.ListNode is { } node)
+            _all.Remove(node);
+        connection.ListNode = null;
         _ready.Remove(connection);
-        driver.Turns.FineTimers.Need(_all.Count > 0);
+        driver.Turns.TimerResolution.SetHighResolution(_all.Count > 0);
     }
 
     /// <summary>Registers a connection whose caller waits for the close packet to be sent.</summary>
-    public void SayGoodbye(ConnectionDriver connection) => _sayingGoodbye.Add(connection);
+    public void AddPendingClose(ConnectionDriver connection) => _pendingCloses.Add(connection);
 
     /// <summary>Completes the closes whose packet has been sent. Call only when no batch is blocked.</summary>
-    public void EndGoodbyes() => _sayingGoodbye.RemoveAll(static connection =>
+    public void CompletePendingCloses() => _pendingCloses.RemoveAll(static connection =>
     {
         if (connection.Core.IsClosePending)
             return false;
@@ -101,21 +101,21 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
         return true;
     });
 
-    public void EndAccepting(QuicException error) => _accepting.EndAllWith(error);
+    public void FailPendingAccepts(QuicException error) => _accepting.FailAll(error);
 
     /// <summary>Fails all connections without notifying their peers, because the endpoint has stopped.</summary>
-    public void End(QuicException error)
+    public void AbortAll(QuicException error)
     {
         for (var node = _all.First; node is not null; node = node.Next)
         {
-            node.Value.OnEndpointGone(error);
-            node.Value.Place = null; // its Drained event may still be pending
+            node.Value.OnEndpointStopped(error);
+            node.Value.ListNode = null; // its Drained event may still be pending
         }
 
         _all.Clear();
         _ready.Clear();
-        _sayingGoodbye.Clear();
-        driver.Turns.FineTimers.Need(false);
+        _pendingCloses.Clear();
+        driver.Turns.TimerResolution.SetHighResolution(false);
     }
 
     // ICMP is not authenticated. A sender that is not on the path cannot guess the connection id (RFC 9000, section 14.2.1).
@@ -139,13 +139,13 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
         {
             if (Driver.ClosedError is { } error)
             {
-                EndWith(error);
+                SetException(error);
             }
             else if (connections._ready.First is { } first)
             {
                 connections._ready.RemoveFirst();
                 connections.OnAccepted(first.Value.Core);
-                End(first.Value.Connection);
+                SetResult(first.Value.Connection);
             }
             else
             {

@@ -6,8 +6,8 @@ namespace Mosaik.Quic.Driver;
 /// <param name="driver">The driver.</param>
 /// <param name="socket">The socket.</param>
 /// <param name="number">The 1-based index among the endpoint's shared sockets; 0 for a socket dedicated to one connection.</param>
-/// <param name="dialSocket">The id of a dedicated socket; 0 for a shared socket.</param>
-internal sealed class EndpointSocket(QuicEndpointDriver driver, IDatagramSocket socket, int number = 0, int dialSocket = 0)
+/// <param name="dedicatedSocket">The id of a dedicated socket; 0 for a shared socket.</param>
+internal sealed class EndpointSocket(QuicEndpointDriver driver, IDatagramSocket socket, int number = 0, int dedicatedSocket = 0)
     : IDatagramReceiver
 {
     public IDatagramSocket Socket { get; } = socket;
@@ -16,14 +16,14 @@ internal sealed class EndpointSocket(QuicEndpointDriver driver, IDatagramSocket 
 
     public int Number => number;
 
-    public int DialSocket => dialSocket;
+    public int DedicatedSocket => dedicatedSocket;
 
     /// <summary>
     /// Whether the socket belongs to <see cref="SideSockets"/>. It then has the number of the shared socket that it substitutes for.
     /// </summary>
     public bool IsSide { get; init; }
 
-    public TimeSpan HeardAt { get; set; }
+    public TimeSpan LastReceivedAt { get; set; }
 
     /// <summary>The error that stopped the socket; null while it works.</summary>
     public Exception? Failure { get; set; }
@@ -32,12 +32,12 @@ internal sealed class EndpointSocket(QuicEndpointDriver driver, IDatagramSocket 
     public TimeSpan OpenedAt { get; init; }
 
     /// <summary>When the endpoint closes unless the socket has been replaced; null before the first failure.</summary>
-    public TimeSpan? GiveUpAt { get; set; }
+    public TimeSpan? ReopenDeadline { get; set; }
 
-    public void OnReceived(ReceivedDatagrams datagrams) => OnReceivedTogether(new(in datagrams));
+    public void OnReceived(ReceivedDatagrams datagrams) => OnReceivedBatch(new(in datagrams));
 
     /// <summary>Acquires the driver lock once per batch, so that a pending read completes once with all the data.</summary>
-    public void OnReceivedTogether(ReadOnlySpan<ReceivedDatagrams> batch)
+    public void OnReceivedBatch(ReadOnlySpan<ReceivedDatagrams> batch)
     {
         if (!driver.Turns.TryEnterToReceive())
         {
@@ -54,7 +54,7 @@ internal sealed class EndpointSocket(QuicEndpointDriver driver, IDatagramSocket 
         }
         finally
         {
-            driver.Turns.LeaveReceived();
+            driver.Turns.LeaveAfterReceive();
         }
     }
 

@@ -21,32 +21,32 @@ namespace Mosaik.Quic.Driver;
 internal sealed class EndpointSockets
 {
     /// <summary>How long to retry reopening a socket while its interface recovers.</summary>
-    private static readonly TimeSpan ReopenPatience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan ReopenTimeout = TimeSpan.FromSeconds(5);
 
     private static readonly TimeSpan ReopenInterval = TimeSpan.FromMilliseconds(100);
 
     /// <summary>Limits dedicated sockets, which each need a thread and buffers. Further connections use a shared socket.</summary>
-    private const int MaxDialSockets = 256;
+    private const int MaxDedicatedSockets = 256;
 
     private readonly QuicEndpointDriver _driver;
     private readonly QuicOptions _options;
     private readonly ILogger _logger;
-    private readonly bool _isWatched;
+    private readonly bool _isKeyLogging;
     private readonly EndpointSocket[] _shared;
-    private readonly Dictionary<int, EndpointSocket> _dialled = [];
-    private int _lastDialSocket;
-    private bool _hasSharedDials;
+    private readonly Dictionary<int, EndpointSocket> _dedicated = [];
+    private int _lastDedicatedId;
+    private bool _hasLoggedLimit;
     private TimeSpan? _reopenAt;
 
     /// <summary>Opens the sockets of the endpoint.</summary>
     /// <param name="driver">The driver.</param>
     /// <param name="options">The options with the addresses to bind.</param>
-    /// <param name="isWatched">Whether TLS key logging is enabled.</param>
+    /// <param name="isKeyLogging">Whether TLS key logging is enabled.</param>
     /// <param name="logger">The log.</param>
     /// <exception cref="SocketException">A socket cannot be bound.</exception>
-    public EndpointSockets(QuicEndpointDriver driver, QuicOptions options, bool isWatched, ILogger logger)
+    public EndpointSockets(QuicEndpointDriver driver, QuicOptions options, bool isKeyLogging, ILogger logger)
     {
-        (_driver, _options, _isWatched, _logger) = (driver, options, isWatched, logger);
+        (_driver, _options, _isKeyLogging, _logger) = (driver, options, isKeyLogging, logger);
         var entries = new List<EndpointSocket>();
         try
         {
@@ -82,9 +82,9 @@ internal sealed class EndpointSockets
     /// <summary>The socket of a path; null if there is none at the moment.</summary>
     public IDatagramSocket? For(in PathAddress path)
     {
-        if (path.DialSocket == 0 && Side.For(path.Remote) is { } side)
+        if (path.DedicatedSocket == 0 && Side.For(path.Remote) is { } side)
             return side;
-        var entry = path.DialSocket == 0 ? _shared[path.SharedSocket - 1] : _dialled.GetValueOrDefault(path.DialSocket);
+        var entry = path.DedicatedSocket == 0 ? _shared[path.SharedSocket - 1] : _dedicated.GetValueOrDefault(path.DedicatedSocket);
         return entry?.Failure is null ? entry?.Socket : null;
     }
 
@@ -99,29 +99,29 @@ internal sealed class EndpointSockets
 
     /// <summary>Returns the path for an outgoing connection. Opens a dedicated socket if TLS key logging is enabled.</summary>
     /// <exception cref="QuicException">The socket cannot be opened.</exception>
-    public PathAddress Dial(IPEndPoint remote)
+    public PathAddress CreateClientPath(IPEndPoint remote)
     {
         var path = PathTo(remote);
-        if (!_isWatched)
+        if (!_isKeyLogging)
             return path;
-        if (_dialled.Count >= MaxDialSockets)
+        if (_dedicated.Count >= MaxDedicatedSockets)
         {
-            if (!_hasSharedDials)
-                Log.DialsShareSocket(_logger, MaxDialSockets);
-            _hasSharedDials = true;
+            if (!_hasLoggedLimit)
+                Log.DedicatedSocketLimitReached(_logger, MaxDedicatedSockets);
+            _hasLoggedLimit = true;
             return path;
         }
 
-        var entry = new EndpointSocket(_driver, OpenToDial(path, remote), dialSocket: ++_lastDialSocket);
-        _dialled.Add(_lastDialSocket, entry);
+        var entry = new EndpointSocket(_driver, OpenDedicated(path, remote), dedicatedSocket: ++_lastDedicatedId);
+        _dedicated.Add(_lastDedicatedId, entry);
         entry.Socket.Start(entry);
-        return new PathAddress(remote, null, _lastDialSocket);
+        return new PathAddress(remote, null, _lastDedicatedId);
     }
 
     /// <summary>Opens a socket dedicated to <paramref name="remote"/>. Failures are only logged.</summary>
     public void OpenSide(TimeSpan now, IPEndPoint local, IPEndPoint remote)
     {
-        if (!Side.HasRoomFor(remote))
+        if (!Side.CanAdd(remote))
         {
             Log.NoSideSocket(_logger, remote, $"the limit of {SideSockets.MaxCount} per-peer sockets was reached");
             return;
@@ -142,9 +142,9 @@ internal sealed class EndpointSockets
     }
 
     /// <summary>Closes a connection's dedicated socket, if it has one.</summary>
-    public void CloseDial(int number)
+    public void CloseDedicated(int number)
     {
-        if (_dialled.Remove(number, out var entry))
+        if (_dedicated.Remove(number, out var entry))
             entry.Socket.Dispose();
     }
 
@@ -160,12 +160,12 @@ internal sealed class EndpointSockets
         // Release the port so that it can be bound again.
         entry.Socket.Dispose();
         // A replacement that fails soon after opening inherits its predecessor's deadline.
-        if (entry.GiveUpAt is null || now - entry.OpenedAt >= ReopenPatience)
+        if (entry.ReopenDeadline is null || now - entry.OpenedAt >= ReopenTimeout)
         {
-            entry.GiveUpAt = now + ReopenPatience;
+            entry.ReopenDeadline = now + ReopenTimeout;
             _reopenAt = now;
         }
-        else if (now < entry.GiveUpAt)
+        else if (now < entry.ReopenDeadline)
         {
             _reopenAt = now + ReopenInterval;
         }
@@ -193,11 +193,11 @@ internal sealed class EndpointSockets
             EndpointSocket entry;
             try
             {
-                entry = new EndpointSocket(_driver, Open(old.Local, _logger), old.Number) { OpenedAt = now, GiveUpAt = old.GiveUpAt };
+                entry = new EndpointSocket(_driver, Open(old.Local, _logger), old.Number) { OpenedAt = now, ReopenDeadline = old.ReopenDeadline };
             }
             catch (Exception e) // a factory may throw anything
             {
-                if (now < old.GiveUpAt)
+                if (now < old.ReopenDeadline)
                 {
                     _reopenAt = now + ReopenInterval;
                     continue;
@@ -220,9 +220,9 @@ internal sealed class EndpointSockets
     {
         foreach (var entry in _shared)
             entry.Socket.Dispose();
-        foreach (var entry in _dialled.Values)
+        foreach (var entry in _dedicated.Values)
             entry.Socket.Dispose();
-        _dialled.Clear();
+        _dedicated.Clear();
         Side.Close(static _ => true);
     }
 
@@ -249,7 +249,7 @@ internal sealed class EndpointSockets
             ?? UdpSocketDriver.Open(local, dualStack: !hasIpv4, logger, busyPolling: _options.BusyPolling);
     }
 
-    private IDatagramSocket OpenToDial(in PathAddress path, IPEndPoint remote)
+    private IDatagramSocket OpenDedicated(in PathAddress path, IPEndPoint remote)
     {
         var local = new IPEndPoint(_shared[path.SharedSocket - 1].Local.Address, 0);
         try

@@ -24,7 +24,7 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
     private readonly NodeWorkItem _scheduled = new();
     private IWork? _unfinished;
     private int _isScheduled;
-    private int _expected;
+    private int _pendingReaders;
 
     /// <summary>Creates an idle event loop.</summary>
     /// <param name="work">The steps of a turn.</param>
@@ -36,11 +36,11 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
         Scheduler = scheduler;
         _gate = new TurnGate(RunPosted, Schedule);
         _timer = new TurnTimer(clock, _gate.RequestTurn);
-        FineTimers = new FineTimers(clock);
+        TimerResolution = new TimerResolutionRequest(clock);
     }
 
     /// <summary>Controls the system timer resolution. Requires the lock.</summary>
-    public FineTimers FineTimers { get; }
+    public TimerResolutionRequest TimerResolution { get; }
 
     public TaskScheduler Scheduler { get; }
 
@@ -51,7 +51,7 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
     /// Whether a turn is already pending. Valid right after acquiring the lock: a thread that left work has either requested a turn, or is
     /// a receive thread that will do so after running its reader.
     /// </summary>
-    public bool IsTurnComing => _work.HasWork;
+    public bool IsTurnPending => _work.HasWork;
 
     /// <summary>Acquires the lock if it is free.</summary>
     public bool TryEnter()
@@ -65,7 +65,7 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
     /// <summary>Tries to acquire the lock for a write of <paramref name="length"/> bytes. A small write spins briefly.</summary>
     public bool TryEnterToWrite(int length)
     {
-        if (!(TurnPolicy.WaitsToWrite(length) ? _gate.TryEnterSoon() : _gate.TryEnter()))
+        if (!(TurnPolicy.ShouldSpinToWrite(length) ? _gate.TryEnterWithSpin() : _gate.TryEnter()))
             return false;
         ReadClock();
         return true;
@@ -82,14 +82,14 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
     public void Leave() => Leave(TurnPolicy.AfterOther(_work.HasWork));
 
     /// <summary>Releases the lock after a read.</summary>
-    /// <param name="wasTurnComing">The value of <see cref="IsTurnComing"/> before the read.</param>
-    public void LeaveRead(bool wasTurnComing) => Leave(TurnPolicy.AfterRead(wasTurnComing, _work.HasWork));
+    /// <param name="wasTurnPending">The value of <see cref="IsTurnPending"/> before the read.</param>
+    public void LeaveAfterRead(bool wasTurnPending) => Leave(TurnPolicy.AfterRead(wasTurnPending, _work.HasWork));
 
     /// <summary>Releases the lock after a write of <paramref name="length"/> bytes.</summary>
-    public void LeaveWritten(int length)
+    public void LeaveAfterWrite(int length)
     {
-        Leave(_policy.AfterWrite(Now, length, Volatile.Read(ref _expected), _work.HasWork));
-        _policy.OnWriterLeft(_timer.Elapsed);
+        Leave(_policy.AfterWrite(Now, length, Volatile.Read(ref _pendingReaders), _work.HasWork));
+        _policy.OnWriteFinished(_timer.Elapsed);
     }
 
     /// <summary>
@@ -115,7 +115,7 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
     }
 
     /// <summary>Dispatches events and releases the lock after receiving. This precedes sending, so that a reader can run inline first.</summary>
-    public void LeaveReceived()
+    public void LeaveAfterReceive()
     {
         try
         {
@@ -127,19 +127,19 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
         }
         finally
         {
-            _gate.Leave(TurnShare.OfHost);
+            _gate.Leave(TurnBudget.DriverThread);
         }
     }
 
     /// <summary>Counts a reader whose operation completed but whose continuation has not run yet. Requires the lock.</summary>
-    public void Expect()
+    public void OnReaderNotified()
     {
-        _policy.OnTold(Now);
-        Interlocked.Increment(ref _expected);
+        _policy.OnReaderNotified(Now);
+        Interlocked.Increment(ref _pendingReaders);
     }
 
     /// <summary>Called when a notified reader has fetched its result.</summary>
-    public void OnCame() => Interlocked.Decrement(ref _expected);
+    public void OnReaderResumed() => Interlocked.Decrement(ref _pendingReaders);
 
     /// <summary>Runs an action under the lock: immediately if the lock is free, otherwise on the holder's thread.</summary>
     public void Run<TState>(Action<TState> action, TState state)
@@ -161,10 +161,10 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
     }
 
     /// <summary>Queues work from an application thread, and runs it if the lock is free.</summary>
-    public void Post(IWork work) => _gate.Post(work, TurnShare.OfGuest);
+    public void Post(IWork work) => _gate.Post(work, TurnBudget.ApplicationThread);
 
     /// <summary>Queues work from a receive thread, and runs it if the lock is free.</summary>
-    public void PostReceived(IWork work) => _gate.Post(work, TurnShare.OfHost);
+    public void PostReceived(IWork work) => _gate.Post(work, TurnBudget.DriverThread);
 
     /// <summary>Runs a turn now if the lock is free. Otherwise the holder, which may be the caller, runs it on release.</summary>
     public void Request() => _gate.RequestTurn();
@@ -181,19 +181,19 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
 
     private void ReadClock() => Now = _timer.Elapsed;
 
-    private void Leave(Departure departure)
+    private void Leave(SendAction action)
     {
-        switch (departure)
+        switch (action)
         {
-            case Departure.Send:
-                _gate.LeaveTurning(TurnShare.OfGuest);
+            case SendAction.SendInline:
+                _gate.RunTurnAndLeave(TurnBudget.ApplicationThread);
                 return;
-            case Departure.AskForTurn:
+            case SendAction.Schedule:
                 Schedule();
                 break;
         }
 
-        _gate.Leave(TurnShare.OfGuest);
+        _gate.Leave(TurnBudget.ApplicationThread);
     }
 
     /// <summary>Queues a turn on the scheduler.</summary>
@@ -203,7 +203,7 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
             return;
         if (ReferenceEquals(Scheduler, TaskScheduler.Default))
         {
-            _scheduled.Post(this, preferLocal: !TurnPolicy.GoesBehind(Volatile.Read(ref _expected)));
+            _scheduled.Post(this, preferLocal: !TurnPolicy.ShouldQueueAfterReaders(Volatile.Read(ref _pendingReaders)));
             return;
         }
 
@@ -216,15 +216,15 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
     }
 
     /// <summary>Runs posted work, and a turn if one was requested. Requires the lock.</summary>
-    private void RunPosted(TurnShare share)
+    private void RunPosted(TurnBudget budget)
     {
         try
         {
             ReadClock();
-            var limit = Now + share.Time;
+            var limit = Now + budget.Time;
             RunQueue(limit);
             if (_gate.TakeRequest())
-                RunTurn(limit, share.Batches);
+                RunTurn(limit, budget.Batches);
             else if (_work.HasWork)
                 Schedule();
         }
@@ -237,7 +237,7 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
     /// <summary>Loops until no work is left. At the time limit, schedules another turn for the remainder.</summary>
     private void RunTurn(TimeSpan limit, int batches)
     {
-        while (!_work.IsGone)
+        while (!_work.IsStopped)
         {
             _work.HandleTimeouts();
             _work.DispatchEvents();
@@ -254,7 +254,7 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
             break;
         }
 
-        if (!_work.IsGone)
+        if (!_work.IsStopped)
             _timer.Arm(Now, _work.NextDeadline);
     }
 

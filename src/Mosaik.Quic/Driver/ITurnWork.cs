@@ -4,7 +4,7 @@ namespace Mosaik.Quic.Driver;
 internal interface ITurnWork
 {
     /// <summary>Whether the endpoint has stopped permanently.</summary>
-    bool IsGone { get; }
+    bool IsStopped { get; }
 
     /// <summary>Whether there are datagrams to send or events to dispatch.</summary>
     bool HasWork { get; }

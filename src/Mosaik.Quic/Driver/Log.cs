@@ -19,8 +19,8 @@ internal static partial class Log
     public static partial void SocketBufferRefused(ILogger logger, int size, SocketError error);
 
     [LoggerMessage(1903, LogLevel.Warning,
-        "UDP segmentation offload failed ({Error}) and is now disabled for this socket")]
-    public static partial void SegmentationLost(ILogger logger, SocketError error);
+        "UDP segmentation offload failed ({Error}) and is now disabled for this socket", EventName = "SegmentationLost")]
+    public static partial void SegmentationDisabled(ILogger logger, SocketError error);
 
     [LoggerMessage(1905, LogLevel.Warning, "Socket {EndPoint} failed and can no longer receive")]
     public static partial void ReceiveFailed(ILogger logger, IPEndPoint endPoint, Exception exception);
@@ -49,8 +49,8 @@ internal static partial class Log
     public static partial void DatagramFailed(ILogger logger, IPEndPoint remote, Exception exception);
 
     [LoggerMessage(1913, LogLevel.Warning, "TLS key logging has reached its limit of {Count} outgoing connections with their own socket. "
-        + "Further connections share a socket, so a packet capture may show their packets as undecryptable")]
-    public static partial void DialsShareSocket(ILogger logger, int count);
+        + "Further connections share a socket, so a packet capture may show their packets as undecryptable", EventName = "DialsShareSocket")]
+    public static partial void DedicatedSocketLimitReached(ILogger logger, int count);
 
     [LoggerMessage(1914, LogLevel.Warning,
         "The operating system closed socket {EndPoint} ({Reason}). A new socket has replaced it")]
@@ -64,8 +64,8 @@ internal static partial class Log
     public static partial void QlogUnavailable(ILogger logger, string path, Exception exception);
 
     [LoggerMessage(1917, LogLevel.Warning,
-        "The limit of {Count} qlog traces was reached. Further connections are not traced")]
-    public static partial void QlogIsFull(ILogger logger, int count);
+        "The limit of {Count} qlog traces was reached. Further connections are not traced", EventName = "QlogIsFull")]
+    public static partial void QlogLimitReached(ILogger logger, int count);
 
     [LoggerMessage(1918, LogLevel.Information,
         "Did not open a socket for a direct path to {Remote}, so its traffic stays on the relay: {Reason}")]

@@ -18,7 +18,7 @@ namespace Mosaik.Quic.Driver;
 internal sealed class QuicEndpointDriver : ITurnWork
 {
     /// <summary>How long closing waits for a blocked socket to accept the close packets.</summary>
-    private static readonly TimeSpan CloseTime = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(1);
 
     private readonly QuicOptions _options;
     private readonly ILogger _logger;
@@ -27,9 +27,9 @@ internal sealed class QuicEndpointDriver : ITurnWork
     private readonly QuicEndpointCore _core;
     private readonly EndpointSockets _sockets;
     private readonly BatchSender _sender;
-    private readonly WaitingLine<bool> _closing = new();
+    private readonly OperationQueue<bool> _closing = new();
     private TimeSpan _closeDeadline;
-    private bool _isGone;
+    private bool _isStopped;
 
     public QuicEndpointDriver(QuicOptions options)
     {
@@ -38,13 +38,13 @@ internal sealed class QuicEndpointDriver : ITurnWork
         _identity = Ed25519SigningKey.FromSeed(options.IdentitySeed.Span);
         PublicKey = _identity.PublicKey.ToArray();
         var keyLog = KeyLogFile.SinkFor(options, _logger, out _keyLogFile);
-        var isWatched = keyLog is not null;
-        _core = new QuicEndpointCore(SettingsOf(options, keyLog));
+        var isKeyLogging = keyLog is not null;
+        _core = new QuicEndpointCore(CreateSettings(options, keyLog));
         Connections = new EndpointConnections(this, _core, _logger);
         Turns = new EndpointTurns(this, options.TimeProvider, options.Scheduler);
         try
         {
-            _sockets = new EndpointSockets(this, options, isWatched, _logger);
+            _sockets = new EndpointSockets(this, options, isKeyLogging, _logger);
         }
         catch
         {
@@ -54,7 +54,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
             throw;
         }
 
-        _sender = new BatchSender(_core, _sockets, isWatched, _logger);
+        _sender = new BatchSender(_core, _sockets, isKeyLogging, _logger);
         LocalEndPoints = _sockets.LocalEndPoints;
         _sockets.Start();
         Log.Listening(_logger, string.Join(", ", LocalEndPoints), Convert.ToHexStringLower(PublicKey.Span));
@@ -68,7 +68,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
 
     public TaskScheduler Scheduler => _options.Scheduler;
 
-    public bool ExchangesDatagrams => _options.DatagramQueueLength > 0;
+    public bool DatagramsEnabled => _options.DatagramQueueLength > 0;
 
     public ReadOnlyMemory<byte> PublicKey { get; }
 
@@ -80,7 +80,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
     /// <summary>The exception that all operations throw once the endpoint is closed.</summary>
     public QuicException? ClosedError { get; private set; }
 
-    bool ITurnWork.IsGone => _isGone;
+    bool ITurnWork.IsStopped => _isStopped;
 
     bool ITurnWork.HasWork => _core.HasWork;
 
@@ -138,12 +138,12 @@ internal sealed class QuicEndpointDriver : ITurnWork
         static state => state.Driver._core.SetOwnAddresses(state.Driver.Now, state.Addresses), (Driver: this, Addresses: addresses));
 
     /// <summary>See <see cref="QuicEndpoint.SendForeignDatagram"/>.</summary>
-    public void SendForeign(IPEndPoint remote, byte[] datagram) => Turns.Run(
+    public void SendNonQuic(IPEndPoint remote, byte[] datagram) => Turns.Run(
         static state =>
         {
-            if (state.Driver._isGone)
+            if (state.Driver._isStopped)
                 return;
-            state.Driver._core.SendForeign(state.Driver.PathTo(state.Remote), state.Datagram);
+            state.Driver._core.SendNonQuic(state.Driver.PathTo(state.Remote), state.Datagram);
             state.Driver.Turns.Request();
         },
         (Driver: this, Remote: remote, Datagram: datagram));
@@ -152,7 +152,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
     public void OpenSideSocket(IPEndPoint local, IPEndPoint remote) => Turns.Run(
         static state =>
         {
-            if (state.Driver._isGone)
+            if (state.Driver._isStopped)
                 return;
             state.Driver._sockets.OpenSide(state.Driver.Now, state.Local, state.Remote);
             state.Driver.Turns.Request();
@@ -167,7 +167,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
 
     /// <summary>See <see cref="QuicEndpoint.Abort"/>.</summary>
     public void Abort() => Turns.Run(
-        static driver => driver.Collapse(new QuicException(QuicErrorKind.EndpointClosed, "The endpoint was aborted.")), this);
+        static driver => driver.AbortWithError(new QuicException(QuicErrorKind.EndpointClosed, "The endpoint was aborted.")), this);
 
     /// <summary>Handles a socket that can no longer receive.</summary>
     public void OnSocketFailed(EndpointSocket socket, Exception exception)
@@ -186,10 +186,10 @@ internal sealed class QuicEndpointDriver : ITurnWork
     public ConnectionDriver Connect(IPEndPoint remote, ReadOnlyMemory<byte> peerKey, string? serverName, IReadOnlyList<string> alpn)
     {
         // Address discovery (no peer key) must observe the shared socket, never a dedicated one.
-        var path = peerKey.IsEmpty ? _sockets.PathTo(remote) : _sockets.Dial(remote);
+        var path = peerKey.IsEmpty ? _sockets.PathTo(remote) : _sockets.CreateClientPath(remote);
         if (_core.Connect(Now, path, peerKey, serverName, alpn) is { } core)
-            return Connections.Adopt(core);
-        _sockets.CloseDial(path.DialSocket);
+            return Connections.Register(core);
+        _sockets.CloseDedicated(path.DedicatedSocket);
         throw new QuicException(
             QuicErrorKind.ConnectFailed,
             "The endpoint has reached its connection limit (MaxConnections).",
@@ -201,20 +201,20 @@ internal sealed class QuicEndpointDriver : ITurnWork
     {
         Connections.OnDrained(connection);
         if (connection.IsClient)
-            _sockets.CloseDial(connection.Core.Path.DialSocket);
+            _sockets.CloseDedicated(connection.Core.Path.DedicatedSocket);
     }
 
     /// <summary>Processes received datagrams. Requires the driver lock.</summary>
     public void Receive(ReceivedDatagrams datagrams, EndpointSocket socket)
     {
-        if (_isGone)
+        if (_isStopped)
         {
             datagrams.Release();
             return;
         }
 
-        socket.HeardAt = Now;
-        var path = new PathAddress(datagrams.Remote, datagrams.LocalAddress, socket.DialSocket) { SharedSocket = socket.Number };
+        socket.LastReceivedAt = Now;
+        var path = new PathAddress(datagrams.Remote, datagrams.LocalAddress, socket.DedicatedSocket) { SharedSocket = socket.Number };
         QuicConnectionCore? connection = null;
         var segment = datagrams.SegmentSize is > 0 and var size && size < datagrams.Length ? size : datagrams.Length;
         try
@@ -223,7 +223,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
             {
                 var length = Math.Min(segment, datagrams.Length - at);
                 var outcome = _core.HandleDatagram(Now, path, datagrams.Ecn, datagrams.Buffer.AsSpan(at, length), out connection);
-                if (outcome == DatagramOutcome.Foreign)
+                if (outcome == DatagramOutcome.NonQuic)
                     _options.ForeignDatagramReceived?.Invoke(datagrams.Remote, datagrams.Buffer.AsMemory(at, length));
             }
         }
@@ -246,7 +246,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
         if (_sockets.ReopenAt <= Now)
             ReopenSockets();
         if (_sockets.Side.NextTimeout <= Now)
-            _sockets.Side.CloseSilent(Now);
+            _sockets.Side.CloseIdle(Now);
         if (_core.NextTimeout <= Now)
             _core.HandleTimeouts(Now);
     }
@@ -254,10 +254,10 @@ internal sealed class QuicEndpointDriver : ITurnWork
     bool ITurnWork.Transmit(int batches)
     {
         var result = _sender.Send(Now, batches);
-        if (result != BatchSendResult.NoRoom)
-            Connections.EndGoodbyes();
+        if (result != BatchSendResult.WouldBlock)
+            Connections.CompletePendingCloses();
         if (!_closing.IsEmpty
-            && (result == BatchSendResult.NothingLeft || (result == BatchSendResult.NoRoom && Now >= _closeDeadline)))
+            && (result == BatchSendResult.NothingLeft || (result == BatchSendResult.WouldBlock && Now >= _closeDeadline)))
             Finish();
         return result == BatchSendResult.MayHaveMore;
     }
@@ -265,10 +265,10 @@ internal sealed class QuicEndpointDriver : ITurnWork
     void ITurnWork.OnTurnFailed(Exception error)
     {
         Log.TurnFailed(_logger, error);
-        Collapse(new QuicException(QuicErrorKind.EndpointClosed, "The endpoint failed.", error));
+        AbortWithError(new QuicException(QuicErrorKind.EndpointClosed, "The endpoint failed.", error));
     }
 
-    private EndpointSettings SettingsOf(QuicOptions options, Action<string>? keyLog)
+    private EndpointSettings CreateSettings(QuicOptions options, Action<string>? keyLog)
     {
         var settings = EndpointSettings.From(options, _identity, keyLog);
         settings = settings with { Connection = settings.Connection with { PathTo = PathTo } };
@@ -281,7 +281,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
 
     private void OnNetworkChanged()
     {
-        if (_isGone)
+        if (_isStopped)
             return;
         foreach (var core in _core.Connections)
             core.OnNetworkChanged(Now);
@@ -292,21 +292,21 @@ internal sealed class QuicEndpointDriver : ITurnWork
     {
         if (socket.IsSide)
             _sockets.Side.Close(entry => entry == socket);
-        else if (socket.DialSocket != 0)
-            AbortDialled(socket.DialSocket);
-        else if (_isGone)
+        else if (socket.DedicatedSocket != 0)
+            AbortConnectionOn(socket.DedicatedSocket);
+        else if (_isStopped)
             return;
         else if (_sockets.OnFailed(socket, exception, Now))
             Turns.Request();
         else
-            LoseSocket(socket, "the replacement sockets failed too.");
+            OnSocketLost(socket, "the replacement sockets failed too.");
     }
 
-    private void AbortDialled(int dialSocket)
+    private void AbortConnectionOn(int dedicatedSocket)
     {
         foreach (var core in _core.Connections)
         {
-            if (core.IsClient && core.Path.DialSocket == dialSocket)
+            if (core.IsClient && core.Path.DedicatedSocket == dedicatedSocket)
             {
                 core.Abort(Now);
                 return;
@@ -319,16 +319,16 @@ internal sealed class QuicEndpointDriver : ITurnWork
         if (_sockets.Reopen(Now, out var lost))
             OnNetworkChanged();
         if (lost is { } missing)
-            LoseSocket(missing.Socket, missing.Why);
+            OnSocketLost(missing.Socket, missing.Why);
     }
 
-    private void LoseSocket(EndpointSocket socket, string why)
+    private void OnSocketLost(EndpointSocket socket, string reason)
     {
         var failure = socket.Failure!; // only called for failed sockets
         Log.SocketLost(_logger, socket.Local, failure);
-        Collapse(new QuicException(
+        AbortWithError(new QuicException(
             QuicErrorKind.EndpointClosed,
-            $"The operating system closed socket {socket.Local} ({failure.Message}), and it could not be replaced: {why}",
+            $"The operating system closed socket {socket.Local} ({failure.Message}), and it could not be replaced: {reason}",
             failure));
     }
 
@@ -336,46 +336,46 @@ internal sealed class QuicEndpointDriver : ITurnWork
     private void BeginClosing()
     {
         ClosedError = new QuicException(QuicErrorKind.EndpointClosed, "The endpoint is closed.");
-        _closeDeadline = Now + CloseTime;
+        _closeDeadline = Now + CloseTimeout;
         _core.AcceptedAlpn = [];
-        Connections.EndAccepting(ClosedError);
+        Connections.FailPendingAccepts(ClosedError);
         foreach (var core in _core.Connections)
             core.Close(Now, 0, "");
         Turns.Request();
     }
 
     /// <summary>Stops the endpoint without notifying peers.</summary>
-    private void Collapse(QuicException error)
+    private void AbortWithError(QuicException error)
     {
-        if (_isGone)
+        if (_isStopped)
             return;
         ClosedError ??= error;
-        Connections.EndAccepting(ClosedError);
+        Connections.FailPendingAccepts(ClosedError);
         Finish();
     }
 
     /// <summary>Closes the sockets and completes all pending operations.</summary>
     private void Finish()
     {
-        _isGone = true;
+        _isStopped = true;
         Turns.Dispose();
         _sockets.Close();
-        Connections.End(ClosedError!); // set before Finish is called
+        Connections.AbortAll(ClosedError!); // set before Finish is called
         foreach (var core in _core.Connections.ToArray())
             core.Abort(Now);
         _identity.Dispose();
         _keyLogFile?.Dispose();
         while (_closing.TryTake(out var operation))
-            operation.End(true);
+            operation.SetResult(true);
     }
 
     private sealed class CloseOperation(QuicEndpointDriver driver) : DriverOperation<bool>(driver)
     {
         protected override void Attempt()
         {
-            if (Driver._isGone)
+            if (Driver._isStopped)
             {
-                End(true);
+                SetResult(true);
                 return;
             }
 

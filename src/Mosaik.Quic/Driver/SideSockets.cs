@@ -12,37 +12,37 @@ internal sealed class SideSockets
     public const int MaxCount = 64;
 
     /// <summary>A socket that has received nothing for this long has no connections left, and its NAT mapping has expired.</summary>
-    public static readonly TimeSpan Lifetime = TimeSpan.FromSeconds(40);
+    public static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(40);
 
     private readonly Dictionary<IPEndPoint, EndpointSocket> _byRemote = [];
 
-    /// <summary>When <see cref="CloseSilent"/> is due; <see cref="TimeSpan.MaxValue"/> if never.</summary>
+    /// <summary>When <see cref="CloseIdle"/> is due; <see cref="TimeSpan.MaxValue"/> if never.</summary>
     public TimeSpan NextTimeout { get; private set; } = TimeSpan.MaxValue;
 
     /// <summary>Returns the socket for an address, or null.</summary>
     public IDatagramSocket? For(IPEndPoint remote) => _byRemote.Count > 0 && _byRemote.TryGetValue(remote, out var entry) ? entry.Socket : null;
 
-    public bool HasRoomFor(IPEndPoint remote) => _byRemote.Count < MaxCount || _byRemote.ContainsKey(remote);
+    public bool CanAdd(IPEndPoint remote) => _byRemote.Count < MaxCount || _byRemote.ContainsKey(remote);
 
     /// <summary>Adds and starts a socket, replacing any previous socket for the address.</summary>
     public void Add(TimeSpan now, IPEndPoint remote, EndpointSocket entry)
     {
         _byRemote.GetValueOrDefault(remote)?.Socket.Dispose();
-        (_byRemote[remote], entry.HeardAt) = (entry, now);
-        CloseSilent(now);
+        (_byRemote[remote], entry.LastReceivedAt) = (entry, now);
+        CloseIdle(now);
         entry.Socket.Start(entry);
     }
 
-    public void CloseSilent(TimeSpan now) => Close(entry => now - entry.HeardAt >= Lifetime);
+    public void CloseIdle(TimeSpan now) => Close(entry => now - entry.LastReceivedAt >= IdleTimeout);
 
-    public void Close(Func<EndpointSocket, bool> isMeant)
+    public void Close(Func<EndpointSocket, bool> predicate)
     {
-        foreach (var (remote, entry) in _byRemote.Where(each => isMeant(each.Value)).ToArray())
+        foreach (var (remote, entry) in _byRemote.Where(each => predicate(each.Value)).ToArray())
         {
             _byRemote.Remove(remote);
             entry.Socket.Dispose();
         }
 
-        NextTimeout = _byRemote.Count == 0 ? TimeSpan.MaxValue : _byRemote.Values.Min(static entry => entry.HeardAt) + Lifetime;
+        NextTimeout = _byRemote.Count == 0 ? TimeSpan.MaxValue : _byRemote.Values.Min(static entry => entry.LastReceivedAt) + IdleTimeout;
     }
 }

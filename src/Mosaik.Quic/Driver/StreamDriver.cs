@@ -17,13 +17,13 @@ internal sealed class StreamDriver
     private readonly EndpointTurns _turns;
     private ReadOperation? _read;
     private WriteOperation? _write;
-    private WaitingLine<bool>? _acknowledgements;
+    private OperationQueue<bool>? _acknowledgements;
 
     // The core removes a stream when both directions have closed, so their final status is kept here.
-    private StreamResult _readEnd;
+    private StreamResult _finalReadResult;
     private QuicException? _writeError;
     private SendStream? _sendingHalf;
-    private bool _isForgotten;
+    private bool _isRemoved;
     private int _reading;
     private int _writing;
 
@@ -52,7 +52,7 @@ internal sealed class StreamDriver
     public long AcknowledgedBytes => (long)(_sendingHalf?.AcknowledgedEnd ?? 0);
 
     /// <summary>This stream's node in the connection's stream list, which is ordered oldest first.</summary>
-    public LinkedListNode<StreamDriver>? PlaceByAge { get; set; }
+    public LinkedListNode<StreamDriver>? ListNode { get; set; }
 
     private QuicConnectionCore Core => _connection.Core;
 
@@ -71,7 +71,7 @@ internal sealed class StreamDriver
         var operation = _read;
         if (_turns.TryEnter())
         {
-            var isTurnComing = _turns.IsTurnComing;
+            var isTurnPending = _turns.IsTurnPending;
             int read;
             QuicException? error;
             try
@@ -90,7 +90,7 @@ internal sealed class StreamDriver
             }
             finally
             {
-                _turns.LeaveRead(isTurnComing);
+                _turns.LeaveAfterRead(isTurnPending);
             }
 
             if (error is not null)
@@ -143,7 +143,7 @@ internal sealed class StreamDriver
             }
             finally
             {
-                _turns.LeaveWritten(length);
+                _turns.LeaveAfterWrite(length);
             }
 
             if (done)
@@ -176,7 +176,7 @@ internal sealed class StreamDriver
     {
         RequireWritable();
         CheckCode(code);
-        _turns.Run(static state => state.Stream.EndWriting(state.Code), (Stream: this, Code: code));
+        _turns.Run(static state => state.Stream.AbortWrite(state.Code), (Stream: this, Code: code));
     }
 
     /// <summary>See <see cref="QuicStream.StopSending"/>.</summary>
@@ -185,7 +185,7 @@ internal sealed class StreamDriver
         if (!CanRead)
             throw new InvalidOperationException("An outgoing unidirectional stream cannot be read.");
         CheckCode(code);
-        _turns.Run(static state => state.Stream.EndReading(state.Code), (Stream: this, Code: code));
+        _turns.Run(static state => state.Stream.AbortRead(state.Code), (Stream: this, Code: code));
     }
 
     /// <summary>See <see cref="QuicStream.WaitAllAcknowledgedAsync"/>.</summary>
@@ -218,22 +218,22 @@ internal sealed class StreamDriver
     /// <summary>Handles the peer's STOP_SENDING.</summary>
     public void OnSendStopped(ulong code)
     {
-        _writeError ??= Stopped(code);
+        _writeError ??= StoppedError(code);
         OnWritable();
-        _acknowledgements?.EndAllWith(_writeError);
+        _acknowledgements?.FailAll(_writeError);
     }
 
     /// <summary>Everything written is acknowledged.</summary>
     public void OnAllAcknowledged()
     {
         while (_acknowledgements is not null && _acknowledgements.TryTake(out var operation))
-            operation.End(true);
+            operation.SetResult(true);
     }
 
     /// <summary>Called when both directions have closed and the core has removed the stream.</summary>
     public void OnFinished()
     {
-        _isForgotten = true;
+        _isRemoved = true;
         OnReadable();
         OnWritable();
         OnAllAcknowledged();
@@ -245,26 +245,26 @@ internal sealed class StreamDriver
         OnReadable();
         OnWritable();
         // The connection sets ClosedError before this call.
-        _acknowledgements?.EndAllWith(_connection.ClosedError!);
+        _acknowledgements?.FailAll(_connection.ClosedError!);
     }
 
     /// <summary>Returns true if the read completed or failed.</summary>
     private bool TryRead(Span<byte> destination, out int read, out QuicException? error)
     {
-        var result = _readEnd.Status == StreamStatus.Open ? Core.Read(Id, destination) : _readEnd;
+        var result = _finalReadResult.Status == StreamStatus.Open ? Core.Read(Id, destination) : _finalReadResult;
         read = result.Count;
         if (result.Status == StreamStatus.Open)
         {
             error = read > 0 ? null : _connection.ClosedError;
             return read > 0 || error is not null;
         }
-        _readEnd = result with { Count = 0 };
+        _finalReadResult = result with { Count = 0 };
         error = result.Status switch
         {
             StreamStatus.Finished => null,
             StreamStatus.Aborted => new QuicException(
                 QuicErrorKind.StreamReset, $"The peer reset stream {Id} with code {result.Code}.", result.Code),
-            _ => Ended(),
+            _ => AlreadyClosedError(),
         };
         return true;
     }
@@ -287,35 +287,35 @@ internal sealed class StreamDriver
             case StreamStatus.Open or StreamStatus.ConnectionEnded:
                 return false;   // resumed when buffer space is free or the connection closes
             default:
-                error = result.Status == StreamStatus.Aborted ? Stopped(result.Code) : Ended();
+                error = result.Status == StreamStatus.Aborted ? StoppedError(result.Code) : AlreadyClosedError();
                 return true;
         }
     }
 
-    private void EndWriting(ulong code)
+    private void AbortWrite(ulong code)
     {
-        if (_isForgotten || _writeError is not null || _connection.ClosedError is not null)
+        if (_isRemoved || _writeError is not null || _connection.ClosedError is not null)
             return;
         _writeError = new QuicException(QuicErrorKind.StreamEnded, $"Stream {Id} was reset with code {code}.");
         Core.Reset(Id, code);
         OnWritable();
-        _acknowledgements?.EndAllWith(_writeError);
+        _acknowledgements?.FailAll(_writeError);
     }
 
-    private void EndReading(ulong code)
+    private void AbortRead(ulong code)
     {
-        if (_readEnd.Status != StreamStatus.Open || _connection.ClosedError is not null)
+        if (_finalReadResult.Status != StreamStatus.Open || _connection.ClosedError is not null)
             return;
         // An earlier reset that has not been read yet takes precedence.
-        _readEnd = Core.Read(Id, []) is { Status: StreamStatus.Aborted } reset ? reset : new StreamResult(StreamStatus.Ended);
+        _finalReadResult = Core.Read(Id, []) is { Status: StreamStatus.Aborted } reset ? reset : new StreamResult(StreamStatus.Ended);
         Core.StopSending(Id, code);
         OnReadable();
     }
 
-    private QuicException Stopped(ulong code) =>
+    private QuicException StoppedError(ulong code) =>
         new(QuicErrorKind.StreamStopped, $"The peer stopped reading stream {Id} with code {code}.", code);
 
-    private QuicException Ended() => new(QuicErrorKind.StreamEnded,
+    private QuicException AlreadyClosedError() => new(QuicErrorKind.StreamEnded,
         $"This direction of stream {Id} is already closed.");
 
     private void RequireWritable()
@@ -344,9 +344,9 @@ internal sealed class StreamDriver
             if (!stream.TryRead(_destination.Span, out var read, out var error))
                 return;
             if (error is null)
-                EndReceived(read);
+                SetReceivedResult(read);
             else
-                EndWith(error);
+                SetException(error);
         }
 
         protected override void Withdraw()
@@ -381,9 +381,9 @@ internal sealed class StreamDriver
             if (!stream.TryWrite(ref _data, _complete, out var error))
                 return;
             if (error is null)
-                End(true);
+                SetResult(true);
             else
-                EndWith(error);
+                SetException(error);
         }
 
         protected override void Withdraw()
@@ -403,15 +403,15 @@ internal sealed class StreamDriver
         protected override void Attempt()
         {
             if (stream._writeError is { } error)
-                EndWith(error);
-            else if (stream._isForgotten)
-                End(true);
+                SetException(error);
+            else if (stream._isRemoved)
+                SetResult(true);
             else if (stream._connection.ClosedError is { } closed)
-                EndWith(closed);
+                SetException(closed);
             else if (stream.Core.NotifyWhenAcknowledged(stream.Id))
-                End(true);
+                SetResult(true);
             else
-                (stream._acknowledgements ??= new WaitingLine<bool>()).Add(this);
+                (stream._acknowledgements ??= new OperationQueue<bool>()).Add(this);
         }
 
         protected override void Withdraw() => stream._acknowledgements?.Remove(this);

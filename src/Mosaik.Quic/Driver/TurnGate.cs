@@ -8,13 +8,13 @@ namespace Mosaik.Quic.Driver;
 /// </summary>
 /// <remarks>
 /// <para>Call <see cref="TryEnter"/>. On success, access the state and call <see cref="Leave"/>; otherwise call <see cref="Post"/>. Leave
-/// checks the queue again after releasing the lock, so posted work is never lost.</para> <para>A <see cref="TurnShare"/> limits how much
+/// checks the queue again after releasing the lock, so posted work is never lost.</para> <para>A <see cref="TurnBudget"/> limits how much
 /// posted work a thread runs. The scheduler runs the remainder.</para> <para>No user code runs under the lock: continuations are posted to
 /// the scheduler.</para>
 /// </remarks>
 /// <param name="runPosted">Runs posted work within a budget.</param>
 /// <param name="handOver">Schedules another thread to run the remaining work.</param>
-internal sealed class TurnGate(Action<TurnShare> runPosted, Action handOver)
+internal sealed class TurnGate(Action<TurnBudget> runPosted, Action handOver)
 {
     private readonly WorkQueue _queue = new();
     private int _entered;
@@ -27,9 +27,9 @@ internal sealed class TurnGate(Action<TurnShare> runPosted, Action handOver)
     public bool TryEnter() => Volatile.Read(ref _entered) == 0 && Interlocked.CompareExchange(ref _entered, 1, 0) == 0;
 
     /// <summary>Tries to acquire the lock, spinning for a few microseconds, which is cheaper than waking the caller later.</summary>
-    public bool TryEnterSoon()
+    public bool TryEnterWithSpin()
     {
-        for (var i = 0; i < TurnPolicy.ShortSpins; i++)
+        for (var i = 0; i < TurnPolicy.SpinAttempts; i++)
         {
             if (TryEnter())
                 return true;
@@ -48,12 +48,12 @@ internal sealed class TurnGate(Action<TurnShare> runPosted, Action handOver)
     }
 
     /// <summary>Runs posted work and releases the lock.</summary>
-    public void Leave(in TurnShare share)
+    public void Leave(in TurnBudget budget)
     {
-        for (var pass = 0; pass < share.Passes; pass++)
+        for (var pass = 0; pass < budget.Passes; pass++)
         {
             if (HasPosted)
-                runPosted(share);
+                runPosted(budget);
             Interlocked.Exchange(ref _entered, 0);
             if (!HasPosted || !TryEnter())
                 return;
@@ -64,18 +64,18 @@ internal sealed class TurnGate(Action<TurnShare> runPosted, Action handOver)
     }
 
     /// <summary>Runs a turn (one pass of the event loop) and releases the lock.</summary>
-    public void LeaveTurning(in TurnShare share)
+    public void RunTurnAndLeave(in TurnBudget budget)
     {
         Interlocked.Exchange(ref _requested, 1);
-        Leave(share);
+        Leave(budget);
     }
 
     /// <summary>Queues an item. The caller runs it if the lock is free; otherwise the holder does.</summary>
-    public void Post(IWork item, in TurnShare share)
+    public void Post(IWork item, in TurnBudget budget)
     {
         _queue.Add(item);
         if (TryEnter())
-            Leave(share);
+            Leave(budget);
     }
 
     /// <summary>Queues an item without running it. Requires the lock.</summary>
@@ -89,7 +89,7 @@ internal sealed class TurnGate(Action<TurnShare> runPosted, Action handOver)
         // A full fence: either the holder sees the request, or this thread sees the released lock.
         Interlocked.Exchange(ref _requested, 1);
         if (TryEnter())
-            Leave(TurnShare.OfHost);
+            Leave(TurnBudget.DriverThread);
     }
 
     /// <summary>Returns and clears the turn request. Requires the lock.</summary>

@@ -6,7 +6,7 @@ namespace Mosaik.Quic.Driver;
 internal sealed class TurnTimer : IDisposable
 {
     /// <summary>Stays below the system timers' limit of about seven weeks. A timer that fires early is rearmed.</summary>
-    private static readonly TimeSpan LongestTimer = TimeSpan.FromDays(1);
+    private static readonly TimeSpan MaxDueTime = TimeSpan.FromDays(1);
 
     /// <summary>
     /// An armed timer is postponed only by at least this much, for example after an idle connection's heartbeat is acknowledged.
@@ -19,7 +19,7 @@ internal sealed class TurnTimer : IDisposable
     private readonly TimeProvider _clock;
     private readonly long _epoch;
     private readonly bool _isRounding;
-    private readonly Action _due;
+    private readonly Action _callback;
     private readonly ITimer _timer;
     private TimeSpan? _armedFor;
     private TimeSpan _mayPostponeAt;
@@ -30,7 +30,7 @@ internal sealed class TurnTimer : IDisposable
     /// <param name="due">Called on a timer thread when the timer fires.</param>
     public TurnTimer(TimeProvider clock, Action due)
     {
-        (_clock, _due) = (clock, due);
+        (_clock, _callback) = (clock, due);
         _isRounding = ReferenceEquals(clock, TimeProvider.System);
         _epoch = clock.GetTimestamp();
         _timer = clock.StartTimer(
@@ -55,8 +55,8 @@ internal sealed class TurnTimer : IDisposable
         var due = next - now;
         if (due < TimeSpan.Zero)
             due = TimeSpan.Zero;
-        else if (due > LongestTimer)
-            due = LongestTimer;
+        else if (due > MaxDueTime)
+            due = MaxDueTime;
         // System timers truncate to milliseconds. Round up so that the timer does not fire before the deadline.
         if (_isRounding)
             due = TimeSpan.FromMilliseconds(Math.Ceiling(due.TotalMilliseconds));
@@ -77,6 +77,6 @@ internal sealed class TurnTimer : IDisposable
     private void OnFired()
     {
         Volatile.Write(ref _hasFired, true);
-        _due();
+        _callback();
     }
 }

@@ -7,7 +7,7 @@ internal enum DatagramOutcome
     Dropped,
 
     /// <summary>The datagram belongs to another protocol that shares the socket.</summary>
-    Foreign,
+    NonQuic,
 
     /// <summary>The datagram was passed to an existing connection.</summary>
     Routed,

@@ -29,7 +29,7 @@ internal sealed partial class QuicEndpointCore
             return DatagramOutcome.Dropped;
         }
         if ((datagram[0] & PacketHeader.LongHeaderBit) != 0)
-            return RouteLong(now, path, ecn, datagram, out connection);
+            return RouteLongHeader(now, path, ecn, datagram, out connection);
         if (datagram.Length < 1 + ConnectionId.LocalLength)
             return DatagramOutcome.Dropped;
         var id = BinaryPrimitives.ReadUInt64BigEndian(datagram[1..]);
@@ -41,7 +41,7 @@ internal sealed partial class QuicEndpointCore
         if (TryHandleStatelessReset(now, datagram, out connection))
             return DatagramOutcome.Routed;
         if (datagram[0] < PacketHeader.FixedBit)
-            return DatagramOutcome.Foreign; // RFC 9443 §2
+            return DatagramOutcome.NonQuic; // RFC 9443 §2
         return TryQueueStatelessReset(now, path, ConnectionId.FromUInt64(id), datagram.Length)
             ? DatagramOutcome.Replied
             : DatagramOutcome.Dropped;
@@ -52,7 +52,7 @@ internal sealed partial class QuicEndpointCore
         connection = null;
         if (datagram.Length < StatelessResetToken.MinDatagramLength || _byResetToken.Count == 0)
             return false;
-        var key = _tokenTableHash.Of(datagram[^StatelessResetToken.Length..]);
+        var key = _tokenTableHash.Compute(datagram[^StatelessResetToken.Length..]);
         if (!_byResetToken.TryGetValue(key, out var candidates))
             return false;
         // Handling a reset takes the connection out of the list.
@@ -64,7 +64,7 @@ internal sealed partial class QuicEndpointCore
         return true;
     }
 
-    private DatagramOutcome RouteLong(
+    private DatagramOutcome RouteLongHeader(
         TimeSpan now, in PathAddress path, Ecn ecn, Span<byte> datagram, out QuicConnectionCore? connection)
     {
         connection = null;
@@ -80,7 +80,7 @@ internal sealed partial class QuicEndpointCore
         return header.Type switch
         {
             PacketType.UnknownVersion => TryQueueVersionNegotiation(now, path, datagram, header),
-            PacketType.Initial when path.DialSocket == 0 => TryAccept(now, path, ecn, datagram, header, out connection),
+            PacketType.Initial when path.DedicatedSocket == 0 => TryAccept(now, path, ecn, datagram, header, out connection),
             _ => DatagramOutcome.Dropped,
         };
     }
@@ -106,26 +106,26 @@ internal sealed partial class QuicEndpointCore
         var original = header.DestinationConnectionId;
         ConnectionId? retrySource = null;
         ReadOnlySpan<byte> token = datagram.Slice(header.TokenRange.Offset, header.TokenRange.Length);
-        var isProved = TryRedeem(now, path, token);
+        var isValidated = TryRedeem(now, path, token);
         switch (RetryToken.Check(
             _retryKey, now, path.Remote, header.DestinationConnectionId, token, out var first))
         {
-            case RetryTokenVerdict.Valid:
+            case RetryTokenStatus.Valid:
                 original = first;
                 retrySource = header.DestinationConnectionId;
                 break;
-            case RetryTokenVerdict.OtherAddress:
+            case RetryTokenStatus.OtherAddress:
                 return DatagramOutcome.Dropped;
-            case RetryTokenVerdict.Stale:
+            case RetryTokenStatus.Stale:
                 // Treating this as a first Initial would produce transport parameters that contradict the Retry.
                 return TryQueueClose(path, header, QuicError.InvalidToken);
-            case RetryTokenVerdict.Unknown when !isProved && UnfinishedHandshakes >= _settings.HandshakePressureThreshold:
+            case RetryTokenStatus.Unknown when !isValidated && UnfinishedHandshakes >= _settings.HandshakePressureThreshold:
                 return TryQueueRetry(now, path, header);
         }
 
         // Source addresses can be spoofed, so only validated addresses count toward the per-source limit.
-        SourceKey? source = isProved || retrySource is not null ? SourceKey.From(path.Remote.Address) : null;
-        if (source is { } proved && IsSourceExhausted(proved))
+        SourceKey? source = isValidated || retrySource is not null ? SourceKey.From(path.Remote.Address) : null;
+        if (source is { } validated && IsSourceExhausted(validated))
         {
             Statistics.HandshakesDropped++;
             return DatagramOutcome.Dropped;
@@ -134,7 +134,7 @@ internal sealed partial class QuicEndpointCore
         Span<byte> id = stackalloc byte[ConnectionId.MaxLength];
         id = id[..header.DestinationConnectionId.CopyTo(id)];
         var client = InitialKeys.DeriveClient(id);
-        if (!CanOpen(client, datagram[header.Start..header.End], header.PacketNumberOffset - header.Start))
+        if (!CanDecrypt(client, datagram[header.Start..header.End], header.PacketNumberOffset - header.Start))
         {
             // Do not allocate a connection for an Initial that cannot be decrypted.
             client.Dispose();
@@ -143,7 +143,7 @@ internal sealed partial class QuicEndpointCore
 
         connection = QuicConnectionCore.Accept(
             _settings.Connection, this, ++_lastConnectionNumber, now, path, AcceptedAlpn,
-            original, (client, InitialKeys.DeriveServer(id)), retrySource, isProved);
+            original, (client, InitialKeys.DeriveServer(id)), retrySource, isValidated);
         connection.HandleDatagram(now, path, ecn, datagram);
         if (!connection.HasReceivedAuthenticPacket)
         {
@@ -166,7 +166,7 @@ internal sealed partial class QuicEndpointCore
     }
 
     /// <summary>Checks whether a packet decrypts with these keys, without modifying it.</summary>
-    private static bool CanOpen(PacketKeys keys, ReadOnlySpan<byte> packet, int numberOffset)
+    private static bool CanDecrypt(PacketKeys keys, ReadOnlySpan<byte> packet, int numberOffset)
     {
         var copy = ArrayPool<byte>.Shared.Rent(packet.Length);
         try

@@ -26,10 +26,10 @@ internal sealed partial class QuicEndpointCore
 
     private readonly Queue<(PathAddress Path, byte[] Bytes)> _replies = new();
     private TimeSpan? _lastReset;
-    private TimeSpan _negotiationsPaid;
+    private TimeSpan _negotiationRefilledAt;
 
     /// <summary>Queues a datagram of another protocol, or drops it if the queue is full.</summary>
-    public void SendForeign(in PathAddress path, byte[] datagram)
+    public void SendNonQuic(in PathAddress path, byte[] datagram)
     {
         if (_replies.Count < MaxQueuedReplies)
             _replies.Enqueue((path, datagram));
@@ -69,11 +69,11 @@ internal sealed partial class QuicEndpointCore
         TimeSpan now, in PathAddress path, ReadOnlySpan<byte> datagram, in PacketHeader header)
     {
         if (datagram.Length < PacketHeader.MinInitialDatagram || AcceptedAlpn.Count == 0 || _replies.Count >= MaxQueuedReplies
-            || _negotiationsPaid >= now + NegotiationBurst * NegotiationInterval)
+            || _negotiationRefilledAt >= now + NegotiationBurst * NegotiationInterval)
         {
             return DatagramOutcome.Dropped;
         }
-        _negotiationsPaid = (_negotiationsPaid > now ? _negotiationsPaid : now) + NegotiationInterval;
+        _negotiationRefilledAt = (_negotiationRefilledAt > now ? _negotiationRefilledAt : now) + NegotiationInterval;
         ReadOnlySpan<uint> versions = [PacketHeader.Version1];
         var destination = datagram.Slice(header.SourceIdRange.Offset, header.SourceIdRange.Length);
         var source = datagram.Slice(header.DestinationIdRange.Offset, header.DestinationIdRange.Length);
@@ -93,8 +93,8 @@ internal sealed partial class QuicEndpointCore
         Span<byte> token = stackalloc byte[RetryToken.MaxLength];
         token = token[..RetryToken.Write(
             _retryKey, now, path.Remote, header.DestinationConnectionId, source, token)];
-        const int Room = 7 + 2 * ConnectionId.MaxLength + RetryToken.MaxLength + RetryIntegrityTag.Length;
-        Span<byte> packet = stackalloc byte[Room];
+        const int BufferLength = 7 + 2 * ConnectionId.MaxLength + RetryToken.MaxLength + RetryIntegrityTag.Length;
+        Span<byte> packet = stackalloc byte[BufferLength];
         var length = PacketHeaderWriter.WriteRetry(packet, header.SourceConnectionId, source, token);
         Span<byte> original = stackalloc byte[ConnectionId.MaxLength];
         original = original[..header.DestinationConnectionId.CopyTo(original)];
@@ -107,7 +107,7 @@ internal sealed partial class QuicEndpointCore
     /// <summary>Queues an Initial packet with CONNECTION_CLOSE.</summary>
     private DatagramOutcome TryQueueClose(in PathAddress path, in PacketHeader header, QuicError error)
     {
-        const int Room = 128;
+        const int BufferLength = 128;
         const int LengthSize = 2;
         if (_replies.Count >= MaxQueuedReplies)
             return DatagramOutcome.Dropped;
@@ -115,7 +115,7 @@ internal sealed partial class QuicEndpointCore
         id = id[..header.DestinationConnectionId.CopyTo(id)];
         using (var server = InitialKeys.DeriveServer(id))
         {
-            Span<byte> packet = stackalloc byte[Room];
+            Span<byte> packet = stackalloc byte[BufferLength];
             var layout = PacketHeaderWriter.WriteLong(
                 packet, PacketType.Initial, header.SourceConnectionId, ConnectionId.FromUInt64(_random.NextUInt64()),
                 default, LengthSize, 0, 1);

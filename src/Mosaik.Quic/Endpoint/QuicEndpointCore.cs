@@ -36,7 +36,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     private readonly List<QuicConnectionCore> _frozen = [];
     private readonly SipHash _tokenTableHash;
     private readonly byte[] _retryKey = new byte[SecretLength];
-    private bool _isHandshakesTurn;
+    private bool _preferHandshake;
     private QuicConnectionCore? _lastSender;
     private ulong _lastConnectionNumber;
     private long _bufferedBytes;
@@ -96,7 +96,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
             return null;
         var connection = QuicConnectionCore.Connect(
             _settings.Connection, this, ++_lastConnectionNumber, now, path, peerKey, serverName, alpn,
-            peerKey.IsEmpty ? null : TakeKeptToken(peerKey.Span));
+            peerKey.IsEmpty ? null : TakeStoredToken(peerKey.Span));
         Register(connection);
         return connection;
     }
@@ -137,14 +137,14 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
             {
                 // Round robin: other connections send before this connection's next batch.
                 Requeue(connection);
-                _isHandshakesTurn = connection.IsHandshakeComplete;
+                _preferHandshake = connection.IsHandshakeComplete;
                 _lastSender = connection;
                 return true;
             }
             connection.Hooks.IsQueued = false;
-            Settle(connection);
+            OnWorkDone(connection);
         }
-        _isHandshakesTurn = false;
+        _preferHandshake = false;
         transmit = default;
         return false;
     }
@@ -233,7 +233,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     {
         Span<byte> bytes = stackalloc byte[StatelessResetToken.Length];
         token.CopyTo(bytes);
-        return _tokenTableHash.Of(bytes);
+        return _tokenTableHash.Compute(bytes);
     }
 
     private void Register(QuicConnectionCore connection)
@@ -244,7 +244,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
 
     /// <summary>Alternates between established connections and handshakes, so that neither can starve the other.</summary>
     private bool TryTakeWork([System.Diagnostics.CodeAnalysis.NotNullWhen(true)] out QuicConnectionCore? connection) =>
-        _isHandshakesTurn
+        _preferHandshake
             ? _handshaking.TryDequeue(out connection) || _established.TryDequeue(out connection)
             : _established.TryDequeue(out connection) || _handshaking.TryDequeue(out connection);
 
@@ -255,14 +255,14 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     }
 
     /// <summary>Updates the counters and the timer of a connection that has no more work.</summary>
-    private void Settle(QuicConnectionCore connection)
+    private void OnWorkDone(QuicConnectionCore connection)
     {
         if (!connection.Hooks.IsRegistered)
             return;
         CountHandshake(connection);
         CountBufferedBytes(connection);
         if (connection.State == ConnectionState.Drained)
-            Forget(connection);
+            Remove(connection);
         else
             _timers.Set(connection, connection.NextTimeout);
     }
@@ -293,9 +293,9 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
         var buffered = connection.State == ConnectionState.Drained ? 0 : connection.BufferedReceiveBytes;
         _bufferedBytes += (long)buffered - (long)connection.Hooks.BufferedBytes;
         connection.Hooks.BufferedBytes = buffered;
-        var isOver = _bufferedBytes > _settings.ReceiveBudget;
-        SetFrozen(connection, isOver && (long)buffered > _settings.ReceiveBudget / _connections.Count);
-        while (!isOver && _frozen.Count > 0)
+        var isOverBudget = _bufferedBytes > _settings.ReceiveBudget;
+        SetFrozen(connection, isOverBudget && (long)buffered > _settings.ReceiveBudget / _connections.Count);
+        while (!isOverBudget && _frozen.Count > 0)
             SetFrozen(_frozen[^1], false);
     }
 
@@ -315,7 +315,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
         ((IConnectionOwner)this).OnWork(connection);
     }
 
-    private void Forget(QuicConnectionCore connection)
+    private void Remove(QuicConnectionCore connection)
     {
         connection.Hooks.IsRegistered = false;
         _timers.Set(connection, null);
@@ -324,6 +324,6 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
         if (!connection.Hooks.FirstDestination.IsEmpty)
             _byFirstDestination.Remove(connection.Hooks.FirstDestination);
         OnAccepted(connection);
-        connection.OnForgotten();
+        connection.OnRemoved();
     }
 }

@@ -4,8 +4,8 @@ namespace Mosaik.Quic.Paths;
 /// <remarks>
 /// <para>Every path supports 1200 bytes. The maximum size is probed first, because most paths support it. A size is too large once
 /// <see cref="MaxProbes"/> probes are lost. A binary search then continues until the range is below <see cref="Resolution"/> bytes, and
-/// restarts after <see cref="RestTime"/> because routes change.</para> <para>A route's MTU can also shrink silently. When large datagrams
-/// are repeatedly lost (<see cref="OnBlackHole"/>), the size returns to 1200 and the next search waits for <see cref="HoleTime"/>.</para>
+/// restarts after <see cref="SearchInterval"/> because routes change.</para> <para>A route's MTU can also shrink silently. When large datagrams
+/// are repeatedly lost (<see cref="OnBlackHole"/>), the size returns to 1200 and the next search waits for <see cref="BlackHoleCooldown"/>.</para>
 /// <para>Probes accompany other traffic, so no timer is needed.</para>
 /// </remarks>
 internal sealed class MtuDiscovery
@@ -17,16 +17,16 @@ internal sealed class MtuDiscovery
     public const int Resolution = 20;
 
     /// <summary>The delay before a completed search restarts.</summary>
-    public static readonly TimeSpan RestTime = TimeSpan.FromMinutes(10);
+    public static readonly TimeSpan SearchInterval = TimeSpan.FromMinutes(10);
 
     /// <summary>The delay before searching again after a black hole.</summary>
-    public static readonly TimeSpan HoleTime = TimeSpan.FromMinutes(1);
+    public static readonly TimeSpan BlackHoleCooldown = TimeSpan.FromMinutes(1);
 
     private readonly int _largest;
     private int _ceiling;
     private int _probe;
     private int _lostProbes;
-    private TimeSpan _restsUntil;
+    private TimeSpan _pausedUntil;
 
     /// <summary>Begins a search.</summary>
     /// <param name="current">A size that is known to work.</param>
@@ -45,13 +45,13 @@ internal sealed class MtuDiscovery
     public bool TryTakeProbe(TimeSpan now, out int size)
     {
         size = 0;
-        if (_probe != 0 || Current >= _largest || now < _restsUntil)
+        if (_probe != 0 || Current >= _largest || now < _pausedUntil)
             return false;
         if (_ceiling - Current < Resolution && _ceiling < _largest)
         {
             // The search has converged. After the pause, it restarts at the maximum size.
             _ceiling = _largest;
-            _restsUntil = now + RestTime;
+            _pausedUntil = now + SearchInterval;
             return false;
         }
         _probe = _ceiling == _largest ? _largest : (Current + _ceiling + 1) / 2;
@@ -100,6 +100,6 @@ internal sealed class MtuDiscovery
         Current = PathState.MinDatagramSize;
         (_probe, _lostProbes) = (0, 0);
         _ceiling = _largest;
-        _restsUntil = now + HoleTime;
+        _pausedUntil = now + BlackHoleCooldown;
     }
 }

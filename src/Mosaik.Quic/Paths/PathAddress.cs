@@ -12,12 +12,12 @@ namespace Mosaik.Quic.Paths;
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct PathAddress : IEquatable<PathAddress>
 {
-    public PathAddress(IPEndPoint remote, IPAddress? local = null, int dialSocket = 0)
+    public PathAddress(IPEndPoint remote, IPAddress? local = null, int dedicatedSocket = 0)
     {
         ArgumentNullException.ThrowIfNull(remote);
         Remote = remote.Address.IsIPv4MappedToIPv6 ? new IPEndPoint(remote.Address.MapToIPv4(), remote.Port) : remote;
         Local = local is { IsIPv4MappedToIPv6: true } ? local.MapToIPv4() : local;
-        DialSocket = dialSocket;
+        DedicatedSocket = dedicatedSocket;
     }
 
     /// <summary>The peer's address and port.</summary>
@@ -30,7 +30,7 @@ internal readonly record struct PathAddress : IEquatable<PathAddress>
     /// The id of a socket dedicated to one outgoing connection, or 0 for a shared socket. A dedicated socket accepts no connections,
     /// because it closes with its own.
     /// </summary>
-    public int DialSocket { get; }
+    public int DedicatedSocket { get; }
 
     /// <summary>The 1-based index of the endpoint's shared socket; 0 if unknown.</summary>
     public int SharedSocket { get; init; }

@@ -10,7 +10,7 @@ namespace Mosaik.Quic.Paths;
 /// fails or a newer packet arrives from it. A port-only change keeps the RTT and congestion state (RFC 9000 §9.4). Changes beyond
 /// <see cref="MaxChangesPerSecond"/> are ignored.</para> <para>A client migrates only to a validated address (<see cref="PathTrial"/>),
 /// with new RTT and congestion state. It remembers the previous path, to accept late packets and to reuse that path's state on a return
-/// within <see cref="MemoryTime"/>.</para> <para>After a path change, the caller passes the RTT and controller of <see cref="Current"/> to
+/// within <see cref="StateRetention"/>.</para> <para>After a path change, the caller passes the RTT and controller of <see cref="Current"/> to
 /// <see cref="LossDetector.OnPathChanged"/>.</para>
 /// </remarks>
 internal sealed class PathMigration
@@ -18,21 +18,21 @@ internal sealed class PathMigration
     public const int MaxChangesPerSecond = 4;
 
     /// <summary>How long the previous path's RTT and congestion state remain reusable.</summary>
-    public static readonly TimeSpan MemoryTime = TimeSpan.FromMinutes(1);
+    public static readonly TimeSpan StateRetention = TimeSpan.FromMinutes(1);
 
     /// <summary>
     /// For this long after a client migrates, packets on the previous path count as late. Afterwards they mean that the server has returned
     /// to that path.
     /// </summary>
-    public static readonly TimeSpan LateTime = TimeSpan.FromSeconds(3);
+    public static readonly TimeSpan LatePacketWindow = TimeSpan.FromSeconds(3);
 
     private readonly RandomSource _random;
     private readonly Func<int, CongestionController> _newController;
     private PathState? _fallback;
-    private PathState? _left;
-    private TimeSpan _leftAt;
+    private PathState? _previous;
+    private TimeSpan _migratedAt;
     private bool _mustChallengeFallback;
-    private TimeSpan _secondStart;
+    private TimeSpan _rateWindowStart;
     private int _changes;
 
     /// <summary>Begins with the path of the handshake.</summary>
@@ -53,20 +53,20 @@ internal sealed class PathMigration
     public PathState? Fallback => _fallback;
 
     /// <summary>Whether the address belongs to an earlier path, so that its packets are late rather than from an unknown sender.</summary>
-    public bool HasLeft(in PathAddress address) => address == _fallback?.Address || address == _left?.Address;
+    public bool IsPreviousAddress(in PathAddress address) => address == _fallback?.Address || address == _previous?.Address;
 
-    /// <summary>Whether a client has migrated within the last <see cref="LateTime"/>.</summary>
-    public bool HasJustMoved(TimeSpan now) => now - _leftAt < LateTime;
+    /// <summary>Whether a client has migrated within the last <see cref="LatePacketWindow"/>.</summary>
+    public bool HasJustMigrated(TimeSpan now) => now - _migratedAt < LatePacketWindow;
 
     /// <summary>Migrates a client to a validated address whose challenge took <paramref name="roundTrip"/>.</summary>
-    public void MoveTo(TimeSpan now, in PathAddress to, TimeSpan roundTrip)
+    public void MigrateTo(TimeSpan now, in PathAddress to, TimeSpan roundTrip)
     {
         var old = Current;
         // Use the time as the initial RTT but not as a sample, because the response may have been delayed (RFC 9002 §6.2.2).
-        Current = _left is not null && to.IsSamePath(_left.Address) && now - _leftAt < MemoryTime
-            ? _left
+        Current = _previous is not null && to.IsSamePath(_previous.Address) && now - _migratedAt < StateRetention
+            ? _previous
             : new PathState(to, validated: true, _random, new RttEstimator(roundTrip), _newController(PathState.MinDatagramSize));
-        (_left, _leftAt) = (old, now);
+        (_previous, _migratedAt) = (old, now);
     }
 
     /// <summary>Follows the source address of the newest non-probing packet. Returns true if the path changed.</summary>
@@ -76,13 +76,13 @@ internal sealed class PathMigration
             return false;
         if (_fallback is not null && to.IsSamePath(_fallback.Address))
         {
-            if (!TryCount(now))
+            if (!TryCountChange(now))
                 return false;
             Current = _fallback;
             _fallback = null;
             return true;
         }
-        if (!TryCount(now))
+        if (!TryCountChange(now))
             return false;
 
         // If the peer migrates again before validation completes, follow it but keep the original fallback.
@@ -121,7 +121,7 @@ internal sealed class PathMigration
             return false;
         if (Current.IsValidating || _fallback is null)
             return true;
-        _left = _fallback;
+        _previous = _fallback;
         _fallback = null;
         return true;
     }
@@ -141,11 +141,11 @@ internal sealed class PathMigration
         return true;
     }
 
-    private bool TryCount(TimeSpan now)
+    private bool TryCountChange(TimeSpan now)
     {
-        if (_changes == 0 || now - _secondStart >= TimeSpan.FromSeconds(1))
+        if (_changes == 0 || now - _rateWindowStart >= TimeSpan.FromSeconds(1))
         {
-            _secondStart = now;
+            _rateWindowStart = now;
             _changes = 0;
         }
         if (_changes == MaxChangesPerSecond)

@@ -9,33 +9,33 @@ namespace Mosaik.Quic.Paths;
 /// application, the amplification limit applies until it responds (RFC 9000 §8). A successful small challenge is followed by a full-size
 /// one.</para>
 /// </remarks>
-internal sealed class PathTrial(PathAddress address, bool isChosen)
+internal sealed class PathTrial(PathAddress address, bool isRequested)
 {
     public const int MaxChallenges = 3;
 
     private readonly (ulong Data, TimeSpan SentAt, int Size)[] _challenges = new (ulong, TimeSpan, int)[MaxChallenges];
-    private long? _allowance = isChosen ? null : 0;     // amplification allowance; null = unlimited
+    private long? _allowance = isRequested ? null : 0;     // amplification allowance; null = unlimited
     private int _count;
-    private TimeSpan _wait;
+    private TimeSpan _interval;
     private TimeSpan _next;
 
     /// <summary>The candidate server address.</summary>
     public PathAddress Address => address;
 
     /// <summary>Whether the application requested this address.</summary>
-    public bool IsChosen { get; } = isChosen;
+    public bool IsRequested { get; } = isRequested;
 
     /// <summary>Whether a response from the address is expected.</summary>
-    public bool HasAsked { get; private set; } = isChosen;
+    public bool ExpectsResponse { get; private set; } = isRequested;
 
     /// <summary>When the next challenge is due or the attempt fails; null before <see cref="Begin"/>.</summary>
-    public TimeSpan? NextTimeout => _wait == TimeSpan.Zero ? null : _next;
+    public TimeSpan? NextTimeout => _interval == TimeSpan.Zero ? null : _next;
 
     /// <summary>Schedules the first challenge for <paramref name="start"/>.</summary>
     public void Begin(TimeSpan start, TimeSpan probeTimeout)
     {
-        var unknown = RttEstimator.Initial * 3;
-        _wait = probeTimeout > unknown ? probeTimeout : unknown;
+        var initialTimeout = RttEstimator.Initial * 3;
+        _interval = probeTimeout > initialTimeout ? probeTimeout : initialTimeout;
         _next = start;
     }
 
@@ -52,9 +52,9 @@ internal sealed class PathTrial(PathAddress address, bool isChosen)
         size = (int)Math.Min(PathState.MinDatagramSize, _allowance ?? long.MaxValue);
         _allowance -= size;
         _challenges[_count++] = (data, now, size);
-        HasAsked = true;
-        _next = now + _wait;
-        _wait *= 2;
+        ExpectsResponse = true;
+        _next = now + _interval;
+        _interval *= 2;
         return true;
     }
 
@@ -62,7 +62,7 @@ internal sealed class PathTrial(PathAddress address, bool isChosen)
     public bool HasFailed(TimeSpan now) => _count == MaxChallenges && now >= _next;
 
     /// <summary>Handles PATH_RESPONSE. Returns true and the measured RTT if it validates the path.</summary>
-    public bool TryAnswer(TimeSpan now, ulong data, out TimeSpan roundTrip)
+    public bool TryValidate(TimeSpan now, ulong data, out TimeSpan roundTrip)
     {
         for (var i = 0; i < _count; i++)
         {

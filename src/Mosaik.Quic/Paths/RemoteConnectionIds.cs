@@ -10,8 +10,8 @@ namespace Mosaik.Quic.Paths;
 /// <para>Ids are used in sequence number order; an id that arrives after a higher one was used is retired immediately. NEW_CONNECTION_ID
 /// first stores its id, then applies retire_prior_to, and only then checks the limits. More than <see cref="MaxActive"/> stored ids or
 /// <see cref="MaxRetirements"/> unacknowledged retirements cause CONNECTION_ID_LIMIT_ERROR (CVE-2024-22189).</para> <para>Each remote
-/// address uses a different id, so that observers cannot link the paths (RFC 9000 §9.5). <see cref="TryUse"/> reserves an id for an
-/// address, and <see cref="TryMove"/> makes it current.</para> <para>Call <see cref="SetInitial"/> and <see cref="SetInitialResetToken"/>
+/// address uses a different id, so that observers cannot link the paths (RFC 9000 §9.5). <see cref="TryReserve"/> reserves an id for an
+/// address, and <see cref="TryMigrate"/> makes it current.</para> <para>Call <see cref="SetInitial"/> and <see cref="SetInitialResetToken"/>
 /// only during the handshake. <see cref="OnNewConnectionId"/> may change <see cref="Current"/>.</para>
 /// </remarks>
 internal sealed class RemoteConnectionIds
@@ -23,7 +23,7 @@ internal sealed class RemoteConnectionIds
     public const int MaxRetirements = 2 * MaxActive;
 
     /// <summary>The limit on voluntary retirements, which leaves capacity for the peer to retire all ids at once.</summary>
-    private const int MaxOwnRetirements = MaxRetirements - MaxActive;
+    private const int MaxVoluntaryRetirements = MaxRetirements - MaxActive;
 
     // All ids except the current one, by ascending sequence number. One extra slot holds an id that exceeds the limit.
     private readonly Entry[] _spares = new Entry[MaxActive];
@@ -87,22 +87,22 @@ internal sealed class RemoteConnectionIds
         if (Current.IsEmpty)
             (_current, _newestUsed) = (added, sequence);
         var isKnown = sequence == CurrentSequence;
-        if (Contradict(_current, added))
+        if (Conflicts(_current, added))
             return QuicError.ProtocolViolation;
         foreach (ref readonly var known in _spares.AsSpan(0, _spareCount))
         {
             isKnown |= known.Sequence == sequence;
-            if (Contradict(known, added))
+            if (Conflicts(known, added))
                 return QuicError.ProtocolViolation;
         }
 
-        var isSpent = !isKnown && (sequence < _retirePriorTo || sequence <= _newestUsed);
-        if (!isKnown && !isSpent)
+        var isObsolete = !isKnown && (sequence < _retirePriorTo || sequence <= _newestUsed);
+        if (!isKnown && !isObsolete)
             Insert(added);
         if (retirePriorTo > _retirePriorTo)
             _retirePriorTo = retirePriorTo;
         RetireOlder();
-        if (isSpent)
+        if (isObsolete)
             Retire(sequence);
         if (Count > MaxActive || _retirementCount > MaxRetirements)
             return QuicError.ConnectionIdLimitError;
@@ -113,7 +113,7 @@ internal sealed class RemoteConnectionIds
     public bool TrySwitch()
     {
         var next = IndexFor(null);
-        if (next < 0 || _retirementCount >= MaxOwnRetirements)
+        if (next < 0 || _retirementCount >= MaxVoluntaryRetirements)
             return false;
         Retire(_current.Sequence);
         _current = Take(next);
@@ -124,7 +124,7 @@ internal sealed class RemoteConnectionIds
     /// Gets or reserves a distinct id for an address other than the current one. If none is free, returns false and retires an id so that
     /// the peer issues another.
     /// </summary>
-    public bool TryUse(IPEndPoint address, out ConnectionId id)
+    public bool TryReserve(IPEndPoint address, out ConnectionId id)
     {
         var index = IndexFor(address);
         if (index < 0)
@@ -153,22 +153,22 @@ internal sealed class RemoteConnectionIds
     /// Switches to the id for <paramref name="to"/> and keeps the old id reserved for <paramref name="from"/>. Returns false, without
     /// changes, if no id is available.
     /// </summary>
-    public bool TryMove(IPEndPoint from, IPEndPoint to)
+    public bool TryMigrate(IPEndPoint from, IPEndPoint to)
     {
         var index = IndexFor(to);
         if (index < 0)
             return false;
-        var left = _current with { UsedFor = from };
+        var previous = _current with { UsedFor = from };
         _current = Take(index);
-        Insert(left);
+        Insert(previous);
         RetireOlder();
         return true;
     }
 
     /// <summary>Retires the ids reserved for all addresses except <paramref name="kept"/>.</summary>
-    public void LeaveAllBut(IPEndPoint? kept)
+    public void RetireReservedExcept(IPEndPoint? kept)
     {
-        for (var i = _spareCount - 1; i >= 0 && _retirementCount < MaxOwnRetirements; i--)
+        for (var i = _spareCount - 1; i >= 0 && _retirementCount < MaxVoluntaryRetirements; i--)
         {
             if (_spares[i].UsedFor is { } address && !address.Equals(kept))
                 Retire(Take(i).Sequence);
@@ -222,7 +222,7 @@ internal sealed class RemoteConnectionIds
     }
 
     /// <summary>A sequence number must map to exactly one id and token (RFC 9000 §19.15). Number 0 may have no token.</summary>
-    private static bool Contradict(in Entry known, in Entry added)
+    private static bool Conflicts(in Entry known, in Entry added)
     {
         var sameNumber = known.Sequence == added.Sequence;
         return sameNumber != (known.Id == added.Id) || (sameNumber && known.Token is { } token && !token.Equals(added.Token.GetValueOrDefault()));

@@ -7,7 +7,7 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Quic.Paths;
 
 /// <summary>The result of validating a Retry token.</summary>
-internal enum RetryTokenVerdict
+internal enum RetryTokenStatus
 {
     /// <summary>The token validates the client's address.</summary>
     Valid,
@@ -60,7 +60,7 @@ internal static class RetryToken
     }
 
     /// <summary>Validates a token against the packet's destination id and source address.</summary>
-    public static RetryTokenVerdict Check(
+    public static RetryTokenStatus Check(
         ReadOnlySpan<byte> key,
         TimeSpan now,
         IPEndPoint client,
@@ -72,7 +72,7 @@ internal static class RetryToken
         if (retrySource.Length != ConnectionId.LocalLength || token.Length < HeaderLength || token[8] > ConnectionId.MaxLength
             || token.Length != HeaderLength + token[8] + (2 * MacLength))
         {
-            return RetryTokenVerdict.Unknown;
+            return RetryTokenStatus.Unknown;
         }
         var content = token[..^(2 * MacLength)];
         Span<byte> mac = stackalloc byte[MacLength];
@@ -80,13 +80,13 @@ internal static class RetryToken
         if (!CryptographicOperations.FixedTimeEquals(mac, token.Slice(content.Length, MacLength))
             || now.Ticks >= BinaryPrimitives.ReadInt64BigEndian(content))
         {
-            return RetryTokenVerdict.Stale;
+            return RetryTokenStatus.Stale;
         }
         ComputeMac(key, content, client, retrySource, mac);
         if (!CryptographicOperations.FixedTimeEquals(mac, token[^MacLength..]))
-            return RetryTokenVerdict.OtherAddress;
+            return RetryTokenStatus.OtherAddress;
         originalDestination = new ConnectionId(content[HeaderLength..]);
-        return RetryTokenVerdict.Valid;
+        return RetryTokenStatus.Valid;
     }
 
     private static void ComputeMac(

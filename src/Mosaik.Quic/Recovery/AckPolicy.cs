@@ -45,7 +45,7 @@ internal sealed class AckPolicy
     public bool HasUnreported { get; private set; }
 
     /// <summary>Whether an ack-eliciting packet is unacknowledged, so that any outgoing packet should include an ACK.</summary>
-    public bool IsOwed => _unacknowledgedEliciting > 0;
+    public bool IsPending => _unacknowledgedEliciting > 0;
 
     /// <summary>Records an authenticated packet that is not a duplicate.</summary>
     public void OnPacketReceived(
@@ -71,7 +71,7 @@ internal sealed class AckPolicy
 
     /// <summary>Whether an ACK must be sent now, even in a packet of its own.</summary>
     public bool IsDue(TimeSpan now) =>
-        IsOwed && (_immediate || now >= Deadline
+        IsPending && (_immediate || now >= Deadline
             || (_unacknowledgedEliciting >= AckElicitingThreshold && _unacknowledgedBytes >= AckElicitingBytes));
 
     /// <summary>How long the largest received packet has waited: the ACK Delay field before scaling.</summary>

@@ -7,7 +7,7 @@ namespace Mosaik.Quic.Recovery;
 /// <para>A fixed array holds up to <see cref="MaxRanges"/> disjoint, non-adjacent ranges, newest first as in ACK frames. Most packets
 /// arrive in order and extend the first range. A full array drops its oldest range, which at worst causes a retransmission. A separate
 /// window detects duplicates, so dropping a range never lets a packet be processed twice.</para> <para>Call <see cref="TryAdd"/> after
-/// authenticating a packet and before processing its frames. Call <see cref="ForgetThrough"/> when the peer acknowledges one of our ACK
+/// authenticating a packet and before processing its frames. Call <see cref="RemoveThrough"/> when the peer acknowledges one of our ACK
 /// frames (RFC 9000 §13.2.4).</para>
 /// </remarks>
 internal sealed class AckRanges
@@ -42,7 +42,7 @@ internal sealed class AckRanges
     }
 
     /// <summary>Removes all numbers up to and including <paramref name="packetNumber"/>.</summary>
-    public void ForgetThrough(ulong packetNumber)
+    public void RemoveThrough(ulong packetNumber)
     {
         while (_count > 0 && _ranges[_count - 1].Largest <= packetNumber)
             _count--;

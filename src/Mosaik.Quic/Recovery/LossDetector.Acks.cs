@@ -13,7 +13,7 @@ internal sealed partial class LossDetector
     private bool _ackedAny;
     private bool _ackedEliciting;
     private ulong _ackedMarked;              // packets that were sent with an ECN mark
-    private bool _ackedOwnMark;              // whether any of them was sent on the current path
+    private bool _ackedMarkOnPath;              // whether any of them was sent on the current path
     private long _ackedBytes;                // bytes that may grow the congestion window
     private TimeSpan? _ackLargestSentAt;     // when the largest acknowledged packet was sent, if it is newly acknowledged
     private TimeSpan? _ackNewestSentAt;      // send time of this path's newest acknowledged packet
@@ -31,7 +31,7 @@ internal sealed partial class LossDetector
         _ackedAny = false;
         _ackedEliciting = false;
         _ackedMarked = 0;
-        _ackedOwnMark = false;
+        _ackedMarkOnPath = false;
         _ackedBytes = 0;
         _ackLargestSentAt = null;
         _ackNewestSentAt = null;
@@ -101,7 +101,7 @@ internal sealed partial class LossDetector
     private bool OnEcnCounts(TimeSpan now, PacketSpace s, in EcnCounts counts)
     {
         var isCongested = Congestion.Ecn.OnAcknowledged(
-            _ackedMarked, _ackedOwnMark, s.MarkedPackets,
+            _ackedMarked, _ackedMarkOnPath, s.MarkedPackets,
             (s.Ecn.Ect0, s.Ecn.Ect1, s.Ecn.CongestionExperienced), (counts.Ect0, counts.Ect1, counts.CongestionExperienced));
         s.Ecn = counts;
         if (!isCongested || _ackNewestSentAt is not { } sentAt || !Congestion.OnLost(now, sentAt, 0))
@@ -121,7 +121,7 @@ internal sealed partial class LossDetector
             _ackedMarked++;
         if (ReferenceEquals(packet.Congestion, Congestion))
         {
-            _ackedOwnMark |= packet.IsMarked;
+            _ackedMarkOnPath |= packet.IsMarked;
             if (packetNumber == _ackLargest)
                 _ackLargestSentAt = packet.TimeSent;
             if (_ackNewestSentAt is null || packet.TimeSent > _ackNewestSentAt)
@@ -136,7 +136,7 @@ internal sealed partial class LossDetector
         if (packetNumber == s.Sent.First)
             s.LossRun.Break();
         _handler.OnFramesAcknowledged(s.Id, packet.Frames.AsSpan());
-        s.Sent.Settle(packetNumber, SentPacketState.Acknowledged);
+        s.Sent.Resolve(packetNumber, SentPacketState.Acknowledged);
     }
 
     private TimeSpan DecodeAckDelay(PacketSpaceId space)
@@ -195,16 +195,16 @@ internal sealed partial class LossDetector
             }
             LostPackets++;
             _handler.OnFramesLost(s.Id, packet.Frames.AsSpan());
-            s.Sent.Settle(n, SentPacketState.Lost);
+            s.Sent.Resolve(n, SentPacketState.Lost);
             if (s.Sent.PassedAcknowledged)
                 s.LossRun.Break();
         }
         if (lostBytes == 0)
             return false;
         if (lostLarge)
-            OnLargeLost(now);
+            OnLargePacketLost(now);
         var reduced = Congestion.OnLost(now, newestLostSentAt, lostBytes);
-        _spurious.Conclude(reduced);
+        _spurious.EndBatch(reduced);
         if (s.Id != PacketSpaceId.Application)
             _spurious.Clear();      // only the application space tracks spurious losses
         if (wasTesting && Congestion.Ecn.HasFailed)

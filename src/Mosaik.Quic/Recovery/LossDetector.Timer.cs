@@ -31,7 +31,7 @@ internal sealed partial class LossDetector
         if (HasAckElicitingInFlight)
         {
             if (Congestion.MaxDatagramSize > CongestionController.SmallestDatagramSize)
-                OnLargeLost(now);
+                OnLargePacketLost(now);
             (_, var space) = ProbeTimeAndSpace(now);
             if (space is not null)
             {
@@ -64,9 +64,9 @@ internal sealed partial class LossDetector
     /// <summary>
     /// Requeues the frames of all outstanding 1-RTT packets so that another path can send them. The packets remain outstanding.
     /// </summary>
-    public void RepeatAll() => Repeat(_spaces[(int)PacketSpaceId.Application], int.MaxValue);
+    public void RetransmitAll() => Retransmit(_spaces[(int)PacketSpaceId.Application], int.MaxValue);
 
-    private void OnLargeLost(TimeSpan now)
+    private void OnLargePacketLost(TimeSpan now)
     {
         LargeLossRounds++;
         _largeLossesSince = now;
@@ -77,10 +77,10 @@ internal sealed partial class LossDetector
     private void Probe(PacketSpace s, int packets)
     {
         s.ProbesPending = packets;
-        Repeat(s, packets);
+        Retransmit(s, packets);
     }
 
-    private void Repeat(PacketSpace s, int packets)
+    private void Retransmit(PacketSpace s, int packets)
     {
         // Remove the frames from the old packets, so that each is reported only once and the next timeout requeues later packets.
         for (var n = s.Sent.First; n < s.Sent.End && packets > 0; n++)

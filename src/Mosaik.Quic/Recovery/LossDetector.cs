@@ -203,7 +203,7 @@ internal sealed partial class LossDetector
         var s = this[space];
         if (s.IsDiscarded)
             return;
-        ForgetInFlight(s);
+        RemoveAllFromFlight(s);
         s.Sent.Clear();
         s.IsDiscarded = true;
         s.LossTime = null;
@@ -220,7 +220,7 @@ internal sealed partial class LossDetector
     public void OnRetry(TimeSpan now)
     {
         var s = this[PacketSpaceId.Initial];
-        ForgetInFlight(s);
+        RemoveAllFromFlight(s);
         for (var n = s.Sent.First; n < s.Sent.End; n++)
         {
             if (s.Sent.IsOutstanding(n))
@@ -261,7 +261,7 @@ internal sealed partial class LossDetector
         SetTimer(now);
     }
 
-    private static void ForgetInFlight(PacketSpace s)
+    private static void RemoveAllFromFlight(PacketSpace s)
     {
         for (var n = s.Sent.First; n < s.Sent.End; n++)
         {

@@ -10,7 +10,7 @@ namespace Mosaik.Quic.Recovery;
 /// tombstones few, so an ACK range costs time proportional to the newly acknowledged packets. The ring doubles when full, and
 /// <see cref="Trim"/> releases it.</para> <para>If the oldest packet of a full ring is ACK-only, it is dropped instead, because the peer
 /// need never acknowledge it. The caller must limit ACK-only packets that accumulate behind an ack-eliciting packet
-/// (<see cref="AckOnlyCount"/>).</para> <para>After <see cref="Add"/>, call <see cref="Settle"/> at most once per packet.</para>
+/// (<see cref="AckOnlyCount"/>).</para> <para>After <see cref="Add"/>, call <see cref="Resolve"/> at most once per packet.</para>
 /// </remarks>
 internal sealed class SentPackets
 {
@@ -36,7 +36,7 @@ internal sealed class SentPackets
     public int AckOnlyCount => Count - AckElicitingCount;
 
     /// <summary>
-    /// Whether the last <see cref="Settle"/> moved <see cref="First"/> across packets acknowledged out of order: a run
+    /// Whether the last <see cref="Resolve"/> moved <see cref="First"/> across packets acknowledged out of order: a run
     /// of lost packets ends there (RFC 9002 §7.6.2).
     /// </summary>
     public bool PassedAcknowledged { get; private set; }
@@ -72,7 +72,7 @@ internal sealed class SentPackets
             First = packetNumber;
         while (packetNumber - First >= (ulong)_ring.Length)
         {
-            MakeRoom();
+            GrowOrEvict();
             if (Count == 0)
                 First = packetNumber;
         }
@@ -95,19 +95,19 @@ internal sealed class SentPackets
     }
 
     /// <summary>Marks an outstanding packet as acknowledged or lost, and releases its frames.</summary>
-    public void Settle(ulong packetNumber, SentPacketState fate)
+    public void Resolve(ulong packetNumber, SentPacketState outcome)
     {
         ref var slot = ref this[packetNumber];
         if (slot.State != SentPacketState.Outstanding)
             throw new InvalidOperationException("The packet was already acknowledged or declared lost.");
-        slot.State = fate;
+        slot.State = outcome;
         slot.Frames.Release();
         Count--;
         if (slot.AckEliciting)
             AckElicitingCount--;
         PassedAcknowledged = false;
         if (packetNumber == First)
-            SkipSettled();
+            SkipResolved();
     }
 
     /// <summary>Releases everything.</summary>
@@ -134,7 +134,7 @@ internal sealed class SentPackets
 
     private ref SentPacket Slot(ulong packetNumber) => ref _ring[packetNumber & ((ulong)_ring.Length - 1)];
 
-    private void SkipSettled()
+    private void SkipResolved()
     {
         for (First++; First < End; First++)
         {
@@ -145,11 +145,11 @@ internal sealed class SentPackets
         }
     }
 
-    private void MakeRoom()
+    private void GrowOrEvict()
     {
         if (Count > 0 && !Slot(First).InFlight)
         {
-            Settle(First, SentPacketState.Lost);
+            Resolve(First, SentPacketState.Lost);
             return;
         }
         var capacity = Math.Max(InitialCapacity, checked(_ring.Length * 2));

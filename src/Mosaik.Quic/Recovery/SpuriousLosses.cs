@@ -5,7 +5,7 @@ namespace Mosaik.Quic.Recovery;
 /// reduction can be undone (RFC 9438 §4.9).
 /// </summary>
 /// <remarks>
-/// Call <see cref="Add"/> for each lost packet, then <see cref="Conclude"/>. Call <see cref="Remove"/> for each acknowledged range.
+/// Call <see cref="Add"/> for each lost packet, then <see cref="EndBatch"/>. Call <see cref="Remove"/> for each acknowledged range.
 /// </remarks>
 internal sealed class SpuriousLosses
 {
@@ -15,7 +15,7 @@ internal sealed class SpuriousLosses
     private readonly ulong[] _lost = new ulong[2 * Capacity];   // the current reduction's packets, then the batch being added
     private int _count;
     private int _added;
-    private bool _isReal;
+    private bool _hasOverflowed;
 
     /// <summary>Records a lost packet.</summary>
     public void Add(ulong packetNumber)
@@ -28,15 +28,15 @@ internal sealed class SpuriousLosses
     /// <summary>
     /// Assigns the added packets to a new reduction if <paramref name="isReduction"/> is true, and otherwise to the previous one.
     /// </summary>
-    public void Conclude(bool isReduction)
+    public void EndBatch(bool isReduction)
     {
         if (isReduction)
         {
             _lost.AsSpan(_count, Math.Min(_added, Capacity)).CopyTo(_lost);
             _count = 0;
-            _isReal = false;
+            _hasOverflowed = false;
         }
-        _isReal |= _count + _added > Capacity;
+        _hasOverflowed |= _count + _added > Capacity;
         _count = Math.Min(_count + _added, Capacity);
         _added = 0;
     }
@@ -47,7 +47,7 @@ internal sealed class SpuriousLosses
     /// <summary>Removes acknowledged packets. Returns true if this removed the last lost packet.</summary>
     public bool Remove(ulong smallest, ulong largest)
     {
-        if (_count == 0 || _isReal)
+        if (_count == 0 || _hasOverflowed)
             return false;
         for (var i = _count - 1; i >= 0; i--)
         {

@@ -8,25 +8,25 @@ namespace Mosaik.Quic.Streams;
 /// </summary>
 /// <remarks>
 /// The shared array pool retains only a few dozen arrays per size, so a hundred busy streams would allocate for every packet. This pool
-/// retains up to <see cref="KeptBytes"/> and leaves the rest to the GC. Tests use <see cref="Outstanding"/> to detect leaks and double
+/// retains up to <see cref="MaxRetainedBytes"/> and leaves the rest to the GC. Tests use <see cref="Outstanding"/> to detect leaks and double
 /// returns.
 /// </remarks>
 internal sealed class BlockPool
 {
-    public const int Smallest = 16;
+    public const int MinBlockSize = 16;
 
-    public const int Largest = 32 * 1024;
+    public const int MaxBlockSize = 32 * 1024;
 
-    public const int KeptBytes = 16 * 1024 * 1024;
+    public const int MaxRetainedBytes = 16 * 1024 * 1024;
 
-    private readonly Stack<byte[]>[] _kept;
-    private int _keptBytes;
+    private readonly Stack<byte[]>[] _free;
+    private int _retainedBytes;
 
     public BlockPool()
     {
-        _kept = new Stack<byte[]>[BitOperations.Log2(Largest) - BitOperations.Log2(Smallest) + 1];
-        for (var i = 0; i < _kept.Length; i++)
-            _kept[i] = new Stack<byte[]>();
+        _free = new Stack<byte[]>[BitOperations.Log2(MaxBlockSize) - BitOperations.Log2(MinBlockSize) + 1];
+        for (var i = 0; i < _free.Length; i++)
+            _free[i] = new Stack<byte[]>();
     }
 
     /// <summary>Arrays that were rented and not returned.</summary>
@@ -38,12 +38,12 @@ internal sealed class BlockPool
     /// <summary>An array of the smallest size that holds <paramref name="length"/> (at most 32 KiB) bytes.</summary>
     public byte[] Rent(int length)
     {
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(length, Largest);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(length, MaxBlockSize);
         Outstanding++;
         var index = IndexOf(length);
-        if (!_kept[index].TryPop(out var block))
-            return GC.AllocateUninitializedArray<byte>(Smallest << index);
-        _keptBytes -= block.Length;
+        if (!_free[index].TryPop(out var block))
+            return GC.AllocateUninitializedArray<byte>(MinBlockSize << index);
+        _retainedBytes -= block.Length;
         return block;
     }
 
@@ -53,12 +53,12 @@ internal sealed class BlockPool
         Outstanding--;
         if (Poison)
             block.AsSpan().Fill(0xdb);
-        if (_keptBytes + block.Length > KeptBytes)
+        if (_retainedBytes + block.Length > MaxRetainedBytes)
             return;
-        _keptBytes += block.Length;
-        _kept[IndexOf(block.Length)].Push(block);
+        _retainedBytes += block.Length;
+        _free[IndexOf(block.Length)].Push(block);
     }
 
     private static int IndexOf(int length) =>
-        BitOperations.Log2(BitOperations.RoundUpToPowerOf2((uint)Math.Max(length, Smallest))) - BitOperations.Log2(Smallest);
+        BitOperations.Log2(BitOperations.RoundUpToPowerOf2((uint)Math.Max(length, MinBlockSize))) - BitOperations.Log2(MinBlockSize);
 }

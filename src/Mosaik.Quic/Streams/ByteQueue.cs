@@ -15,7 +15,7 @@ internal sealed class ByteQueue(BlockPool pool)
 {
     public const int SmallestBlock = 1024;
 
-    public const int LargestBlock = BlockPool.Largest;
+    public const int LargestBlock = BlockPool.MaxBlockSize;
 
     private Block[] _blocks = [];
     private int _head;

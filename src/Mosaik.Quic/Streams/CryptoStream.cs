@@ -59,7 +59,7 @@ internal sealed class CryptoStream : IDisposable
         while (_send.TryGetNext(VarInt.MaxValue, out var range))
         {
             var wanted = (int)Math.Min(range.Length, int.MaxValue);
-            var length = FrameWriter.FittingData(writer.Remaining, 1 + VarInt.Length(range.Start), wanted);
+            var length = FrameWriter.MaxDataLength(writer.Remaining, 1 + VarInt.Length(range.Start), wanted);
             if (length <= 0 || !writer.TryBeginCrypto(range.Start, length, out var data))
                 return;
             _send.CopyTo(range.Start, data);

@@ -103,7 +103,7 @@ internal struct ReceiveCredit
     /// <summary>
     /// Whether the window is too small for the read rate, measured over at least one round trip. Call before announcing a limit.
     /// </summary>
-    public bool IsOutgrown(in PathClock clock)
+    public bool ShouldGrow(in PathClock clock)
     {
         var elapsed = clock.Now - _measuredSince;
         if (elapsed < clock.RoundTrip)

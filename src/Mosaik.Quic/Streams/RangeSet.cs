@@ -113,7 +113,7 @@ internal sealed class RangeSet
     {
         if (removed == 0)
         {
-            MakeRoom();
+            EnsureCapacity();
             Array.Copy(_ranges, _head + index, _ranges, _head + index + 1, Count - index);
             Count++;
         }
@@ -125,7 +125,7 @@ internal sealed class RangeSet
         _ranges[_head + index] = range;
     }
 
-    private void MakeRoom()
+    private void EnsureCapacity()
     {
         if (_head + Count < _ranges.Length)
             return;

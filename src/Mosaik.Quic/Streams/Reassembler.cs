@@ -8,7 +8,7 @@ namespace Mosaik.Quic.Streams;
 /// <em>fragments</em>. Each fragment has a pooled array that doubles as it grows, which keeps memory within twice the payload. When a gap
 /// is filled, the following fragments move to the queue. Duplicate bytes are ignored even if they differ, so data never changes during a
 /// read.</para> <para>Adjacent fragments form one range, and more than <see cref="MaxRanges"/> ranges (more for large windows) is an error.
-/// Adjacent fragments are merged when they outnumber the ranges by <see cref="CopyTogetherAt"/>, or when their memory exceeds twice the
+/// Adjacent fragments are merged when they outnumber the ranges by <see cref="MergeThreshold"/>, or when their memory exceeds twice the
 /// payload plus a small constant. Contiguous data in tiny frames is therefore never an error, costs at most one copy per 512 fragments, and
 /// uses bounded memory.</para>
 /// </remarks>
@@ -18,25 +18,25 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
     public const int MaxRanges = 1024;
 
     /// <summary>The number of excess adjacent fragments that triggers a merge.</summary>
-    public const int CopyTogetherAt = 512;
+    public const int MergeThreshold = 512;
 
     /// <summary>Larger windows allow one range per this many bytes, because an overflowing queue may drop every other packet.</summary>
     private const ulong WindowPerRange = 1280;
 
     /// <summary>The limit for any window size, because each insertion shifts the later fragments.</summary>
-    private const ulong MostRanges = 16 * 1024;
+    private const ulong AbsoluteMaxRanges = 16 * 1024;
 
-    private const int LargestPiece = ByteQueue.LargestBlock;
+    private const int MaxFragmentSize = ByteQueue.LargestBlock;
     private const int ToleratedSlack = 16 * 1024;   // excess memory that does not justify a merge
 
     private readonly ByteQueue _ready = new(pool);
-    private Piece[] _pieces = [];
+    private Fragment[] _fragments = [];
     private int _head;
     private int _count;
-    private int _pieceMemory;
-    private int _piecePayload;
+    private int _fragmentMemory;
+    private int _fragmentPayload;
     private int _allowedRanges = RangesFor(window);
-    private int _copyAt = CopyTogetherAt;
+    private int _mergeAt = MergeThreshold;
 
     /// <summary>The offset of the next byte to read.</summary>
     public ulong ReadOffset => _ready.Start;
@@ -54,10 +54,10 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
     public int Ranges { get; private set; }
 
     /// <summary>The number of out-of-order bytes.</summary>
-    public int BytesBeyondGap => _piecePayload;
+    public int BytesBeyondGap => _fragmentPayload;
 
     /// <summary>The size of all buffers, in bytes.</summary>
-    public int MemoryHeld => _ready.MemoryHeld + _pieceMemory;
+    public int MemoryHeld => _ready.MemoryHeld + _fragmentMemory;
 
     /// <summary>Stores the bytes that are not already present. Returns false if there are too many ranges.</summary>
     public bool TryInsert(ulong offset, ReadOnlySpan<byte> data)
@@ -79,7 +79,7 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
     }
 
     /// <summary>Raises the range limit to match a larger window.</summary>
-    public void AllowFor(ulong largerWindow) => _allowedRanges = RangesFor(largerWindow);
+    public void OnWindowGrown(ulong largerWindow) => _allowedRanges = RangesFor(largerWindow);
 
     /// <summary>Copies readable bytes out and returns how many.</summary>
     public int Read(Span<byte> destination) => _ready.Read(destination);
@@ -95,13 +95,13 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
             pool.Return(At(i).Buffer);
         _head = 0;
         _count = 0;
-        _pieces = [];
-        _pieceMemory = 0;
-        _piecePayload = 0;
+        _fragments = [];
+        _fragmentMemory = 0;
+        _fragmentPayload = 0;
         Ranges = 0;
     }
 
-    private static int RangesFor(ulong window) => (int)Math.Clamp(window / WindowPerRange, MaxRanges, MostRanges);
+    private static int RangesFor(ulong window) => (int)Math.Clamp(window / WindowPerRange, MaxRanges, AbsoluteMaxRanges);
 
     private bool InsertInOrder(ulong offset, ReadOnlySpan<byte> data)
     {
@@ -110,7 +110,7 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
             var gap = _count == 0 ? data.Length : (int)Math.Min(At(0).Offset - offset, (ulong)data.Length);
             _ready.Append(data[..gap]);
             data = data[gap..];
-            MoveReadyPieces();
+            MoveReadyFragments();
             var known = (int)Math.Min(ReadyEnd - offset - (ulong)gap, (ulong)data.Length);
             data = data[known..];
             offset += (ulong)(gap + known);
@@ -119,26 +119,26 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
     }
 
     /// <summary>Moves the fragments that are now in order to the queue.</summary>
-    private void MoveReadyPieces()
+    private void MoveReadyFragments()
     {
         if (_count == 0 || At(0).Offset != ReadyEnd)
             return;
         Ranges--;   // adjacent fragments form one range
         while (_count > 0 && At(0).Offset == ReadyEnd)
         {
-            ref var piece = ref At(0);
-            _pieceMemory -= piece.Buffer.Length;
-            _piecePayload -= piece.Length;
-            _ready.Append(piece.Buffer.AsSpan(0, piece.Length));
-            pool.Return(piece.Buffer);
-            piece.Buffer = null!;   // the slot is now unused
+            ref var fragment = ref At(0);
+            _fragmentMemory -= fragment.Buffer.Length;
+            _fragmentPayload -= fragment.Length;
+            _ready.Append(fragment.Buffer.AsSpan(0, fragment.Length));
+            pool.Return(fragment.Buffer);
+            fragment.Buffer = null!;   // the slot is now unused
             _head++;
             _count--;
         }
         if (_count > 0)
             return;
         _head = 0;
-        _copyAt = CopyTogetherAt;
+        _mergeAt = MergeThreshold;
     }
 
     private bool InsertBeyondGap(ulong offset, ReadOnlySpan<byte> data)
@@ -159,8 +159,8 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
             data = data[gap..];
             offset += (ulong)gap;
         }
-        if (_count - Ranges >= _copyAt || _pieceMemory > 2 * _piecePayload + ToleratedSlack)
-            CopyTogether();
+        if (_count - Ranges >= _mergeAt || _fragmentMemory > 2 * _fragmentPayload + ToleratedSlack)
+            MergeFragments();
         return Ranges <= _allowedRanges;
     }
 
@@ -172,17 +172,17 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
         var touchesLeft = index > 0 && At(index - 1).End == offset;
         var touchesRight = index < _count && At(index).Offset == offset + (ulong)data.Length;
         Ranges += 1 - (touchesLeft ? 1 : 0) - (touchesRight ? 1 : 0);
-        _piecePayload += data.Length;
+        _fragmentPayload += data.Length;
         if (touchesLeft)
             data = data[Extend(ref At(index - 1), data)..];
         while (!data.IsEmpty)
         {
-            var length = Math.Min(data.Length, LargestPiece);
+            var length = Math.Min(data.Length, MaxFragmentSize);
             var buffer = pool.Rent(length);
             data[..length].CopyTo(buffer);
             var at = touchesLeft ? At(index - 1).End : offset;
-            InsertPiece(index++, new Piece { Offset = at, Length = length, Buffer = buffer });
-            _pieceMemory += buffer.Length;
+            InsertFragment(index++, new Fragment { Offset = at, Length = length, Buffer = buffer });
+            _fragmentMemory += buffer.Length;
             data = data[length..];
             touchesLeft = true;
         }
@@ -190,32 +190,32 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
     }
 
     /// <summary>Appends to a fragment, doubling its array up to the maximum size. Returns the bytes appended.</summary>
-    private int Extend(ref Piece piece, ReadOnlySpan<byte> data)
+    private int Extend(ref Fragment fragment, ReadOnlySpan<byte> data)
     {
-        var wanted = Math.Min(piece.Length + data.Length, LargestPiece);
-        if (wanted > piece.Buffer.Length)
+        var wanted = Math.Min(fragment.Length + data.Length, MaxFragmentSize);
+        if (wanted > fragment.Buffer.Length)
         {
-            var larger = pool.Rent(Math.Min(Math.Max(wanted, piece.Length * 2), LargestPiece));
-            piece.Buffer.AsSpan(0, piece.Length).CopyTo(larger);
-            _pieceMemory += larger.Length - piece.Buffer.Length;
-            pool.Return(piece.Buffer);
-            piece.Buffer = larger;
+            var larger = pool.Rent(Math.Min(Math.Max(wanted, fragment.Length * 2), MaxFragmentSize));
+            fragment.Buffer.AsSpan(0, fragment.Length).CopyTo(larger);
+            _fragmentMemory += larger.Length - fragment.Buffer.Length;
+            pool.Return(fragment.Buffer);
+            fragment.Buffer = larger;
         }
-        var length = Math.Min(data.Length, Math.Max(0, piece.Buffer.Length - piece.Length));
-        data[..length].CopyTo(piece.Buffer.AsSpan(piece.Length));
-        piece.Length += length;
+        var length = Math.Min(data.Length, Math.Max(0, fragment.Buffer.Length - fragment.Length));
+        data[..length].CopyTo(fragment.Buffer.AsSpan(fragment.Length));
+        fragment.Length += length;
         return length;
     }
 
-    /// <summary>Merges adjacent fragments into arrays of at most <see cref="LargestPiece"/> bytes.</summary>
-    private void CopyTogether()
+    /// <summary>Merges adjacent fragments into arrays of at most <see cref="MaxFragmentSize"/> bytes.</summary>
+    private void MergeFragments()
     {
         var target = 0;
         for (var source = 0; source < _count;)
         {
             var next = source + 1;
             var length = At(source).Length;
-            while (next < _count && At(next).Offset == At(next - 1).End && length + At(next).Length <= LargestPiece)
+            while (next < _count && At(next).Offset == At(next - 1).End && length + At(next).Length <= MaxFragmentSize)
                 length += At(next++).Length;
             var joined = At(source);
             if (next > source + 1 || joined.Buffer.Length > Math.Max(16, 2 * length))
@@ -227,23 +227,23 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
             At(i).Buffer = null!;   // the slot is now unused
         _count = target;
         // Full fragments can never be merged. Excluding them keeps the cost at one copy per 512 insertions.
-        _copyAt = _count - Ranges + CopyTogetherAt;
+        _mergeAt = _count - Ranges + MergeThreshold;
     }
 
-    private Piece Join(int from, int to, int length)
+    private Fragment Join(int from, int to, int length)
     {
         var buffer = pool.Rent(length);
         var offset = At(from).Offset;
-        _pieceMemory += buffer.Length;
+        _fragmentMemory += buffer.Length;
         for (int i = from, position = 0; i < to; i++)
         {
-            ref var piece = ref At(i);
-            piece.Buffer.AsSpan(0, piece.Length).CopyTo(buffer.AsSpan(position));
-            position += piece.Length;
-            _pieceMemory -= piece.Buffer.Length;
-            pool.Return(piece.Buffer);
+            ref var fragment = ref At(i);
+            fragment.Buffer.AsSpan(0, fragment.Length).CopyTo(buffer.AsSpan(position));
+            position += fragment.Length;
+            _fragmentMemory -= fragment.Buffer.Length;
+            pool.Return(fragment.Buffer);
         }
-        return new Piece { Offset = offset, Length = length, Buffer = buffer };
+        return new Fragment { Offset = offset, Length = length, Buffer = buffer };
     }
 
     /// <summary>Returns the index of the first fragment that ends after an offset. Usually there is none.</summary>
@@ -264,24 +264,24 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
         return low;
     }
 
-    private void InsertPiece(int index, in Piece piece)
+    private void InsertFragment(int index, in Fragment fragment)
     {
-        if (_head + _count == _pieces.Length)
+        if (_head + _count == _fragments.Length)
         {
-            var target = _head > _pieces.Length / 2 ? _pieces : new Piece[Math.Max(8, _pieces.Length * 2)];
-            Array.Copy(_pieces, _head, target, 0, _count);
-            _pieces = target;
+            var target = _head > _fragments.Length / 2 ? _fragments : new Fragment[Math.Max(8, _fragments.Length * 2)];
+            Array.Copy(_fragments, _head, target, 0, _count);
+            _fragments = target;
             _head = 0;
         }
-        Array.Copy(_pieces, _head + index, _pieces, _head + index + 1, _count - index);
-        _pieces[_head + index] = piece;
+        Array.Copy(_fragments, _head + index, _fragments, _head + index + 1, _count - index);
+        _fragments[_head + index] = fragment;
         _count++;
     }
 
-    private ref Piece At(int index) => ref _pieces[_head + index];
+    private ref Fragment At(int index) => ref _fragments[_head + index];
 
     [StructLayout(LayoutKind.Auto)]
-    private struct Piece
+    private struct Fragment
     {
         public ulong Offset;
         public int Length;

@@ -149,14 +149,14 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
     }
 
     /// <summary>Doubles the window, within both limits, if it is too small for the path. Returns the increase.</summary>
-    public ulong Grow(in PathClock clock, ulong largestWindow, ulong room)
+    public ulong Grow(in PathClock clock, ulong largestWindow, ulong maxGrowth)
     {
-        if (_credit.Window >= largestWindow || !_credit.IsOutgrown(clock))
+        if (_credit.Window >= largestWindow || !_credit.ShouldGrow(clock))
             return 0;
-        var growth = Math.Min(Math.Min(_credit.Window, largestWindow - _credit.Window), room);
+        var growth = Math.Min(Math.Min(_credit.Window, largestWindow - _credit.Window), maxGrowth);
         _credit.Window += growth;
         Growth += growth;
-        _reassembler.AllowFor(_credit.Window);
+        _reassembler.OnWindowGrown(_credit.Window);
         return growth;
     }
 

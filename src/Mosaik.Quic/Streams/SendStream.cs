@@ -131,7 +131,7 @@ internal sealed class SendStream(ulong limit, BlockPool pool)
             range = new ByteRange(_buffer.WrittenEnd, _buffer.WrittenEnd);
         }
         var wanted = (int)Math.Min(range.Length, int.MaxValue);
-        var length = FrameWriter.FittingData(
+        var length = FrameWriter.MaxDataLength(
             writer.Remaining, FrameWriter.StreamHeaderLength(id, range.Start, 0, withLength: false), wanted);
         if (length < 0 || (length < wanted && length < StreamLimits.SmallestFragment && writer.Written > 0)
             || (length == 0 && wanted > 0))

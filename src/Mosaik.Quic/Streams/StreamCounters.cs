@@ -12,7 +12,7 @@ internal sealed class LocalStreams
     public ulong Limit { get; private set; }
 
     /// <summary>Whether an open has failed since the limit was last raised.</summary>
-    public bool IsWanted { get; private set; }
+    public bool HasBlockedOpen { get; private set; }
 
     /// <summary>STREAMS_BLOCKED is to be sent.</summary>
     public bool BlockedPending { get; set; }
@@ -26,7 +26,7 @@ internal sealed class LocalStreams
             Opened++;
             return true;
         }
-        IsWanted = true;
+        HasBlockedOpen = true;
         if (_reportedBlocked != Limit)
         {
             _reportedBlocked = Limit;
@@ -42,9 +42,9 @@ internal sealed class LocalStreams
             return false;
         Limit = limit;
         BlockedPending = false;
-        var wanted = IsWanted;
-        IsWanted = false;
-        return wanted;
+        var wasBlocked = HasBlockedOpen;
+        HasBlockedOpen = false;
+        return wasBlocked;
     }
 }
 

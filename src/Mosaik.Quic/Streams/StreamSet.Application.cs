@@ -116,7 +116,7 @@ internal sealed partial class StreamSet
     private static void StopWaitingToWrite(StreamState stream, SendStream send)
     {
         send.WantsWritable = false;
-        Leave(stream.MemoryNode);
+        Unlink(stream.MemoryNode);
     }
 
     /// <summary>Wakes a blocked writer, or queues it if the connection's send buffer is still too full.</summary>
@@ -127,11 +127,11 @@ internal sealed partial class StreamSet
             return;
         if (_unacknowledged > _unacknowledgedResume)
         {
-            Join(_memoryWaiters, stream.MemoryNode);
+            Link(_memoryWaiters, stream.MemoryNode);
             return;
         }
         send.WantsWritable = false;
-        Leave(stream.MemoryNode);
+        Unlink(stream.MemoryNode);
         _events.Enqueue(new StreamEvent(StreamEventKind.Writable, stream.Id));
     }
 

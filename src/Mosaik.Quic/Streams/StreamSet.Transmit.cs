@@ -37,7 +37,7 @@ internal sealed partial class StreamSet
         if (_connectionFramesMayBeDue && AreConnectionFramesDue())
             WriteConnectionFrames(ref writer, ref sent, clock);
         while (_control.First is { } node && TryWriteControl(node.Value, ref writer, ref sent, clock))
-            Leave(node);
+            Unlink(node);
         while (_urgent.First is { } node && TryWriteStream(node.Value, ref writer, ref sent))
         {
         }
@@ -97,7 +97,7 @@ internal sealed partial class StreamSet
                 return;
             case SentFrameKind.StreamsBlocked:
                 _localStreams[frame.Id].BlockedPending |=
-                    frame.Offset == _localStreams[frame.Id].Limit && _localStreams[frame.Id].IsWanted;
+                    frame.Offset == _localStreams[frame.Id].Limit && _localStreams[frame.Id].HasBlockedOpen;
                 return;
         }
         if (!TryFind(frame.Id, out var stream))
@@ -128,7 +128,7 @@ internal sealed partial class StreamSet
     {
         if (IsMaxDataDue)
         {
-            if (!WindowsFrozen && _receiveCredit.IsOutgrown(clock))
+            if (!WindowsFrozen && _receiveCredit.ShouldGrow(clock))
                 _receiveCredit.Window = Math.Min(2 * _receiveCredit.Window, _largestConnectionWindow);
             var limit = WindowsFrozen ? _receiveCredit.Limit : _receiveCredit.NextLimit;
             if (writer.TryWriteMaxData(limit))
@@ -208,8 +208,8 @@ internal sealed partial class StreamSet
 
     private void Grow(ReceiveStream receive, in PathClock clock)
     {
-        _roomForStreams -= receive.Grow(clock, _largestStreamWindow, _roomForStreams);
-        _receiveCredit.Window = Math.Max(_receiveCredit.Window, _largestConnectionWindow - _roomForStreams);
+        _growthBudget -= receive.Grow(clock, _largestStreamWindow, _growthBudget);
+        _receiveCredit.Window = Math.Max(_receiveCredit.Window, _largestConnectionWindow - _growthBudget);
         _connectionFramesMayBeDue = true;
     }
 
@@ -222,7 +222,7 @@ internal sealed partial class StreamSet
         _sendCredit.Use(newBytes);
         sent.Add(record);
         if (newBytes > 0)
-            Leave(stream.NewNode);
+            Unlink(stream.NewNode);
         Schedule(stream);
         if (newBytes > 0 && send.WantsWritable)
             RaiseWritable(stream);
@@ -234,17 +234,17 @@ internal sealed partial class StreamSet
     {
         var send = stream.Send!;   // only called for sending streams
         if (send.HasUrgent)
-            Join(_urgent, stream.UrgentNode);
+            Link(_urgent, stream.UrgentNode);
         else
-            Leave(stream.UrgentNode);
+            Unlink(stream.UrgentNode);
         if (send.HasNew)
         {
-            Join(_new, stream.NewNode);
+            Link(_new, stream.NewNode);
             ReportBlocked();
         }
         else
         {
-            Leave(stream.NewNode);
+            Unlink(stream.NewNode);
             if (send.TryReportBlocked())
                 AddControl(stream, StreamControl.StreamDataBlocked);
         }
@@ -260,21 +260,21 @@ internal sealed partial class StreamSet
     private void AddControl(StreamState stream, StreamControl control)
     {
         stream.Control |= control;
-        Join(_control, stream.ControlNode);
+        Link(_control, stream.ControlNode);
     }
 
     private static void ClearControl(StreamState stream, StreamControl control)
     {
         stream.Control &= ~control;
         if (stream.Control == StreamControl.None)
-            Leave(stream.ControlNode);
+            Unlink(stream.ControlNode);
     }
 
-    private static void Join(LinkedList<StreamState> list, LinkedListNode<StreamState> node)
+    private static void Link(LinkedList<StreamState> list, LinkedListNode<StreamState> node)
     {
         if (node.List is null)
             list.AddLast(node);
     }
 
-    private static void Leave(LinkedListNode<StreamState> node) => node.List?.Remove(node);
+    private static void Unlink(LinkedListNode<StreamState> node) => node.List?.Remove(node);
 }

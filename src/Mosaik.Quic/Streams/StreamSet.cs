@@ -37,7 +37,7 @@ internal sealed partial class StreamSet : IDisposable
     private TransportParameters? _peer;
     private SendCredit _sendCredit;
     private ReceiveCredit _receiveCredit;
-    private ulong _roomForStreams;      // the total by which stream windows may still grow
+    private ulong _growthBudget;      // the total by which stream windows may still grow
     private StreamState? _lastFound;
     private int _unacknowledged;
     private bool _windowsFrozen;
@@ -69,7 +69,7 @@ internal sealed partial class StreamSet : IDisposable
         _receiveCredit = new ReceiveCredit(Math.Min(local.InitialMaxData, StreamLimits.LargestWindow));
         _largestStreamWindow = Math.Min(largestStreamWindow, StreamLimits.LargestWindow);
         _largestConnectionWindow = Math.Clamp(largestConnectionWindow, _receiveCredit.Window, StreamLimits.LargestWindow);
-        _roomForStreams = _largestConnectionWindow - _receiveCredit.Window;
+        _growthBudget = _largestConnectionWindow - _receiveCredit.Window;
         _remoteStreams = [new(local.InitialMaxStreamsBidi), new(local.InitialMaxStreamsUni)];
     }
 
@@ -171,7 +171,7 @@ internal sealed partial class StreamSet : IDisposable
     }
 
     [Conditional("CHECKED")]
-    public void Check()
+    public void CheckInvariants()
     {
         Invariant.Holds(
             _receiveCredit.Consumed <= _receiveCredit.Received && _receiveCredit.Received <= _receiveCredit.Limit,
@@ -226,18 +226,18 @@ internal sealed partial class StreamSet : IDisposable
     private StreamState Add(StreamId id)
     {
         var local = IsLocal(id);
-        var both = id.IsBidirectional;
+        var bidirectional = id.IsBidirectional;
         SendStream? send = null;
         ReceiveStream? receive = null;
-        if (both || local)
+        if (bidirectional || local)
         {
-            var limit = !both ? _peer?.InitialMaxStreamDataUni ?? 0
+            var limit = !bidirectional ? _peer?.InitialMaxStreamDataUni ?? 0
                 : local ? _peer?.InitialMaxStreamDataBidiRemote ?? 0 : _peer?.InitialMaxStreamDataBidiLocal ?? 0;
             send = new SendStream(limit, _pool);
         }
-        if (both || !local)
+        if (bidirectional || !local)
         {
-            receive = new ReceiveStream(!both ? _local.InitialMaxStreamDataUni
+            receive = new ReceiveStream(!bidirectional ? _local.InitialMaxStreamDataUni
                 : local ? _local.InitialMaxStreamDataBidiLocal : _local.InitialMaxStreamDataBidiRemote, _pool);
         }
         var stream = new StreamState(id, send, receive);
@@ -253,12 +253,12 @@ internal sealed partial class StreamSet : IDisposable
         _connectionFramesMayBeDue = true;
         stream.Send?.Release();
         stream.Receive?.Drop(ref _receiveCredit);
-        _roomForStreams += stream.Receive?.Growth ?? 0;
+        _growthBudget += stream.Receive?.Growth ?? 0;
         stream.Control = StreamControl.None;
-        Leave(stream.ControlNode);
-        Leave(stream.UrgentNode);
-        Leave(stream.NewNode);
-        Leave(stream.MemoryNode);
+        Unlink(stream.ControlNode);
+        Unlink(stream.UrgentNode);
+        Unlink(stream.NewNode);
+        Unlink(stream.MemoryNode);
         if (_lastFound == stream)
             _lastFound = null;
         if (!IsLocal(stream.Id))

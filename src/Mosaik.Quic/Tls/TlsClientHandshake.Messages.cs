@@ -19,8 +19,8 @@ internal sealed partial class TlsClientHandshake
         {
             return Fail(TlsAlert.DecodeError, "malformed ServerHello");
         }
-        if (TlsExtensions.Check(extensions) is { } broken)
-            return Fail(broken, "malformed or repeated extensions in ServerHello");
+        if (TlsExtensions.Check(extensions) is { } alert)
+            return Fail(alert, "malformed or repeated extensions in ServerHello");
         var suite = (CipherSuite)suiteNumber;
         if (version != TlsConstants.LegacyVersion || !sessionId.IsEmpty || compression != 0)
             return Fail(TlsAlert.IllegalParameter, "ServerHello with a version, session id or compression not offered");
@@ -145,8 +145,8 @@ internal sealed partial class TlsClientHandshake
         var reader = new TlsReader(message[TlsConstants.HeaderLength..]);
         if (!reader.TryReadVector16(out var block) || !reader.IsEmpty)
             return Fail(TlsAlert.DecodeError, "malformed EncryptedExtensions");
-        if (TlsExtensions.Check(block) is { } broken)
-            return Fail(broken, "malformed or repeated extensions in EncryptedExtensions");
+        if (TlsExtensions.Check(block) is { } alert)
+            return Fail(alert, "malformed or repeated extensions in EncryptedExtensions");
         var hasParameters = false;
         var certificateTypes = 0;
         var extensions = new TlsExtensions(block);
@@ -213,8 +213,8 @@ internal sealed partial class TlsClientHandshake
         var reader = new TlsReader(message[TlsConstants.HeaderLength..]);
         if (!reader.TryReadVector8(out var context) || !reader.TryReadVector16(out var block) || !reader.IsEmpty)
             return Fail(TlsAlert.DecodeError, "malformed CertificateRequest");
-        if (TlsExtensions.Check(block) is { } broken)
-            return Fail(broken, "malformed or repeated extensions in CertificateRequest");
+        if (TlsExtensions.Check(block) is { } alert)
+            return Fail(alert, "malformed or repeated extensions in CertificateRequest");
         if (!context.IsEmpty)
             return Fail(TlsAlert.IllegalParameter, "CertificateRequest with a context during the handshake");
         // Every other extension is ignored: some servers add status_request.
@@ -237,7 +237,7 @@ internal sealed partial class TlsClientHandshake
         // RFC 8446 §4.4.2.4: a server without a certificate is a decoding error.
         if (!HandleCertificate(message, TlsAlert.DecodeError, out var key))
             return false;
-        if (!_settings.TakesAnyKey && !key.SequenceEqual(_settings.ExpectedPeerKey.Span))
+        if (!_settings.AcceptsAnyKey && !key.SequenceEqual(_settings.ExpectedPeerKey.Span))
         {
             UnexpectedPeerKey = key.ToArray();
             return Fail(
@@ -250,7 +250,7 @@ internal sealed partial class TlsClientHandshake
 
     private bool HandleServerCertificateVerify(ReadOnlySpan<byte> message)
     {
-        if (!(HasRawKeys ? HandleCertificateVerify(message, ofServer: true) : HandleCertifiedSignature(message)))
+        if (!(HasRawKeys ? HandleCertificateVerify(message, isServer: true) : HandleCertifiedSignature(message)))
             return false;
         _state = State.Finished;
         return true;

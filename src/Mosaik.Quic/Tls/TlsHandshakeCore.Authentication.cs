@@ -20,11 +20,11 @@ internal abstract partial class TlsHandshakeCore
 
     /// <summary>Builds the content that CertificateVerify signs and returns the written part.</summary>
     internal static ReadOnlySpan<byte> BuildSignatureInput(
-        bool ofServer,
+        bool isServer,
         ReadOnlySpan<byte> transcriptHash,
         Span<byte> destination)
     {
-        var context = ofServer ? ServerContext : ClientContext;
+        var context = isServer ? ServerContext : ClientContext;
         destination[..SignaturePadding].Fill(SignaturePaddingByte);
         var length = SignaturePadding;
         context.CopyTo(destination[length..]);
@@ -59,12 +59,12 @@ internal abstract partial class TlsHandshakeCore
         Transcript.Append(writer.WrittenFrom(start));
 
         start = writer.Length;
-        var signed = ToSign(asServer, stackalloc byte[MaxSignatureInputLength]);
+        var signed = CurrentSignatureInput(asServer, stackalloc byte[MaxSignatureInputLength]);
         message = writer.BeginMessage(HandshakeType.CertificateVerify);
         writer.UInt16(certified?.Scheme ?? TlsConstants.Ed25519Scheme);
         var signature = writer.Begin(2);
         if (certified is null)
-            _settings.Identity.Sign(signed, writer.Take(Ed25519Strict.SignatureLength));
+            _settings.Identity.Sign(signed, writer.Reserve(Ed25519Strict.SignatureLength));
         else
             writer.Bytes(certified.Sign(signed));
         writer.End(signature);
@@ -74,7 +74,7 @@ internal abstract partial class TlsHandshakeCore
     }
 
     /// <summary>Builds the signature input for the current transcript.</summary>
-    private ReadOnlySpan<byte> ToSign(bool byServer, Span<byte> destination) =>
+    private ReadOnlySpan<byte> CurrentSignatureInput(bool byServer, Span<byte> destination) =>
         destination[..BuildSignatureInput(byServer, Transcript.Current(stackalloc byte[TlsKeySchedule.MaxHashLength]), destination).Length];
 
     /// <summary>Appends Finished to a flight and to the transcript.</summary>
@@ -84,7 +84,7 @@ internal abstract partial class TlsHandshakeCore
         var start = writer.Length;
         var message = writer.BeginMessage(HandshakeType.Finished);
         // The schedule was created for ServerHello. Application secrets may be derived only after this message.
-        Schedule!.ComputeFinished(trafficSecret, Transcript.Current(hash), writer.Take(Transcript.HashLength));
+        Schedule!.ComputeFinished(trafficSecret, Transcript.Current(hash), writer.Reserve(Transcript.HashLength));
         writer.End(message);
         Transcript.Append(writer.WrittenFrom(start));
     }
@@ -112,8 +112,8 @@ internal abstract partial class TlsHandshakeCore
         }
         if (!reader.IsEmpty)
             return Fail(TlsAlert.BadCertificate, "more than one certificate entry");
-        if (TlsExtensions.Check(extensions) is { } broken)
-            return Fail(broken, "malformed extensions of a certificate entry");
+        if (TlsExtensions.Check(extensions) is { } alert)
+            return Fail(alert, "malformed extensions of a certificate entry");
         if (!extensions.IsEmpty)
             return Fail(TlsAlert.UnsupportedExtension, "a certificate entry with extensions");
         if (!RawPublicKey.TryParse(structure, out peerKey))
@@ -124,14 +124,14 @@ internal abstract partial class TlsHandshakeCore
     }
 
     /// <summary>Checks the peer's signature over the transcript up to its Certificate.</summary>
-    private protected bool HandleCertificateVerify(ReadOnlySpan<byte> message, bool ofServer)
+    private protected bool HandleCertificateVerify(ReadOnlySpan<byte> message, bool isServer)
     {
         var reader = new TlsReader(message[TlsConstants.HeaderLength..]);
         if (!reader.TryReadUInt16(out var scheme) || !reader.TryReadVector16(out var signature) || !reader.IsEmpty)
             return Fail(TlsAlert.DecodeError, "malformed CertificateVerify");
         if (scheme != TlsConstants.Ed25519Scheme)
             return Fail(TlsAlert.IllegalParameter, "CertificateVerify with another scheme than Ed25519");
-        var signed = ToSign(ofServer, stackalloc byte[MaxSignatureInputLength]);
+        var signed = CurrentSignatureInput(isServer, stackalloc byte[MaxSignatureInputLength]);
         if (!Ed25519Strict.Verify(_peerKey, signed, signature))
             return Fail(TlsAlert.DecryptError, "the signature of CertificateVerify is wrong");
         Transcript.Append(message);
@@ -147,8 +147,8 @@ internal abstract partial class TlsHandshakeCore
         Span<byte> hash = stackalloc byte[TlsKeySchedule.MaxHashLength];
         Span<byte> expected = stackalloc byte[TlsKeySchedule.MaxHashLength];
         // Finished is accepted only after ServerHello, which creates the schedule.
-        var right = Schedule!.ComputeFinished(trafficSecret, Transcript.Current(hash), expected);
-        if (!CryptographicOperations.FixedTimeEquals(right, body))
+        var verifyData = Schedule!.ComputeFinished(trafficSecret, Transcript.Current(hash), expected);
+        if (!CryptographicOperations.FixedTimeEquals(verifyData, body))
             return Fail(TlsAlert.DecryptError, "the peer's Finished is wrong");
         Transcript.Append(message);
         return true;

@@ -183,7 +183,7 @@ internal abstract partial class TlsHandshakeCore : IDisposable
     private protected void Complete()
     {
         IsComplete = true;
-        Schedule?.KeepExporterAlone();
+        Schedule?.ClearAllButExporter();
         ReadLevel = EncryptionLevel.OneRtt;
         _events.Enqueue(new TlsEvent(TlsEventKind.HandshakeComplete, EncryptionLevel.OneRtt, default, Keys: null));
     }

@@ -126,7 +126,7 @@ internal sealed class TlsKeySchedule : IDisposable
     /// Zeroes all secrets except the exporter's. Call once the packet keys exist, because the traffic secrets would reveal every later key
     /// generation.
     /// </summary>
-    internal void KeepExporterAlone() => CryptographicOperations.ZeroMemory(_secrets.AsSpan(0, 5 * _length));
+    internal void ClearAllButExporter() => CryptographicOperations.ZeroMemory(_secrets.AsSpan(0, 5 * _length));
 
     /// <inheritdoc/>
     public void Dispose() => CryptographicOperations.ZeroMemory(_secrets);

@@ -11,8 +11,8 @@ internal sealed partial class TlsServerHandshake
     {
         if (!ClientHello.TryParse(message[TlsConstants.HeaderLength..], out var hello))
             return Fail(TlsAlert.DecodeError, "malformed ClientHello");
-        if (TlsExtensions.Check(hello.Extensions) is { } broken)
-            return Fail(broken, "malformed or repeated extensions in ClientHello");
+        if (TlsExtensions.Check(hello.Extensions) is { } alert)
+            return Fail(alert, "malformed or repeated extensions in ClientHello");
         if (!hello.SessionId.IsEmpty)
             return Fail(QuicError.ProtocolViolation, "ClientHello with a legacy session id");
         if (!hello.CompressionMethods.SequenceEqual((ReadOnlySpan<byte>)[0]))
@@ -162,21 +162,21 @@ internal sealed partial class TlsServerHandshake
         group = default;
         share = default;
         NamedGroup? common = null;
-        foreach (var own in _settings.Groups)
+        foreach (var candidate in _settings.Groups)
         {
-            if (!ClientHello.TryReadShare(shares, own, out var found, out var occurrences, out var count))
+            if (!ClientHello.TryReadShare(shares, candidate, out var found, out var occurrences, out var count))
                 return Fail(TlsAlert.DecodeError, "malformed key share");
-            var listed = ClientHello.Contains(clientGroups, (ushort)own);
+            var listed = ClientHello.Contains(clientGroups, (ushort)candidate);
             if (occurrences > 1 || (occurrences == 1 && !listed))
                 return Fail(TlsAlert.IllegalParameter, "a key share twice or for a group that is not listed");
-            if (_state == State.SecondClientHello && own == _retryGroup && (occurrences != 1 || count != 1))
+            if (_state == State.SecondClientHello && candidate == _retryGroup && (occurrences != 1 || count != 1))
                 return Fail(TlsAlert.IllegalParameter, "the second ClientHello has not exactly the requested share");
             if (!listed)
                 continue;
-            common ??= own;
+            common ??= candidate;
             if (!found.IsEmpty && share.IsEmpty)
             {
-                group = own;
+                group = candidate;
                 share = found;
             }
         }

@@ -191,7 +191,7 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
 
     private bool HandleClientCertificateVerify(ReadOnlySpan<byte> message)
     {
-        if (!HandleCertificateVerify(message, ofServer: false))
+        if (!HandleCertificateVerify(message, isServer: false))
             return false;
         _state = State.Finished;
         return true;

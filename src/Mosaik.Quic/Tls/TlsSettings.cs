@@ -62,7 +62,7 @@ internal abstract record TlsSettings
                 throw new ArgumentException(
                     "An application protocol name must be 1 to 255 bytes long.", nameof(settings));
         }
-        if (settings is TlsClientSettings { ExpectedPeerKey.Length: not Ed25519Strict.PublicKeyLength, IsAnonymous: false, TakesAnyKey: false })
+        if (settings is TlsClientSettings { ExpectedPeerKey.Length: not Ed25519Strict.PublicKeyLength, IsAnonymous: false, AcceptsAnyKey: false })
             throw new ArgumentException("The peer key must be 32 bytes long.", nameof(settings));
     }
 }
@@ -76,7 +76,7 @@ internal sealed record TlsClientSettings : TlsSettings
     /// <summary>The 32-byte public key that the server must authenticate with.</summary>
     internal required ReadOnlyMemory<byte> ExpectedPeerKey { get; init; }
 
-    internal bool TakesAnyKey => ExpectedPeerKey.Equals(AnyKey);
+    internal bool AcceptsAnyKey => ExpectedPeerKey.Equals(AnyKey);
 
     /// <summary>The name to send as SNI, or null for none.</summary>
     internal string? ServerName { get; init; }

@@ -18,14 +18,14 @@ internal sealed class TlsWriter(int capacity)
 
     internal ReadOnlySpan<byte> WrittenFrom(int start) => _buffer.AsSpan(start, _length - start);
 
-    internal void Byte(byte value) => Take(1)[0] = value;
+    internal void Byte(byte value) => Reserve(1)[0] = value;
 
-    internal void UInt16(ushort value) => BinaryPrimitives.WriteUInt16BigEndian(Take(2), value);
+    internal void UInt16(ushort value) => BinaryPrimitives.WriteUInt16BigEndian(Reserve(2), value);
 
-    internal void Bytes(ReadOnlySpan<byte> value) => value.CopyTo(Take(value.Length));
+    internal void Bytes(ReadOnlySpan<byte> value) => value.CopyTo(Reserve(value.Length));
 
     /// <summary>Reserves <paramref name="count"/> zeroed bytes for the caller to fill.</summary>
-    internal Span<byte> Take(int count)
+    internal Span<byte> Reserve(int count)
     {
         if (_buffer.Length - _length < count)
             Array.Resize(ref _buffer, Math.Max(_length + count, _buffer.Length * 2));
@@ -39,7 +39,7 @@ internal sealed class TlsWriter(int capacity)
     /// </summary>
     internal Mark Begin(int lengthBytes)
     {
-        Take(lengthBytes);
+        Reserve(lengthBytes);
         return new Mark(_length, lengthBytes);
     }
 

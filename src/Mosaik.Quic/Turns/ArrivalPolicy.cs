@@ -16,38 +16,38 @@ internal static class ArrivalPolicy
     private static readonly TimeSpan DrainTime = TimeSpan.FromMicroseconds(50);
 
     /// <summary>A reader that runs longer than this adds to the cooldown.</summary>
-    private static readonly TimeSpan Quick = TimeSpan.FromMicroseconds(100);
+    private static readonly TimeSpan SlowReaderThreshold = TimeSpan.FromMicroseconds(100);
 
     /// <summary>The cooldown as a multiple of the reader's run time, which bounds the share of time lost to slow readers.</summary>
-    private const int RestFactor = 20;
+    private const int CooldownFactor = 20;
 
     /// <summary>The watchdog's check interval. If one reader spans two checks, the receive thread is replaced.</summary>
     public static readonly TimeSpan WatchInterval = TimeSpan.FromMilliseconds(5);
 
     /// <summary>The longest that one reader can block receiving.</summary>
-    private static readonly TimeSpan LongestHold = WatchInterval * 2;
+    private static readonly TimeSpan MaxBlockingTime = WatchInterval * 2;
 
     /// <summary>The cooldown takes effect only above this amount, because a reader may be slow merely because it was preempted.</summary>
-    private static readonly TimeSpan Reserve = LongestHold * RestFactor;
+    private static readonly TimeSpan CooldownTolerance = MaxBlockingTime * CooldownFactor;
 
     /// <summary>Whether to receive more before sending responses.</summary>
     /// <param name="datagrams">The datagrams received since the last response.</param>
     /// <param name="elapsed">The time since the first of them.</param>
-    public static bool DrainsOn(int datagrams, TimeSpan elapsed) => datagrams < DrainDatagrams && elapsed < DrainTime;
+    public static bool ShouldKeepDraining(int datagrams, TimeSpan elapsed) => datagrams < DrainDatagrams && elapsed < DrainTime;
 
     /// <summary>Whether a reader may run inline.</summary>
-    /// <param name="owed">The remaining cooldown.</param>
-    public static bool IsRested(TimeSpan owed) => owed <= Reserve;
+    /// <param name="cooldown">The remaining cooldown.</param>
+    public static bool AllowsInlining(TimeSpan cooldown) => cooldown <= CooldownTolerance;
 
     /// <summary>Returns the remaining cooldown after a reader has run.</summary>
-    /// <param name="owed">The previous remaining cooldown; negative if it has expired.</param>
+    /// <param name="cooldown">The previous remaining cooldown; negative if it has expired.</param>
     /// <param name="run">How long the reader ran.</param>
-    public static TimeSpan RestAfter(TimeSpan owed, TimeSpan run)
+    public static TimeSpan CooldownAfter(TimeSpan cooldown, TimeSpan run)
     {
-        if (run <= Quick)
-            return owed;
+        if (run <= SlowReaderThreshold)
+            return cooldown;
         // Time after the thread was replaced did not block receiving.
-        var held = run < LongestHold ? run : LongestHold;
-        return (owed > TimeSpan.Zero ? owed : TimeSpan.Zero) + (held * RestFactor);
+        var blocked = run < MaxBlockingTime ? run : MaxBlockingTime;
+        return (cooldown > TimeSpan.Zero ? cooldown : TimeSpan.Zero) + (blocked * CooldownFactor);
     }
 }

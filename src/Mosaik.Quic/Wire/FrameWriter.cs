@@ -33,12 +33,12 @@ internal ref struct FrameWriter
         1 + VarInt.Length(offset) + VarInt.Length((ulong)length);
 
     /// <summary>
-    /// Returns how many of <paramref name="wanted"/> data bytes fit in <paramref name="room"/> bytes after a header of
+    /// Returns how many of <paramref name="wanted"/> data bytes fit in <paramref name="available"/> bytes after a header of
     /// <paramref name="fixedLength"/> bytes and a length field; −1 if the header does not fit.
     /// </summary>
-    public static int FittingData(int room, int fixedLength, int wanted)
+    public static int MaxDataLength(int available, int fixedLength, int wanted)
     {
-        var left = room - fixedLength;
+        var left = available - fixedLength;
         if (left < 1)
             return -1;
         // An s-byte length field limits the data to left − s and to the largest value that s bytes can encode.
@@ -151,14 +151,14 @@ internal ref struct FrameWriter
     }
 
     /// <summary>Writes an extension frame with a varint and an address.</summary>
-    public bool TryWriteAddress(ulong typeOfIpv4, ulong number, IPEndPoint address)
+    public bool TryWriteAddress(ulong ipv4Type, ulong number, IPEndPoint address)
     {
         Span<byte> bytes = stackalloc byte[16 + 2];
         address.Address.TryWriteBytes(bytes, out var length);
         BinaryPrimitives.WriteUInt16BigEndian(bytes[length..], (ushort)address.Port);
-        if (VarInt.Length(typeOfIpv4) + VarInt.Length(number) + length + 2 > Remaining)
+        if (VarInt.Length(ipv4Type) + VarInt.Length(number) + length + 2 > Remaining)
             return false;
-        Put(length == 4 ? typeOfIpv4 : typeOfIpv4 + 1);
+        Put(length == 4 ? ipv4Type : ipv4Type + 1);
         Put(number);
         PutBytes(bytes[..(length + 2)]);
         return true;
@@ -212,7 +212,7 @@ internal ref struct FrameWriter
     public bool TryWriteConnectionClose(ulong errorCode, ulong triggeringFrameType, scoped ReadOnlySpan<byte> reason)
     {
         var fixedLength = 1 + VarInt.Length(errorCode) + VarInt.Length(triggeringFrameType);
-        var length = FittingData(Remaining, fixedLength, reason.Length);
+        var length = MaxDataLength(Remaining, fixedLength, reason.Length);
         if (length < 0)
             return false;
         PutType(FrameType.ConnectionClose);
@@ -225,7 +225,7 @@ internal ref struct FrameWriter
     /// <summary>Writes an application CONNECTION_CLOSE. A reason that does not fit is truncated.</summary>
     public bool TryWriteApplicationClose(ulong errorCode, scoped ReadOnlySpan<byte> reason)
     {
-        var length = FittingData(Remaining, 1 + VarInt.Length(errorCode), reason.Length);
+        var length = MaxDataLength(Remaining, 1 + VarInt.Length(errorCode), reason.Length);
         if (length < 0)
             return false;
         PutType(FrameType.ApplicationClose);
@@ -235,7 +235,7 @@ internal ref struct FrameWriter
     }
 
     /// <summary>
-    /// Writes a CRYPTO frame header and returns the buffer for its <paramref name="length"/> data bytes. Use <see cref="FittingData"/> and
+    /// Writes a CRYPTO frame header and returns the buffer for its <paramref name="length"/> data bytes. Use <see cref="MaxDataLength"/> and
     /// <see cref="CryptoHeaderLength"/> to choose a length that fits.
     /// </summary>
     public bool TryBeginCrypto(ulong offset, int length, out Span<byte> data)
@@ -333,14 +333,14 @@ internal ref struct FrameWriter
 
     private void PutType(FrameType type) => _destination[_position++] = (byte)type;
 
-    private void PutType(FrameType ofFirstPath, ulong ofOthers, uint path)
+    private void PutType(FrameType standardType, ulong multipathType, uint path)
     {
         if (path == 0)
         {
-            PutType(ofFirstPath);
+            PutType(standardType);
             return;
         }
-        Put(ofOthers);
+        Put(multipathType);
         Put(path);
     }
 

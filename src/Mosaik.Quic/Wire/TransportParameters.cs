@@ -4,10 +4,10 @@ namespace Mosaik.Quic.Wire;
 internal enum AddressDiscoveryRole
 {
     /// <summary>This side reports the peer's observed address.</summary>
-    Tells = 0,
+    Provider = 0,
 
     /// <summary>This side requests its own observed address.</summary>
-    Asks = 1,
+    Requester = 1,
 
     Both = 2,
 }

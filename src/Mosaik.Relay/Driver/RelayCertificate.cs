@@ -9,10 +9,10 @@ namespace Mosaik.Relay.Driver;
 /// <summary>The relay's TLS certificate, reloaded when its files change.</summary>
 internal sealed class RelayCertificate
 {
-    private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan ReloadCheckInterval = TimeSpan.FromSeconds(10);
 
     // Certificates are usually renewed a month before they expire, so with two weeks left the renewal was probably missed.
-    private static readonly TimeSpan Soon = TimeSpan.FromDays(14), Reminder = TimeSpan.FromDays(1);
+    private static readonly TimeSpan ExpiryWarningPeriod = TimeSpan.FromDays(14), WarningInterval = TimeSpan.FromDays(1);
 
     private readonly Lock _lock = new();
     private readonly string _file;
@@ -20,9 +20,9 @@ internal sealed class RelayCertificate
     private readonly TimeProvider _timeProvider;
     private readonly ILogger _logger;
     private SslStreamCertificateContext _context;
-    private (DateTime, DateTime) _written;
-    private long _lookedAt;
-    private DateTimeOffset _remindedAt = DateTimeOffset.MinValue;
+    private (DateTime, DateTime) _writeTimes;
+    private long _checkedAt;
+    private DateTimeOffset _warnedAt = DateTimeOffset.MinValue;
 
     /// <summary>Loads the certificate.</summary>
     /// <exception cref="RelayServerException">The certificate or key cannot be read.</exception>
@@ -31,19 +31,19 @@ internal sealed class RelayCertificate
         (_file, _keyFile, _timeProvider, _logger) = (file, keyFile, timeProvider, logger);
         try
         {
-            _written = Written;
-            _context = Read();
-            _lookedAt = timeProvider.GetTimestamp();
+            _writeTimes = WriteTimes;
+            _context = Load();
+            _checkedAt = timeProvider.GetTimestamp();
         }
         catch (Exception error) when (IsExpected(error))
         {
             throw new RelayServerException(
-                $"The certificate in {file}{(keyFile is null ? "" : $" with the key in {keyFile}")} cannot be read: {CureOf(file, keyFile) ?? error.Message + " Provide the certificate and the key as two PEM files, or as one PEM file that contains both."}",
+                $"The certificate in {file}{(keyFile is null ? "" : $" with the key in {keyFile}")} cannot be read: {SuggestFix(file, keyFile) ?? error.Message + " Provide the certificate and the key as two PEM files, or as one PEM file that contains both."}",
                 error);
         }
     }
 
-    private (DateTime, DateTime) Written => (WrittenAt(_file), WrittenAt(_keyFile ?? _file));
+    private (DateTime, DateTime) WriteTimes => (GetWriteTime(_file), GetWriteTime(_keyFile ?? _file));
 
     /// <summary>The most recent certificate that loaded successfully.</summary>
     public SslStreamCertificateContext Current
@@ -52,8 +52,8 @@ internal sealed class RelayCertificate
         {
             lock (_lock)
             {
-                if (_timeProvider.GetElapsedTime(_lookedAt) >= LookInterval)
-                    LookAgain();
+                if (_timeProvider.GetElapsedTime(_checkedAt) >= ReloadCheckInterval)
+                    ReloadIfChanged();
                 return _context;
             }
         }
@@ -80,30 +80,30 @@ internal sealed class RelayCertificate
     }
 
     /// <summary>Logs a warning, at most once a day, if the certificate is not valid now or expires soon.</summary>
-    public void Remind()
+    public void WarnAboutValidity()
     {
         var (certificate, now) = (Current.TargetCertificate, _timeProvider.GetUtcNow());
         var (begin, end) = (new DateTimeOffset(certificate.NotBefore), new DateTimeOffset(certificate.NotAfter));
-        if (now - _remindedAt < Reminder)
+        if (now - _warnedAt < WarningInterval)
             return;
         if (now < begin)
-            RelayServerLog.EarlyCertificate(_logger, begin);
-        else if (now > end - Soon)
-            RelayServerLog.OldCertificate(_logger, end);
+            RelayServerLog.CertificateNotYetValid(_logger, begin);
+        else if (now > end - ExpiryWarningPeriod)
+            RelayServerLog.CertificateExpiring(_logger, end);
         else
             return;
-        _remindedAt = now;
+        _warnedAt = now;
     }
 
     /// <summary>Returns advice if a file has an unsupported format, otherwise null.</summary>
-    private static string? CureOf(string file, string? keyFile)
+    private static string? SuggestFix(string file, string? keyFile)
     {
-        const int Enough = 1 << 20;
+        const int MaxFileLength = 1 << 20;
         try
         {
             foreach (var path in keyFile is null ? [file] : (string[])[file, keyFile])
             {
-                if (new FileInfo(path).Length > Enough)
+                if (new FileInfo(path).Length > MaxFileLength)
                     return $"{path} is too large to be a certificate or key file.";
                 var text = File.ReadAllText(path);
                 if (text.Contains("ENCRYPTED", StringComparison.Ordinal))
@@ -125,7 +125,7 @@ internal sealed class RelayCertificate
         error is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException;
 
     /// <summary>Reads the timestamp through a handle to follow symbolic links. The link to a Kubernetes secret may never change.</summary>
-    private static DateTime WrittenAt(string file)
+    private static DateTime GetWriteTime(string file)
     {
         try
         {
@@ -138,17 +138,17 @@ internal sealed class RelayCertificate
         }
     }
 
-    private void LookAgain()
+    private void ReloadIfChanged()
     {
-        _lookedAt = _timeProvider.GetTimestamp();
-        var written = Written;
-        if (written == _written)
+        _checkedAt = _timeProvider.GetTimestamp();
+        var writeTimes = WriteTimes;
+        if (writeTimes == _writeTimes)
             return;
-        _written = written;
+        _writeTimes = writeTimes;
         try
         {
-            _context = Read();
-            RelayServerLog.NewCertificate(_logger, _context.TargetCertificate.NotAfter);
+            _context = Load();
+            RelayServerLog.CertificateReloaded(_logger, _context.TargetCertificate.NotAfter);
         }
         catch (Exception error) when (IsExpected(error))
         {
@@ -156,13 +156,13 @@ internal sealed class RelayCertificate
         }
     }
 
-    private SslStreamCertificateContext Read()
+    private SslStreamCertificateContext Load()
     {
         var certificate = X509Certificate2.CreateFromPemFile(_file, _keyFile);
         if (OperatingSystem.IsWindows()) // TLS on Windows cannot use an ephemeral key
             certificate = X509CertificateLoader.LoadPkcs12(certificate.Export(X509ContentType.Pkcs12), null);
-        var others = new X509Certificate2Collection();
-        others.ImportFromPemFile(_file);
-        return SslStreamCertificateContext.Create(certificate, others, offline: true);
+        var chain = new X509Certificate2Collection();
+        chain.ImportFromPemFile(_file);
+        return SslStreamCertificateContext.Create(certificate, chain, offline: true);
     }
 }

@@ -27,7 +27,7 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
 
     private readonly Signal _wake = new(RelayServerDriver.Scheduler, server.TimeProvider);
     private Stream _stream = new NetworkStream(socket, ownsSocket: true);
-    private string? _problem;
+    private string? _abortReason;
 
     /// <summary>The client's IP address.</summary>
     public IPAddress Address => address;
@@ -38,54 +38,54 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
     /// <inheritdoc/>
     public void Abort(string reason)
     {
-        Interlocked.CompareExchange(ref _problem, reason, null);
+        Interlocked.CompareExchange(ref _abortReason, reason, null);
         socket.Dispose(); // stops both loops
     }
 
     /// <summary>Serves the connection until it closes.</summary>
-    public async Task RunAsync(CancellationToken end)
+    public async Task RunAsync(CancellationToken shutdown)
     {
         try
         {
-            if (await OpenAsync(end).ConfigureAwait(false) is not var (webSocket, id, knowsStatus))
+            if (await OpenAsync(shutdown).ConfigureAwait(false) is not var (webSocket, id, supportsStatus))
                 return;
             using (webSocket)
-                await TalkAsync(webSocket, id, knowsStatus).ConfigureAwait(false);
+                await ExchangeFramesAsync(webSocket, id, supportsStatus).ConfigureAwait(false);
         }
         catch (Exception error) // no failure of one connection may affect the others
         {
-            RelayServerLog.Failed(server.Logger, address, _problem ?? error.GetBaseException().Message);
+            RelayServerLog.Failed(server.Logger, address, _abortReason ?? error.GetBaseException().Message);
         }
     }
 
     /// <inheritdoc/>
     public ValueTask DisposeAsync() => _stream.DisposeAsync();
 
-    private async ValueTask<(WebSocket Socket, RelayId Id, bool KnowsStatus)?> OpenAsync(CancellationToken end)
+    private async ValueTask<(WebSocket Socket, RelayId Id, bool KnowsStatus)?> OpenAsync(CancellationToken shutdown)
     {
         if (server.Certificate is { } certificate)
         {
             var secure = new SslStream(_stream);
             _stream = secure;
             var options = new SslServerAuthenticationOptions { ServerCertificateContext = certificate.Current };
-            using var patience = new Patience(OpenTimeout, server.TimeProvider, end);
-            await secure.AuthenticateAsServerAsync(options, patience.Token).ConfigureAwait(false);
+            using var deadline = new LinkedTimeout(OpenTimeout, server.TimeProvider, shutdown);
+            await secure.AuthenticateAsServerAsync(options, deadline.Token).ConfigureAwait(false);
         }
 
-        if (await ServeAsync(end).ConfigureAwait(false) is not { } protocol)
+        if (await ServeHttpAsync(shutdown).ConfigureAwait(false) is not { } protocol)
             return null;
         var webSocket = WebSocket.CreateFromStream(
             _stream, new WebSocketCreationOptions { IsServer = true, SubProtocol = protocol, KeepAliveInterval = TimeSpan.Zero });
-        using var handshake = new Patience(OpenTimeout, server.TimeProvider, end);
+        using var handshake = new LinkedTimeout(OpenTimeout, server.TimeProvider, shutdown);
         if (await AuthenticateAsync(webSocket, handshake.Token).ConfigureAwait(false) is { } id)
-            return (webSocket, id, RelayHttpService.KnowsStatus(protocol));
+            return (webSocket, id, RelayHttpService.SupportsStatus(protocol));
         webSocket.Dispose();
         return null;
     }
 
     /// <summary>Answers HTTP requests until one upgrades to a WebSocket.</summary>
     /// <returns>The negotiated subprotocol, or null if the connection is to be closed.</returns>
-    private async ValueTask<string?> ServeAsync(CancellationToken end)
+    private async ValueTask<string?> ServeHttpAsync(CancellationToken shutdown)
     {
         var buffer = ArrayPool<byte>.Shared.Rent(RelayHttpRequest.MaxLength);
         try
@@ -93,23 +93,23 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
             var (length, wait) = (0, OpenTimeout);
             while (true)
             {
-                using var patience = new Patience(wait, server.TimeProvider, end);
-                length = await ReadHeadAsync(buffer, length, patience.Token).ConfigureAwait(false);
+                using var deadline = new LinkedTimeout(wait, server.TimeProvider, shutdown);
+                length = await ReadHeadAsync(buffer, length, deadline.Token).ConfigureAwait(false);
                 var headEnd = RelayHttpRequest.FindEnd(buffer.AsSpan(0, length));
                 if (headEnd == 0)
                     return null;
                 var request = RelayHttpRequest.Read(buffer.AsSpan(0, headEnd));
                 buffer.AsSpan(headEnd, length - headEnd).CopyTo(buffer);
                 length -= headEnd;
-                var answer = request is null ? new RelayHttpAnswer("400 Bad Request", "") : server.Http.Answer(request);
-                if (answer.Protocol is not null && length > 0) // a client must not send data before the upgrade response
-                    answer = new RelayHttpAnswer("400 Bad Request", "");
-                if (answer.IsWrongToken)
+                var response = request is null ? new RelayHttpResponse("400 Bad Request", "") : server.Http.Handle(request);
+                if (response.Protocol is not null && length > 0) // a client must not send data before the upgrade response
+                    response = new RelayHttpResponse("400 Bad Request", "");
+                if (response.IsWrongToken)
                     RelayServerLog.WrongToken(server.Logger, address);
-                var isLast = request?.IsLast != false && answer.Protocol is null;
-                await _stream.WriteAsync(answer.Write(isLast, request?.Method != "HEAD"), patience.Token).ConfigureAwait(false);
-                if (isLast || answer.Protocol is not null)
-                    return answer.Protocol;
+                var closeAfterResponse = request?.ClosesConnection != false && response.Protocol is null;
+                await _stream.WriteAsync(response.Write(closeAfterResponse, request?.Method != "HEAD"), deadline.Token).ConfigureAwait(false);
+                if (closeAfterResponse || response.Protocol is not null)
+                    return response.Protocol;
                 wait = KeepAlive;
             }
         }
@@ -159,9 +159,9 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
         return false;
     }
 
-    private async ValueTask TalkAsync(WebSocket webSocket, RelayId id, bool knowsStatus)
+    private async ValueTask ExchangeFramesAsync(WebSocket webSocket, RelayId id, bool supportsStatus)
     {
-        var client = server.Add(id, knowsStatus, this);
+        var client = server.Add(id, supportsStatus, this);
         RelayServerLog.Connected(server.Logger, id, address);
         var writing = RelayServerDriver.Scheduler.Start(() => WriteAsync(webSocket, client));
         var reason = "it closed the connection";
@@ -180,7 +180,7 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
             await writing.ConfigureAwait(false);
         }
 
-        RelayServerLog.Left(server.Logger, id, _problem ?? reason, client.Datagrams.Dropped);
+        RelayServerLog.Disconnected(server.Logger, id, _abortReason ?? reason, client.Datagrams.Dropped);
     }
 
     private async ValueTask ReadAsync(WebSocket webSocket, RelayServerClient client)
@@ -202,7 +202,7 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
             {
                 if (server.TryTake(client, out var message))
                     await WriteAsync(webSocket, message).ConfigureAwait(false);
-                else if (client.IsLeaving)
+                else if (client.IsClosing)
                     break;
                 else
                     await _wake.WaitAsync().ConfigureAwait(false);

@@ -13,11 +13,11 @@ namespace Mosaik.Relay.Driver;
 internal sealed class RelayServerDriver : IAsyncDisposable
 {
     /// <summary>The limit for all send queues together.</summary>
-    private const long MaxWaitingBytes = 256L << 20;
+    private const long MaxQueuedBytes = 256L << 20;
 
-    private static readonly TimeSpan FarewellTimeout = TimeSpan.FromSeconds(2);
-    private static readonly TimeSpan AcceptPause = TimeSpan.FromMilliseconds(200);
-    private static readonly TimeSpan LongestSleep = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan ShutdownTimeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan AcceptRetryDelay = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan MaxSleep = TimeSpan.FromMinutes(1);
 
     private readonly RelayServerOptions _options;
     private readonly HashSet<RelayId>? _allowed;
@@ -26,11 +26,11 @@ internal sealed class RelayServerDriver : IAsyncDisposable
     private readonly RelayAdmission _admission;
     private readonly Dictionary<RelayServerConnection, Task> _connections = [];
     private readonly List<Socket> _listeners = [];
-    private readonly List<AddressService> _addressServices = [];
+    private readonly List<StunService> _stunServices = [];
     private readonly List<Task> _loops = [];
     private readonly RelayServerMeter _meter;
     private readonly Signal _wake;
-    private readonly CancellationTokenSource _end = new();
+    private readonly CancellationTokenSource _shutdown = new();
     private readonly long _epoch;
     private QuicAddressService? _quicAddresses;
     private bool _isFull;
@@ -40,11 +40,11 @@ internal sealed class RelayServerDriver : IAsyncDisposable
     {
         _options = options;
         Logger = (ILogger?)options.LoggerFactory?.CreateLogger("Mosaik.Relay") ?? NullLogger.Instance;
-        _allowed = RelayServerCheck.Check(options);
+        _allowed = RelayServerValidator.Validate(options);
         if (options.CertificateFile is { } file)
             Certificate = new RelayCertificate(file, options.KeyFile, options.TimeProvider, Logger);
         _epoch = options.TimeProvider.GetTimestamp();
-        _core = new RelayServerCore(Random, MaxWaitingBytes, options.MaxBytesPerSecond);
+        _core = new RelayServerCore(Random, MaxQueuedBytes, options.MaxBytesPerSecond);
         _admission = new RelayAdmission(options.MaxConnections, options.MaxConnectionsPerAddress);
         _wake = new Signal(Scheduler, options.TimeProvider);
         _meter = new RelayServerMeter(this);
@@ -72,10 +72,10 @@ internal sealed class RelayServerDriver : IAsyncDisposable
         [.. _listeners.Select(l => RelayUrl.Of((IPEndPoint)l.LocalEndPoint!, l.AddressFamily == AddressFamily.InterNetworkV6 && l.DualMode, Certificate)).Distinct()]; // not null: bound
 
     /// <summary>The UDP port of the STUN service, or null if it is disabled.</summary>
-    public int? AddressPort => _addressServices.Count > 0 ? _addressServices[0].Port : null;
+    public int? AddressPort => _stunServices.Count > 0 ? _stunServices[0].Port : null;
 
     /// <summary>The number of STUN and QUIC address requests answered.</summary>
-    public long AddressesTold => _addressServices.Sum(static s => s.Answered) + (_quicAddresses?.Answered ?? 0);
+    public long AddressRequestsAnswered => _stunServices.Sum(static s => s.Answered) + (_quicAddresses?.Answered ?? 0);
 
     public int ConnectedNodes => Read(static (core, _) => core.Nodes);
 
@@ -100,9 +100,9 @@ internal sealed class RelayServerDriver : IAsyncDisposable
         foreach (var listener in driver._listeners)
             driver._loops.Add(Scheduler.Start(() => driver.AcceptAsync(listener)));
         foreach (var endPoint in driver.EndPoints)
-            RelayServerLog.Listens(driver.Logger, endPoint);
+            RelayServerLog.Listening(driver.Logger, endPoint);
         driver._quicAddresses = QuicAddressService.Open(options, driver.Certificate, driver.Logger);
-        driver._loops.Add(Scheduler.Start(driver.LookAfterAsync));
+        driver._loops.Add(Scheduler.Start(driver.RunTimersAsync));
         return driver;
     }
 
@@ -117,11 +117,11 @@ internal sealed class RelayServerDriver : IAsyncDisposable
     }
 
     /// <summary>Registers an authenticated connection.</summary>
-    public RelayServerClient Add(RelayId id, bool knowsStatus, RelayServerConnection connection)
+    public RelayServerClient Add(RelayId id, bool supportsStatus, RelayServerConnection connection)
     {
         RelayServerClient client;
         lock (_lock)
-            client = _core.Add(id, knowsStatus, connection, Now);
+            client = _core.Add(id, supportsStatus, connection, Now);
         _wake.Set();
         return client;
     }
@@ -145,7 +145,7 @@ internal sealed class RelayServerDriver : IAsyncDisposable
     {
         lock (_lock)
         {
-            RelayServerCore.Written(client);
+            RelayServerCore.OnWritten(client);
             return RelayServerCore.TryTake(client, Now, out message);
         }
     }
@@ -159,14 +159,14 @@ internal sealed class RelayServerDriver : IAsyncDisposable
         Task[] connections;
         lock (_lock)
         {
-            _core.Restart();
+            _core.AnnounceRestart();
             connections = [.. _connections.Values];
         }
 
-        _end.Cancel();
+        _shutdown.Cancel();
         try
         {
-            await Task.WhenAll(connections).WaitAsync(FarewellTimeout, _options.TimeProvider).ConfigureAwait(false);
+            await Task.WhenAll(connections).WaitAsync(ShutdownTimeout, _options.TimeProvider).ConfigureAwait(false);
         }
         catch (TimeoutException)
         {
@@ -185,7 +185,7 @@ internal sealed class RelayServerDriver : IAsyncDisposable
     {
         foreach (var endPoint in _options.Listen)
         {
-            var listener = RelayServerCheck.Bind(
+            var listener = RelayServerValidator.Bind(
                 endPoint, "TCP", e => Sockets.Bind(e, _options.Listen));
             _listeners.Add(listener);
             listener.Listen();
@@ -198,8 +198,8 @@ internal sealed class RelayServerDriver : IAsyncDisposable
         foreach (var address in addresses)
         {
             var endPoint = new IPEndPoint(address, AddressPort ?? port); // reuse the first socket's port, which the OS may have chosen
-            _addressServices.Add(RelayServerCheck.Bind(
-                endPoint, "UDP", e => new AddressService(e, addresses.Select(a => new IPEndPoint(a, e.Port)), Logger)));
+            _stunServices.Add(RelayServerValidator.Bind(
+                endPoint, "UDP", e => new StunService(e, addresses.Select(a => new IPEndPoint(a, e.Port)), Logger)));
         }
 
         Http = new RelayHttpService(_options.AccessToken, AddressPort, Health);
@@ -208,7 +208,7 @@ internal sealed class RelayServerDriver : IAsyncDisposable
     private void Unbind()
     {
         _listeners.ForEach(static l => l.Dispose());
-        _addressServices.ForEach(static s => s.Dispose());
+        _stunServices.ForEach(static s => s.Dispose());
     }
 
     private async Task AcceptAsync(Socket listener)
@@ -227,7 +227,7 @@ internal sealed class RelayServerDriver : IAsyncDisposable
             {
                 // The process is out of file descriptors, or the connection was already reset.
                 RelayServerLog.CannotAccept(Logger, error.Message);
-                await Task.Delay(AcceptPause, _options.TimeProvider).ConfigureAwait(false);
+                await Task.Delay(AcceptRetryDelay, _options.TimeProvider).ConfigureAwait(false);
             }
         }
     }
@@ -260,14 +260,14 @@ internal sealed class RelayServerDriver : IAsyncDisposable
 
         socket.Dispose();
         if (!_isFull)
-            RelayServerLog.Full(Logger, address);
+            RelayServerLog.TooManyConnections(Logger, address);
         _isFull = true;
     }
 
     private async Task ServeAsync(RelayServerConnection connection)
     {
         await using (connection.ConfigureAwait(false))
-            await connection.RunAsync(_end.Token).ConfigureAwait(false);
+            await connection.RunAsync(_shutdown.Token).ConfigureAwait(false);
         lock (_lock)
         {
             _admission.Leave(connection.Address);
@@ -275,11 +275,11 @@ internal sealed class RelayServerDriver : IAsyncDisposable
         }
     }
 
-    private async Task LookAfterAsync()
+    private async Task RunTimersAsync()
     {
         while (_disposed == 0)
         {
-            Certificate?.Remind();
+            Certificate?.WarnAboutValidity();
             TimeSpan next;
             lock (_lock)
             {
@@ -288,7 +288,7 @@ internal sealed class RelayServerDriver : IAsyncDisposable
             }
 
             var sleep = next - Now;
-            sleep = sleep > LongestSleep ? LongestSleep : TimeSpan.FromMilliseconds(Math.Max(0, Math.Ceiling(sleep.TotalMilliseconds)));
+            sleep = sleep > MaxSleep ? MaxSleep : TimeSpan.FromMilliseconds(Math.Max(0, Math.Ceiling(sleep.TotalMilliseconds)));
             await _wake.WaitAsync(sleep).ConfigureAwait(false);
         }
     }

@@ -7,14 +7,14 @@ namespace Mosaik.Relay.Driver;
 /// <summary>Log messages of relays, event ids 6100–6199.</summary>
 internal static partial class RelayServerLog
 {
-    [LoggerMessage(6101, LogLevel.Debug, "The relay is listening on {EndPoint}")]
-    public static partial void Listens(ILogger logger, IPEndPoint endPoint);
+    [LoggerMessage(6101, LogLevel.Debug, "The relay is listening on {EndPoint}", EventName = "Listens")]
+    public static partial void Listening(ILogger logger, IPEndPoint endPoint);
 
     [LoggerMessage(6102, LogLevel.Debug, "Node {Node} connected from {Address}")]
     public static partial void Connected(ILogger logger, RelayId node, IPAddress address);
 
-    [LoggerMessage(6103, LogLevel.Debug, "Node {Node} disconnected: {Reason}; {Dropped} datagrams were dropped from its send queue")]
-    public static partial void Left(ILogger logger, RelayId node, string reason, long dropped);
+    [LoggerMessage(6103, LogLevel.Debug, "Node {Node} disconnected: {Reason}; {Dropped} datagrams were dropped from its send queue", EventName = "Left")]
+    public static partial void Disconnected(ILogger logger, RelayId node, string reason, long dropped);
 
     [LoggerMessage(6104, LogLevel.Debug, "Rejected node {Node} from {Address}: it is not in the list of allowed peers")]
     public static partial void NotAllowed(ILogger logger, RelayId node, IPAddress address);
@@ -24,14 +24,14 @@ internal static partial class RelayServerLog
     public static partial void Failed(ILogger logger, IPAddress address, string reason);
 
     [LoggerMessage(6106, LogLevel.Warning,
-        "Too many connections: rejected a connection from {Address}. Further connections may also be rejected")]
-    public static partial void Full(ILogger logger, IPAddress address);
+        "Too many connections: rejected a connection from {Address}. Further connections may also be rejected", EventName = "Full")]
+    public static partial void TooManyConnections(ILogger logger, IPAddress address);
 
     [LoggerMessage(6107, LogLevel.Warning, "Failed to accept a connection: {Reason}. The relay keeps retrying")]
     public static partial void CannotAccept(ILogger logger, string reason);
 
-    [LoggerMessage(6108, LogLevel.Information, "Reloaded the certificate. It is valid until {End}")]
-    public static partial void NewCertificate(ILogger logger, DateTime end);
+    [LoggerMessage(6108, LogLevel.Information, "Reloaded the certificate. It is valid until {End}", EventName = "NewCertificate")]
+    public static partial void CertificateReloaded(ILogger logger, DateTime end);
 
     [LoggerMessage(6109, LogLevel.Warning,
         "The certificate file changed but cannot be read: {Reason}. The previous certificate remains in use")]
@@ -39,8 +39,8 @@ internal static partial class RelayServerLog
 
     [LoggerMessage(6110, LogLevel.Warning,
         "The STUN service on UDP port {Port} has stopped: {Reason}. Nodes cannot learn their public address from it "
-        + "until you restart the relay")]
-    public static partial void NoAddresses(ILogger logger, int port, string reason);
+        + "until you restart the relay", EventName = "NoAddresses")]
+    public static partial void StunStopped(ILogger logger, int port, string reason);
 
     [LoggerMessage(6111, LogLevel.Debug,
         "Cannot bind UDP port {Port} for QUIC address discovery: {Reason}. Unless another program responds on that "
@@ -51,11 +51,11 @@ internal static partial class RelayServerLog
     public static partial void WrongToken(ILogger logger, IPAddress address);
 
     [LoggerMessage(6113, LogLevel.Warning,
-        "The certificate is not valid yet. Nodes will reject this relay until {Begin}")]
-    public static partial void EarlyCertificate(ILogger logger, DateTimeOffset begin);
+        "The certificate is not valid yet. Nodes will reject this relay until {Begin}", EventName = "EarlyCertificate")]
+    public static partial void CertificateNotYetValid(ILogger logger, DateTimeOffset begin);
 
     [LoggerMessage(6114, LogLevel.Warning,
         "The certificate expires at {End}, after which nodes will reject this relay. "
-        + "Renew it; the relay reloads the file automatically")]
-    public static partial void OldCertificate(ILogger logger, DateTimeOffset end);
+        + "Renew it; the relay reloads the file automatically", EventName = "OldCertificate")]
+    public static partial void CertificateExpiring(ILogger logger, DateTimeOffset end);
 }

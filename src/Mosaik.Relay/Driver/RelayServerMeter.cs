@@ -20,7 +20,7 @@ internal sealed class RelayServerMeter : IDisposable
         _meter.CreateObservableCounter(
             "mosaik.relay.bytes", () => server.Read(static (c, _) => c.Counters.Bytes), "By", "Bytes in forwarded frames");
         _meter.CreateObservableCounter("mosaik.relay.dropped", () => server.Read(static (c, _) => Dropped(c.Counters)), "{frame}", "Frames dropped instead of forwarded");
-        _meter.CreateObservableCounter("mosaik.relay.addresses", () => server.AddressesTold, "{request}", "Public address requests answered");
+        _meter.CreateObservableCounter("mosaik.relay.addresses", () => server.AddressRequestsAnswered, "{request}", "Public address requests answered");
     }
 
     /// <inheritdoc/>

@@ -15,25 +15,25 @@ internal static class RelayUrl
 
     /// <summary>Returns a relay's base URL, using the host name in its certificate if there is one.</summary>
     /// <param name="endPoint">The endpoint on which the relay listens.</param>
-    /// <param name="isDual">Whether the IPv6 socket also accepts IPv4.</param>
+    /// <param name="isDualStack">Whether the IPv6 socket also accepts IPv4.</param>
     /// <param name="certificate">Its certificate; null for plain HTTP.</param>
-    public static Uri Of(IPEndPoint endPoint, bool isDual, RelayCertificate? certificate)
+    public static Uri Of(IPEndPoint endPoint, bool isDualStack, RelayCertificate? certificate)
     {
-        var isAll = endPoint.Address.Equals(IPAddress.Any) || endPoint.Address.Equals(IPAddress.IPv6Any);
-        var address = isAll ? OwnAddress(endPoint.AddressFamily, isDual) : endPoint.Address;
+        var isWildcard = endPoint.Address.Equals(IPAddress.Any) || endPoint.Address.Equals(IPAddress.IPv6Any);
+        var address = isWildcard ? PickLocalAddress(endPoint.AddressFamily, isDualStack) : endPoint.Address;
         var scheme = certificate is null ? Uri.UriSchemeHttp : Uri.UriSchemeHttps;
         return new UriBuilder(scheme, certificate?.HostName ?? address.ToString(), endPoint.Port).Uri;
     }
 
     /// <summary>Picks a local address that other hosts can probably reach, preferring IPv4.</summary>
-    private static IPAddress OwnAddress(AddressFamily family, bool isDual) =>
+    private static IPAddress PickLocalAddress(AddressFamily family, bool isDualStack) =>
         NetworkInterface.GetAllNetworkInterfaces()
             .Where(static i => i is { OperationalStatus: OperationalStatus.Up, NetworkInterfaceType: not NetworkInterfaceType.Loopback })
             .SelectMany(static i => i.GetIPProperties().UnicastAddresses)
             .Select(static a => a.Address)
-            .Where(a => !a.IsIPv6LinkLocal && (isDual || a.AddressFamily == family))
+            .Where(a => !a.IsIPv6LinkLocal && (isDualStack || a.AddressFamily == family))
             .OrderBy(static a => a.AddressFamily != AddressFamily.InterNetwork)
-            .FirstOrDefault(family == AddressFamily.InterNetwork || isDual ? IPAddress.Loopback : IPAddress.IPv6Loopback);
+            .FirstOrDefault(family == AddressFamily.InterNetwork || isDualStack ? IPAddress.Loopback : IPAddress.IPv6Loopback);
 
     private static bool IsSecure(Uri relay) => relay.Scheme != Uri.UriSchemeHttp && relay.Scheme != Uri.UriSchemeWs;
 

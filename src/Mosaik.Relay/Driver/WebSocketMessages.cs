@@ -11,7 +11,7 @@ internal static class WebSocketMessages
     private const int MaxMessage = 1 << 20;
 
     // Fits one QUIC datagram plus the frame header.
-    private const int UsualLength = 2048;
+    private const int InitialBufferLength = 2048;
 
     /// <summary>Receives the next message, which the caller must release. No buffer is rented until data arrives.</summary>
     /// <returns>Null if the other side has closed the connection.</returns>
@@ -37,7 +37,7 @@ internal static class WebSocketMessages
 
     private static async ValueTask<RelayMessage> ReceiveRestAsync(WebSocket socket, CancellationToken cancellationToken)
     {
-        var buffer = ArrayPool<byte>.Shared.Rent(UsualLength);
+        var buffer = ArrayPool<byte>.Shared.Rent(InitialBufferLength);
         try
         {
             for (int length = 0, skipped = 0; ;)

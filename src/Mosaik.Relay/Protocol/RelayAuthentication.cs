@@ -14,7 +14,7 @@ internal static class RelayAuthentication
     private static readonly byte[] Context = "iroh-relay handshake v1 challenge signature"u8.ToArray();
 
     /// <summary>Signs a challenge and returns the client's response frame.</summary>
-    public static byte[] Answer(Ed25519SigningKey key, ReadOnlySpan<byte> challenge)
+    public static byte[] CreateResponse(Ed25519SigningKey key, ReadOnlySpan<byte> challenge)
     {
         Span<byte> message = stackalloc byte[DigestLength];
         Span<byte> signature = stackalloc byte[SignatureLength];
@@ -24,11 +24,11 @@ internal static class RelayAuthentication
     }
 
     /// <summary>Whether the client's frame contains a valid signature for the challenge.</summary>
-    public static bool Verify(ReadOnlySpan<byte> challenge, RelayFrame answer)
+    public static bool Verify(ReadOnlySpan<byte> challenge, RelayFrame response)
     {
         Span<byte> message = stackalloc byte[DigestLength];
         DeriveMessage(challenge, message);
-        return answer.Type == RelayFrameType.ClientAuth && Ed25519Strict.Verify(answer.Id, message, answer.Payload);
+        return response.Type == RelayFrameType.ClientAuth && Ed25519Strict.Verify(response.Id, message, response.Payload);
     }
 
     /// <summary>

@@ -4,15 +4,15 @@ namespace Mosaik.Relay.Protocol;
 /// <param name="max">The limit in bytes.</param>
 internal sealed class RelayBudget(long max)
 {
-    public long Taken { get; private set; }
+    public long ReservedBytes { get; private set; }
 
-    public bool TryTake(int bytes)
+    public bool TryReserve(int bytes)
     {
-        if (Taken + bytes > max)
+        if (ReservedBytes + bytes > max)
             return false;
-        Taken += bytes;
+        ReservedBytes += bytes;
         return true;
     }
 
-    public void Return(int bytes) => Taken -= bytes;
+    public void Release(int bytes) => ReservedBytes -= bytes;
 }

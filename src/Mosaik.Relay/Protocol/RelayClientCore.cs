@@ -14,31 +14,31 @@ internal sealed class RelayClientCore
     /// <summary>The timeout of one attempt, including DNS, TLS and authentication.</summary>
     public static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(10);
 
-    public const int MaxWaiting = 256;
+    public const int MaxQueuedDatagrams = 256;
 
     /// <summary>Datagrams that are queued for longer are dropped.</summary>
-    public static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(3);
+    public static readonly TimeSpan MaxQueueTime = TimeSpan.FromSeconds(3);
 
-    private const int MaxWaitingBytes = 4 << 20;
+    private const int MaxQueuedBytes = 4 << 20;
 
-    private static readonly TimeSpan Silence = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan PingAfterIdle = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan FirstBackOff = TimeSpan.FromMilliseconds(10);
-    private static readonly TimeSpan LongestBackOff = TimeSpan.FromSeconds(16);
-    private static readonly TimeSpan Stable = TimeSpan.FromSeconds(30);
-    private static readonly TimeSpan RefusedPause = TimeSpan.FromMinutes(1);
-    private static readonly TimeSpan LongestRestart = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan MinBackOff = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan MaxBackOff = TimeSpan.FromSeconds(16);
+    private static readonly TimeSpan BackOffResetAfter = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan RefusedRetryDelay = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan MaxRestartTime = TimeSpan.FromMinutes(1);
 
     private readonly RandomSource _random;
-    private readonly RelaySendQueue _datagrams = new(MaxWaiting, MaxWaitingBytes, MaxWait);
+    private readonly RelaySendQueue _datagrams = new(MaxQueuedDatagrams, MaxQueuedBytes, MaxQueueTime);
     private RelayLink _link;
     private Phase _phase;
     private TimeSpan _attemptAt;
     private TimeSpan _openSince;
-    private TimeSpan _closedBy;
-    private TimeSpan? _restartedAt;
-    private TimeSpan _restartedBy;
+    private TimeSpan _closeDeadline;
+    private TimeSpan? _reconnectAt;
+    private TimeSpan _restartDeadline;
     private int _failures;
 
     /// <summary>The first attempt is due immediately.</summary>
@@ -47,7 +47,7 @@ internal sealed class RelayClientCore
         _random = random;
         _link = NewLink();
         _attemptAt = now;
-        _restartedBy = now;
+        _restartDeadline = now;
     }
 
     private enum Phase
@@ -76,16 +76,16 @@ internal sealed class RelayClientCore
     {
         Phase.Waiting => _attemptAt,
         Phase.Open => _link.NextTimeout,
-        Phase.Closing => _closedBy,
+        Phase.Closing => _closeDeadline,
         _ => TimeSpan.MaxValue,
     };
 
     public bool IsAttemptDue(TimeSpan now) => _phase == Phase.Waiting && now >= _attemptAt;
 
     /// <summary>Whether the relay has announced a restart, during which failures are expected.</summary>
-    public bool IsRestarting(TimeSpan now) => now < _restartedBy;
+    public bool IsRestarting(TimeSpan now) => now < _restartDeadline;
 
-    /// <summary>Starts an attempt. Report its outcome with <see cref="Open"/>, <see cref="Lose"/> or <see cref="Refuse"/>.</summary>
+    /// <summary>Starts an attempt. Report its outcome with <see cref="Open"/>, <see cref="OnConnectionLost"/> or <see cref="OnRefused"/>.</summary>
     public void BeginAttempt() => _phase = Phase.Opening;
 
     /// <summary>Opens the link after the relay has authenticated the node.</summary>
@@ -97,32 +97,32 @@ internal sealed class RelayClientCore
         State = new RelayClientState.Connected();
         _openSince = now;
         _link = NewLink();
-        _link.ReceiveAny(now);
+        _link.RecordActivity(now);
         _link.Ping(now);
     }
 
     /// <summary>Schedules a retry after a failed attempt or a lost connection.</summary>
-    public void Lose(string reason, TimeSpan now)
+    public void OnConnectionLost(string reason, TimeSpan now)
     {
         if (_phase is Phase.Waiting or Phase.Closed)
             return;
-        if (_phase == Phase.Open && now - _openSince >= Stable)
+        if (_phase == Phase.Open && now - _openSince >= BackOffResetAfter)
             _failures = 0;
-        End(IsClosing ? State : new RelayClientState.Connecting(reason));
+        Disconnect(IsClosing ? State : new RelayClientState.Connecting(reason));
         _attemptAt = now + BackOff();
-        if (_restartedAt is { } restarted) // add jitter: the relay gave all its clients the same reconnect time
-            _attemptAt = Later(_attemptAt, restarted + (Later(_restartedBy - restarted, TimeSpan.Zero) / 10 * _random.NextDouble()));
-        _restartedAt = null;
+        if (_reconnectAt is { } reconnectAt) // add jitter: the relay gave all its clients the same reconnect time
+            _attemptAt = Max(_attemptAt, reconnectAt + (Max(_restartDeadline - reconnectAt, TimeSpan.Zero) / 10 * _random.NextDouble()));
+        _reconnectAt = null;
     }
 
     /// <summary>Drops the queued datagrams and schedules a delayed retry after the relay has rejected the node.</summary>
-    public void Refuse(string reason, TimeSpan now)
+    public void OnRefused(string reason, TimeSpan now)
     {
         if (_phase is Phase.Waiting or Phase.Closed)
             return;
-        End(new RelayClientState.Refused(reason));
+        Disconnect(new RelayClientState.Refused(reason));
         _datagrams.Clear();
-        _attemptAt = now + RefusedPause;
+        _attemptAt = now + RefusedRetryDelay;
     }
 
     /// <summary>Starts closing. An open connection has up to one second to flush its queue.</summary>
@@ -131,12 +131,12 @@ internal sealed class RelayClientCore
         if (_phase == Phase.Open)
         {
             _phase = Phase.Closing;
-            _closedBy = now + CloseTimeout;
+            _closeDeadline = now + CloseTimeout;
         }
         else if (!IsClosing)
         {
             _phase = Phase.Closing;
-            End(State);
+            Disconnect(State);
         }
     }
 
@@ -147,7 +147,7 @@ internal sealed class RelayClientCore
     public void OnNetworkChanged(TimeSpan now)
     {
         if (_phase == Phase.Open)
-            _link.Doubt(now);
+            _link.SchedulePing(now);
         else if (_phase == Phase.Waiting && now < _attemptAt)
             _attemptAt = now;
     }
@@ -155,10 +155,10 @@ internal sealed class RelayClientCore
     /// <summary>Sends a ping if one is due, and enforces the ping, write and close timeouts.</summary>
     public void HandleTimeout(TimeSpan now)
     {
-        if (_phase == Phase.Closing && now >= _closedBy)
-            End(State);
+        if (_phase == Phase.Closing && now >= _closeDeadline)
+            Disconnect(State);
         else if (_phase == Phase.Open && _link.HandleTimeout(now) is { } reason)
-            Lose(reason, now);
+            OnConnectionLost(reason, now);
     }
 
     /// <summary>Queues datagrams and takes ownership of the message.</summary>
@@ -171,54 +171,54 @@ internal sealed class RelayClientCore
         return false;
     }
 
-    /// <summary>Dequeues the next message. Call <see cref="Written"/> when the write completes.</summary>
+    /// <summary>Dequeues the next message. Call <see cref="OnWritten"/> when the write completes.</summary>
     public bool TryTake(TimeSpan now, out RelayMessage message)
     {
         message = default;
         return IsOpen && _link.TryTake(now, out message);
     }
 
-    public void Written() => _link.Written();
+    public void OnWritten() => _link.OnWritten();
 
     /// <summary>Handles a control frame. Any frame proves that the relay is alive.</summary>
     public void Receive(RelayFrame frame, TimeSpan now)
     {
-        _link.ReceiveAny(now);
-        _link.Answer(frame);
+        _link.RecordActivity(now);
+        _link.ReplyIfPing(frame);
         if (frame.Type != RelayFrameType.Restarting)
             return;
-        _restartedAt = now + Shorter(frame.ReconnectIn, LongestRestart);
-        _restartedBy = now + Shorter(frame.TryFor, LongestRestart);
+        _reconnectAt = now + Min(frame.ReconnectIn, MaxRestartTime);
+        _restartDeadline = now + Min(frame.TryFor, MaxRestartTime);
     }
 
     /// <summary>Records that datagrams arrived, which proves that the relay is alive.</summary>
-    public void ReceiveAny(TimeSpan now) => _link.ReceiveAny(now);
+    public void RecordActivity(TimeSpan now) => _link.RecordActivity(now);
 
     /// <summary>Counts a malformed frame, and drops the connection after too many.</summary>
     public void ReceiveMalformed(TimeSpan now)
     {
         if (_link.ReceiveMalformed() is { } reason)
-            Lose(reason, now);
+            OnConnectionLost(reason, now);
     }
 
-    private RelayLink NewLink() => new(_datagrams, _random, Silence, WriteTimeout);
+    private RelayLink NewLink() => new(_datagrams, _random, PingAfterIdle, WriteTimeout);
 
-    private void End(RelayClientState state)
+    private void Disconnect(RelayClientState state)
     {
         _phase = IsClosing ? Phase.Closed : Phase.Waiting;
         State = state;
-        _link.End();
+        _link.OnClosed();
         if (_phase == Phase.Closed)
             _datagrams.Clear();
     }
 
     private TimeSpan BackOff()
     {
-        var ceiling = FirstBackOff * Math.Pow(2, Math.Min(++_failures, 16));
-        return FirstBackOff + ((Shorter(ceiling, LongestBackOff) - FirstBackOff) * _random.NextDouble());
+        var ceiling = MinBackOff * Math.Pow(2, Math.Min(++_failures, 16));
+        return MinBackOff + ((Min(ceiling, MaxBackOff) - MinBackOff) * _random.NextDouble());
     }
 
-    private static TimeSpan Shorter(TimeSpan one, TimeSpan other) => one < other ? one : other;
+    private static TimeSpan Min(TimeSpan one, TimeSpan other) => one < other ? one : other;
 
-    private static TimeSpan Later(TimeSpan one, TimeSpan other) => one > other ? one : other;
+    private static TimeSpan Max(TimeSpan one, TimeSpan other) => one > other ? one : other;
 }

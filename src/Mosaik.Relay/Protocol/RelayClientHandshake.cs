@@ -24,7 +24,7 @@ internal sealed class RelayClientHandshake(Ed25519SigningKey key)
         {
             case RelayFrameType.ServerChallenge when !_isChallenged:
                 _isChallenged = true;
-                return RelayAuthentication.Answer(key, frame.Payload[..RelayFrame.ChallengeLength]);
+                return RelayAuthentication.CreateResponse(key, frame.Payload[..RelayFrame.ChallengeLength]);
             case RelayFrameType.ServerConfirmsAuth when _isChallenged:
                 IsAdmitted = true;
                 return null;

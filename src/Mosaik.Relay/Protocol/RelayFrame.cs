@@ -19,7 +19,7 @@ internal readonly ref struct RelayFrame
     public const int MaxPayload = 64 * 1024;
 
     /// <summary>The maximum total size of the datagrams in one frame.</summary>
-    public const int MaxDatagrams = MaxPayload - IdLength - EcnLength - SegmentSizeLength;
+    public const int MaxDatagramBytes = MaxPayload - IdLength - EcnLength - SegmentSizeLength;
 
     /// <summary>
     /// The maximum frame size. The type is a QUIC variable-length integer (RFC 9000 §16) of up to 8 bytes, though all known types fit in
@@ -59,7 +59,7 @@ internal readonly ref struct RelayFrame
     public ReadOnlySpan<byte> Payload { get; }
 
     /// <summary>The payload as a string that is safe to log: one line, possibly truncated, without control characters.</summary>
-    public string Text => ForeignText.LineOf(Encoding.UTF8.GetString(Payload[..Math.Min(Payload.Length, MaxTextLength)]));
+    public string Text => UntrustedText.SanitizeLine(Encoding.UTF8.GetString(Payload[..Math.Min(Payload.Length, MaxTextLength)]));
 
     /// <summary>In a <see cref="RelayFrameType.Restarting"/> frame, the delay before reconnecting.</summary>
     public TimeSpan ReconnectIn => TimeSpan.FromMilliseconds(BinaryPrimitives.ReadUInt32BigEndian(Payload));
@@ -81,17 +81,17 @@ internal readonly ref struct RelayFrame
         var type = ReadType(message[..typeLength]);
         return type switch
         {
-            RelayFrameType.ServerChallenge => Take(type, payload, ChallengeLength, out frame),
+            RelayFrameType.ServerChallenge => TryReadPayload(type, payload, ChallengeLength, out frame),
             RelayFrameType.ClientAuth => TryReadAuth(payload, out frame),
             RelayFrameType.ServerDeniesAuth => TryReadReason(payload, out frame),
             RelayFrameType.ClientToRelayDatagram or RelayFrameType.RelayToClientDatagram => TryReadDatagrams(type, payload, 0, out frame),
             RelayFrameType.ClientToRelayDatagramBatch or RelayFrameType.RelayToClientDatagramBatch =>
                 TryReadDatagrams(type, payload, SegmentSizeLength, out frame),
             RelayFrameType.EndpointGone => TryReadGone(payload, out frame),
-            RelayFrameType.Ping or RelayFrameType.Pong => Take(type, payload, PingLength, out frame),
-            RelayFrameType.Restarting => Take(type, payload, 2 * sizeof(uint), out frame),
-            RelayFrameType.Status => Take(type, payload, 1, out frame),
-            _ => Take(type, payload, 0, out frame),
+            RelayFrameType.Ping or RelayFrameType.Pong => TryReadPayload(type, payload, PingLength, out frame),
+            RelayFrameType.Restarting => TryReadPayload(type, payload, 2 * sizeof(uint), out frame),
+            RelayFrameType.Status => TryReadPayload(type, payload, 1, out frame),
+            _ => TryReadPayload(type, payload, 0, out frame),
         };
     }
 
@@ -103,7 +103,7 @@ internal readonly ref struct RelayFrame
         return value <= (ulong)RelayFrameType.Status ? (RelayFrameType)value : RelayFrameType.Unknown;
     }
 
-    private static bool Take(RelayFrameType type, ReadOnlySpan<byte> payload, int length, out RelayFrame frame)
+    private static bool TryReadPayload(RelayFrameType type, ReadOnlySpan<byte> payload, int length, out RelayFrame frame)
     {
         frame = payload.Length < length ? default : new RelayFrame(type, default, Ecn.NotEct, 0, payload);
         return payload.Length >= length;

@@ -28,7 +28,7 @@ internal static class RelayFrameWriter
         return [(byte)RelayFrameType.ServerDeniesAuth, (byte)text.Length, .. text];
     }
 
-    public static byte[] Gone(ReadOnlySpan<byte> id) => [(byte)RelayFrameType.EndpointGone, .. id];
+    public static byte[] EndpointGone(ReadOnlySpan<byte> id) => [(byte)RelayFrameType.EndpointGone, .. id];
 
     public static byte[] Ping(ReadOnlySpan<byte> data) => [(byte)RelayFrameType.Ping, .. data[..RelayFrame.PingLength]];
 
@@ -50,26 +50,26 @@ internal static class RelayFrameWriter
     }
 
     /// <summary>Writes datagrams from a client to its relay.</summary>
-    /// <param name="to">The output buffer, at least <see cref="DatagramsOverhead"/> bytes longer than the datagrams.</param>
+    /// <param name="buffer">The output buffer, at least <see cref="DatagramsOverhead"/> bytes longer than the datagrams.</param>
     /// <param name="destination">The id of the destination node.</param>
     /// <param name="ecn">Their ECN bits.</param>
     /// <param name="segmentSize">The length of every datagram except the last. For a single datagram, 0 or at least its length.</param>
-    /// <param name="datagrams">The datagrams; at most <see cref="RelayFrame.MaxDatagrams"/> bytes, and not empty.</param>
+    /// <param name="datagrams">The datagrams; at most <see cref="RelayFrame.MaxDatagramBytes"/> bytes, and not empty.</param>
     /// <returns>The length of the frame.</returns>
-    public static int Datagrams(Span<byte> to, ReadOnlySpan<byte> destination, Ecn ecn, int segmentSize, ReadOnlySpan<byte> datagrams)
+    public static int Datagrams(Span<byte> buffer, ReadOnlySpan<byte> destination, Ecn ecn, int segmentSize, ReadOnlySpan<byte> datagrams)
     {
         var isBatch = segmentSize > 0 && segmentSize < datagrams.Length;
-        to[0] = (byte)(isBatch ? RelayFrameType.ClientToRelayDatagramBatch : RelayFrameType.ClientToRelayDatagram);
-        destination.CopyTo(to[1..]);
-        var at = 1 + RelayFrame.IdLength;
-        to[at++] = (byte)ecn;
+        buffer[0] = (byte)(isBatch ? RelayFrameType.ClientToRelayDatagramBatch : RelayFrameType.ClientToRelayDatagram);
+        destination.CopyTo(buffer[1..]);
+        var offset = 1 + RelayFrame.IdLength;
+        buffer[offset++] = (byte)ecn;
         if (isBatch)
         {
-            BinaryPrimitives.WriteUInt16BigEndian(to[at..], (ushort)segmentSize);
-            at += sizeof(ushort);
+            BinaryPrimitives.WriteUInt16BigEndian(buffer[offset..], (ushort)segmentSize);
+            offset += sizeof(ushort);
         }
 
-        datagrams.CopyTo(to[at..]);
-        return at + datagrams.Length;
+        datagrams.CopyTo(buffer[offset..]);
+        return offset + datagrams.Length;
     }
 }

@@ -10,11 +10,11 @@ internal sealed class RelayHttpRequest
 
     private readonly Dictionary<string, string> _headers = new(StringComparer.OrdinalIgnoreCase);
 
-    private readonly bool _isOld;
+    private readonly bool _isHttp10;
 
-    private RelayHttpRequest(string method, string target, bool isOld)
+    private RelayHttpRequest(string method, string target, bool isHttp10)
     {
-        _isOld = isOld;
+        _isHttp10 = isHttp10;
         Method = method;
         var query = target.IndexOf('?', StringComparison.Ordinal);
         Path = query < 0 ? target : target[..query];
@@ -31,8 +31,8 @@ internal sealed class RelayHttpRequest
     /// <summary>
     /// Whether the connection must close after this request: it uses HTTP/1.0, asks to close, or has a body, which the relay never reads.
     /// </summary>
-    public bool IsLast =>
-        _isOld || Has("Connection", "close") || this["Transfer-Encoding"].Length > 0 || this["Content-Length"] is not ("" or "0");
+    public bool ClosesConnection =>
+        _isHttp10 || HasToken("Connection", "close") || this["Transfer-Encoding"].Length > 0 || this["Content-Length"] is not ("" or "0");
 
     /// <summary>The value of a header, or an empty string if it is missing. Repeated headers are joined with commas.</summary>
     public string this[string header] => _headers.GetValueOrDefault(header, "");
@@ -65,8 +65,8 @@ internal sealed class RelayHttpRequest
     }
 
     /// <summary>Whether a header's value contains the token, ignoring case.</summary>
-    public bool Has(string header, string word) => Words(header).Contains(word, StringComparer.OrdinalIgnoreCase);
+    public bool HasToken(string header, string token) => GetTokens(header).Contains(token, StringComparer.OrdinalIgnoreCase);
 
     /// <summary>Splits a header's value at commas and white space.</summary>
-    public string[] Words(string header) => this[header].Split([',', ' ', '\t'], StringSplitOptions.RemoveEmptyEntries);
+    public string[] GetTokens(string header) => this[header].Split([',', ' ', '\t'], StringSplitOptions.RemoveEmptyEntries);
 }

@@ -13,54 +13,54 @@ internal sealed class RelayHttpService(string? accessToken, int? addressPort, Fu
     /// <summary>The response header that advertises the UDP port of the STUN service.</summary>
     public const string AddressPortHeader = "Mosaik-Address-Port";
 
-    private const string Newest = "iroh-relay-v2", Oldest = "iroh-relay-v1";
+    private const string ProtocolV2 = "iroh-relay-v2", ProtocolV1 = "iroh-relay-v1";
 
     private const int MaxChallengeLength = 64;
 
-    private static readonly (string, string) ForEverybody = ("Access-Control-Allow-Origin", "*");
-    private static readonly (string, string) Text = ("Content-Type", "text/plain; charset=utf-8");
+    private static readonly (string, string) AllowAnyOrigin = ("Access-Control-Allow-Origin", "*");
+    private static readonly (string, string) PlainText = ("Content-Type", "text/plain; charset=utf-8");
 
-    public RelayHttpAnswer Answer(RelayHttpRequest request)
+    public RelayHttpResponse Handle(RelayHttpRequest request)
     {
         if (request.Method is not ("GET" or "HEAD"))
-            return new RelayHttpAnswer("405 Method Not Allowed", "", ("Allow", "GET, HEAD"));
+            return new RelayHttpResponse("405 Method Not Allowed", "", ("Allow", "GET, HEAD"));
         return request.Path switch
         {
             "/relay" => Upgrade(request),
             "/ping" => addressPort is { } port
-                ? new RelayHttpAnswer("200 OK", "", ForEverybody, (AddressPortHeader, port.ToString(CultureInfo.InvariantCulture)))
-                : new RelayHttpAnswer("200 OK", "", ForEverybody),
+                ? new RelayHttpResponse("200 OK", "", AllowAnyOrigin, (AddressPortHeader, port.ToString(CultureInfo.InvariantCulture)))
+                : new RelayHttpResponse("200 OK", "", AllowAnyOrigin),
             "/generate_204" => Generate204(request["X-Iroh-Challenge"]),
-            "/healthz" => new RelayHttpAnswer("200 OK", health(), ("Content-Type", "application/json"), ("Cache-Control", "no-store")),
-            "/" or "/index.html" => new RelayHttpAnswer("200 OK", "This is a relay for Mosaik and iroh nodes. Nodes connect to /relay.\n", Text),
-            "/robots.txt" => new RelayHttpAnswer("200 OK", "User-agent: *\nDisallow: /\n", Text),
-            _ => new RelayHttpAnswer("404 Not Found", "There is nothing here.\n", Text),
+            "/healthz" => new RelayHttpResponse("200 OK", health(), ("Content-Type", "application/json"), ("Cache-Control", "no-store")),
+            "/" or "/index.html" => new RelayHttpResponse("200 OK", "This is a relay for Mosaik and iroh nodes. Nodes connect to /relay.\n", PlainText),
+            "/robots.txt" => new RelayHttpResponse("200 OK", "User-agent: *\nDisallow: /\n", PlainText),
+            _ => new RelayHttpResponse("404 Not Found", "There is nothing here.\n", PlainText),
         };
     }
 
-    private RelayHttpAnswer Upgrade(RelayHttpRequest request)
+    private RelayHttpResponse Upgrade(RelayHttpRequest request)
     {
-        if (!request.Has("Upgrade", "websocket") || request["Sec-WebSocket-Version"] != "13")
+        if (!request.HasToken("Upgrade", "websocket") || request["Sec-WebSocket-Version"] != "13")
         {
-            return new RelayHttpAnswer(
-                "426 Upgrade Required", "Nodes connect here with a WebSocket.\n", Text, ("Upgrade", "websocket"), ("Sec-WebSocket-Version", "13"));
+            return new RelayHttpResponse(
+                "426 Upgrade Required", "Nodes connect here with a WebSocket.\n", PlainText, ("Upgrade", "websocket"), ("Sec-WebSocket-Version", "13"));
         }
 
         if (!IsAllowed(request))
         {
-            return new RelayHttpAnswer("401 Unauthorized", "This relay requires an access token.\n", Text, ("WWW-Authenticate", "Bearer"))
+            return new RelayHttpResponse("401 Unauthorized", "This relay requires an access token.\n", PlainText, ("WWW-Authenticate", "Bearer"))
             {
                 IsWrongToken = true,
             };
         }
 
-        var offered = request.Words("Sec-WebSocket-Protocol");
-        var protocol = offered.Contains(Newest) ? Newest : offered.Contains(Oldest) ? Oldest : null;
+        var offered = request.GetTokens("Sec-WebSocket-Protocol");
+        var protocol = offered.Contains(ProtocolV2) ? ProtocolV2 : offered.Contains(ProtocolV1) ? ProtocolV1 : null;
         var key = request["Sec-WebSocket-Key"];
         if (protocol is null || !Convert.TryFromBase64String(key, new byte[16], out var length) || length != 16)
-            return new RelayHttpAnswer("400 Bad Request", $"A WebSocket key and the subprotocol {Newest} or {Oldest} are required.\n", Text);
-        return new RelayHttpAnswer(
-            "101 Switching Protocols", null, ("Connection", "Upgrade"), ("Upgrade", "websocket"), ("Sec-WebSocket-Accept", AcceptOf(key)),
+            return new RelayHttpResponse("400 Bad Request", $"A WebSocket key and the subprotocol {ProtocolV2} or {ProtocolV1} are required.\n", PlainText);
+        return new RelayHttpResponse(
+            "101 Switching Protocols", null, ("Connection", "Upgrade"), ("Upgrade", "websocket"), ("Sec-WebSocket-Accept", ComputeWebSocketAccept(key)),
             ("Sec-WebSocket-Protocol", protocol))
         {
             Protocol = protocol,
@@ -68,7 +68,7 @@ internal sealed class RelayHttpService(string? accessToken, int? addressPort, Fu
     }
 
     /// <summary>Whether a version of the protocol has <see cref="RelayFrameType.Status"/>.</summary>
-    public static bool KnowsStatus(string protocol) => protocol == Newest;
+    public static bool SupportsStatus(string protocol) => protocol == ProtocolV2;
 
     /// <summary>Checks the access token in the Authorization header or, for browsers (which cannot set it), in the query string.</summary>
     private bool IsAllowed(RelayHttpRequest request)
@@ -85,16 +85,16 @@ internal sealed class RelayHttpService(string? accessToken, int? addressPort, Fu
     }
 
     /// <summary>Echoes a challenge, so that a node can detect a captive portal.</summary>
-    private static RelayHttpAnswer Generate204(string challenge)
+    private static RelayHttpResponse Generate204(string challenge)
     {
-        var isAnswered = challenge.Length is > 0 and <= MaxChallengeLength
+        var isValid = challenge.Length is > 0 and <= MaxChallengeLength
             && challenge.All(static c => char.IsAsciiLetterOrDigit(c) || c is '.' or '-' or '_');
-        return isAnswered
-            ? new RelayHttpAnswer("204 No Content", null, ForEverybody, ("X-Iroh-Response", "response " + challenge))
-            : new RelayHttpAnswer("204 No Content", null, ForEverybody);
+        return isValid
+            ? new RelayHttpResponse("204 No Content", null, AllowAnyOrigin, ("X-Iroh-Response", "response " + challenge))
+            : new RelayHttpResponse("204 No Content", null, AllowAnyOrigin);
     }
 
-    private static string AcceptOf(string key)
+    private static string ComputeWebSocketAccept(string key)
     {
         // RFC 6455 §4.2.2 prescribes SHA-1. Security does not depend on it.
 #pragma warning disable CA5350

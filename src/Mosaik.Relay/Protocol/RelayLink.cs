@@ -5,9 +5,9 @@ namespace Mosaik.Relay.Protocol;
 /// <summary>The write order and failure detection of an open relay connection. Both the client and the server use this class.</summary>
 /// <param name="datagrams">The queue of outgoing datagrams.</param>
 /// <param name="random">Generates ping payloads.</param>
-/// <param name="silence">How long the peer may be idle before it is pinged.</param>
+/// <param name="pingAfterIdle">How long the peer may be idle before it is pinged.</param>
 /// <param name="writeTimeout">How long a write may block.</param>
-internal sealed class RelayLink(RelaySendQueue datagrams, RandomSource random, TimeSpan silence, TimeSpan writeTimeout)
+internal sealed class RelayLink(RelaySendQueue datagrams, RandomSource random, TimeSpan pingAfterIdle, TimeSpan writeTimeout)
 {
     // Bounds the queue of pongs and notifications. A peer that pings faster than it reads loses pongs.
     private const int MaxControl = 16;
@@ -18,12 +18,12 @@ internal sealed class RelayLink(RelaySendQueue datagrams, RandomSource random, T
 
     private readonly Queue<RelayMessage> _control = new();
     private TimeSpan _pingAt = TimeSpan.MaxValue;
-    private TimeSpan? _answerBy;
-    private TimeSpan? _writtenBy;
+    private TimeSpan? _pongDeadline;
+    private TimeSpan? _writeDeadline;
     private int _malformed;
 
     /// <summary>The time at which <see cref="HandleTimeout"/> must be called next.</summary>
-    public TimeSpan NextTimeout => _writtenBy < (_answerBy ?? _pingAt) ? _writtenBy.Value : _answerBy ?? _pingAt;
+    public TimeSpan NextTimeout => _writeDeadline < (_pongDeadline ?? _pingAt) ? _writeDeadline.Value : _pongDeadline ?? _pingAt;
 
     /// <summary>Whether nothing is queued for writing.</summary>
     public bool IsEmpty => _control.Count == 0 && datagrams.Count == 0;
@@ -32,11 +32,11 @@ internal sealed class RelayLink(RelaySendQueue datagrams, RandomSource random, T
     /// <returns>The reason if the connection has timed out, otherwise null.</returns>
     public string? HandleTimeout(TimeSpan now)
     {
-        if (now >= _writtenBy)
+        if (now >= _writeDeadline)
             return $"it has not accepted any data for {writeTimeout.TotalSeconds} s";
-        if (now >= _answerBy)
+        if (now >= _pongDeadline)
             return $"it has not answered a ping for {PongTimeout.TotalSeconds} s";
-        if (_answerBy is null && now >= _pingAt)
+        if (_pongDeadline is null && now >= _pingAt)
             Ping(now);
         return null;
     }
@@ -45,42 +45,42 @@ internal sealed class RelayLink(RelaySendQueue datagrams, RandomSource random, T
     {
         Span<byte> data = stackalloc byte[RelayFrame.PingLength];
         random.Fill(data);
-        Send(RelayFrameWriter.Ping(data));
-        _answerBy = now + PongTimeout;
+        SendControl(RelayFrameWriter.Ping(data));
+        _pongDeadline = now + PongTimeout;
     }
 
     /// <summary>Makes a ping due immediately, because the peer may have become unreachable.</summary>
-    public void Doubt(TimeSpan now) => _pingAt = now;
+    public void SchedulePing(TimeSpan now) => _pingAt = now;
 
     /// <summary>Queues a control frame, which has priority over datagrams.</summary>
-    public void Send(ReadOnlySpan<byte> frame)
+    public void SendControl(ReadOnlySpan<byte> frame)
     {
         if (_control.Count < MaxControl)
             _control.Enqueue(RelayMessage.Of(frame));
     }
 
-    /// <summary>Dequeues the next message. Call <see cref="Written"/> when the write completes.</summary>
+    /// <summary>Dequeues the next message. Call <see cref="OnWritten"/> when the write completes.</summary>
     public bool TryTake(TimeSpan now, out RelayMessage message)
     {
         if (!_control.TryDequeue(out message) && !datagrams.TryTake(now, out message))
             return false;
-        _writtenBy = now + writeTimeout;
+        _writeDeadline = now + writeTimeout;
         return true;
     }
 
-    public void Written() => _writtenBy = null;
+    public void OnWritten() => _writeDeadline = null;
 
     /// <summary>Resets the ping timers. Any received frame proves that the peer is alive.</summary>
-    public void ReceiveAny(TimeSpan now)
+    public void RecordActivity(TimeSpan now)
     {
-        _pingAt = now + silence;
-        _answerBy = null;
+        _pingAt = now + pingAfterIdle;
+        _pongDeadline = null;
     }
 
-    public void Answer(RelayFrame frame)
+    public void ReplyIfPing(RelayFrame frame)
     {
         if (frame.Type == RelayFrameType.Ping)
-            Send(RelayFrameWriter.Pong(frame.Payload));
+            SendControl(RelayFrameWriter.Pong(frame.Payload));
     }
 
     /// <summary>Counts a malformed frame.</summary>
@@ -89,7 +89,7 @@ internal sealed class RelayLink(RelaySendQueue datagrams, RandomSource random, T
         ++_malformed > MaxMalformed ? $"more than {MaxMalformed} of its frames were malformed" : null;
 
     /// <summary>Discards the control frames. Datagrams stay queued for the next connection.</summary>
-    public void End()
+    public void OnClosed()
     {
         while (_control.TryDequeue(out var message))
             message.Release();

@@ -31,7 +31,7 @@ internal readonly record struct RelayMessage(byte[] Buffer, int Length)
     /// Rewrites a client's datagram frame in place for forwarding: changes the type, and replaces the destination id with
     /// <paramref name="source"/>.
     /// </summary>
-    public RelayMessage From(RelayId source)
+    public RelayMessage RewriteForForwarding(RelayId source)
     {
         var typeLength = 1 << (Buffer[0] >> 6);
         var isBatch = (Buffer[typeLength - 1] & 0x3f) == (int)RelayFrameType.ClientToRelayDatagramBatch;

@@ -7,7 +7,7 @@ namespace Mosaik.Relay.Protocol;
 /// <param name="budget">The memory limit shared by all queues of a relay.</param>
 internal sealed class RelaySendQueue(int maxDatagrams, int maxBytes, TimeSpan maxAge, RelayBudget? budget = null)
 {
-    private readonly Queue<(RelayMessage Message, int Datagrams, TimeSpan Since)> _waiting = new();
+    private readonly Queue<(RelayMessage Message, int Datagrams, TimeSpan Since)> _queue = new();
     private int _datagrams;
     private long _bytes;
 
@@ -21,17 +21,17 @@ internal sealed class RelaySendQueue(int maxDatagrams, int maxBytes, TimeSpan ma
     /// <returns>False if a limit was reached, in which case the message is released.</returns>
     public bool TryAdd(RelayMessage message, int datagrams, TimeSpan now)
     {
-        if (_waiting.Count > 0)
+        if (_queue.Count > 0)
             DropOld(now);
-        var isFull = _waiting.Count > 0 && (_datagrams + datagrams > maxDatagrams || _bytes + message.Buffer.Length > maxBytes);
-        if (isFull || budget?.TryTake(message.Buffer.Length) == false)
+        var isFull = _queue.Count > 0 && (_datagrams + datagrams > maxDatagrams || _bytes + message.Buffer.Length > maxBytes);
+        if (isFull || budget?.TryReserve(message.Buffer.Length) == false)
         {
             Dropped += datagrams;
             message.Release();
             return false;
         }
 
-        _waiting.Enqueue((message, datagrams, now));
+        _queue.Enqueue((message, datagrams, now));
         _datagrams += datagrams;
         _bytes += message.Buffer.Length;
         return true;
@@ -42,7 +42,7 @@ internal sealed class RelaySendQueue(int maxDatagrams, int maxBytes, TimeSpan ma
     {
         DropOld(now);
         message = default;
-        if (_waiting.Count == 0)
+        if (_queue.Count == 0)
             return false;
         message = Take().Message;
         return true;
@@ -50,13 +50,13 @@ internal sealed class RelaySendQueue(int maxDatagrams, int maxBytes, TimeSpan ma
 
     public void Clear()
     {
-        while (_waiting.Count > 0)
+        while (_queue.Count > 0)
             DropFirst();
     }
 
     private void DropOld(TimeSpan now)
     {
-        while (_waiting.TryPeek(out var first) && now - first.Since > maxAge)
+        while (_queue.TryPeek(out var first) && now - first.Since > maxAge)
             DropFirst();
     }
 
@@ -69,10 +69,10 @@ internal sealed class RelaySendQueue(int maxDatagrams, int maxBytes, TimeSpan ma
 
     private (RelayMessage Message, int Datagrams) Take()
     {
-        var (message, datagrams, _) = _waiting.Dequeue();
+        var (message, datagrams, _) = _queue.Dequeue();
         _datagrams -= datagrams;
         _bytes -= message.Buffer.Length;
-        budget?.Return(message.Buffer.Length);
+        budget?.Release(message.Buffer.Length);
         return (message, datagrams);
     }
 }

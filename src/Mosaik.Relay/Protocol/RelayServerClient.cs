@@ -6,30 +6,30 @@ namespace Mosaik.Relay.Protocol;
 internal sealed class RelayServerClient
 {
     // More than a round trip of data for most nodes. The excess is dropped, which makes QUIC reduce its rate.
-    private const int MaxWaiting = 512;
-    private const int MaxWaitingBytes = 4 << 20;
+    private const int MaxQueuedDatagrams = 512;
+    private const int MaxQueuedBytes = 4 << 20;
 
     // Recipients beyond this limit are not notified when the client disconnects.
-    private const int MaxCorrespondents = 256;
+    private const int MaxRecipients = 256;
 
-    private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan MaxQueueTime = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(2);
-    private static readonly TimeSpan ShortestSilence = TimeSpan.FromSeconds(16);
-    private static readonly TimeSpan LongestSilence = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan MinPingAfterIdle = TimeSpan.FromSeconds(16);
+    private static readonly TimeSpan MaxPingAfterIdle = TimeSpan.FromSeconds(20);
 
     private RelayId? _lastPeer;
 
     internal RelayServerClient(
-        RelayId id, bool knowsStatus, IRelayConnection connection, RelayBudget budget, RandomSource random, TimeSpan now)
+        RelayId id, bool supportsStatus, IRelayConnection connection, RelayBudget budget, RandomSource random, TimeSpan now)
     {
         Id = id;
-        KnowsStatus = knowsStatus;
+        SupportsStatus = supportsStatus;
         Connection = connection;
-        Datagrams = new RelaySendQueue(MaxWaiting, MaxWaitingBytes, MaxWait, budget);
+        Datagrams = new RelaySendQueue(MaxQueuedDatagrams, MaxQueuedBytes, MaxQueueTime, budget);
         // Jitter keeps clients that reconnected together after a restart from always being pinged together.
-        var silence = ShortestSilence + ((LongestSilence - ShortestSilence) * random.NextDouble());
-        Link = new RelayLink(Datagrams, random, silence, WriteTimeout);
-        Link.ReceiveAny(now);
+        var pingAfterIdle = MinPingAfterIdle + ((MaxPingAfterIdle - MinPingAfterIdle) * random.NextDouble());
+        Link = new RelayLink(Datagrams, random, pingAfterIdle, WriteTimeout);
+        Link.RecordActivity(now);
     }
 
     public RelayId Id { get; }
@@ -37,10 +37,10 @@ internal sealed class RelayServerClient
     /// <summary>
     /// Whether the client supports <see cref="RelayFrameType.Status"/>. Other clients get <see cref="RelayFrameType.Health"/>.
     /// </summary>
-    public bool KnowsStatus { get; }
+    public bool SupportsStatus { get; }
 
     /// <summary>Whether the connection is closed or closing. Queued frames are still written.</summary>
-    public bool IsLeaving { get; internal set; }
+    public bool IsClosing { get; internal set; }
 
     internal IRelayConnection Connection { get; }
 
@@ -50,25 +50,25 @@ internal sealed class RelayServerClient
     internal RelaySendQueue Datagrams { get; }
 
     /// <summary>Null if the relay has no rate limit.</summary>
-    internal RelayPace? Pace { get; init; }
+    internal RelayRateLimiter? RateLimiter { get; init; }
 
     /// <summary>Whether the client was notified that it is rate limited.</summary>
-    internal bool IsHeldUp { get; set; }
+    internal bool IsRateLimitReported { get; set; }
 
     /// <summary>
     /// The nodes that this client has sent datagrams to. They are notified when it disconnects, so that they can stop sending.
     /// </summary>
-    internal HashSet<RelayId> Correspondents { get; } = [];
+    internal HashSet<RelayId> Recipients { get; } = [];
 
-    internal void SentTo(RelayId peer)
+    internal void RecordRecipient(RelayId peer)
     {
         if (peer == _lastPeer)
             return; // fast path: consecutive datagrams usually have the same destination
         _lastPeer = peer;
-        if (Correspondents.Count < MaxCorrespondents)
-            Correspondents.Add(peer);
+        if (Recipients.Count < MaxRecipients)
+            Recipients.Add(peer);
     }
 
     /// <summary>The previous connection with the same id, which becomes active again when this one closes.</summary>
-    internal RelayServerClient? Older { get; set; }
+    internal RelayServerClient? Previous { get; set; }
 }

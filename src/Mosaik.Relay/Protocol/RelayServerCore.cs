@@ -8,18 +8,18 @@ namespace Mosaik.Relay.Protocol;
 /// When the newest closes, the previous one takes over. Datagrams for nodes that are not connected are dropped.
 /// </remarks>
 /// <param name="random">Generates ping payloads and ping jitter.</param>
-/// <param name="maxWaitingBytes">The limit for all send queues together.</param>
+/// <param name="maxQueuedBytes">The limit for all send queues together.</param>
 /// <param name="bytesPerSecond">The rate limit per client, or null for none.</param>
-internal sealed class RelayServerCore(RandomSource random, long maxWaitingBytes, int? bytesPerSecond = null)
+internal sealed class RelayServerCore(RandomSource random, long maxQueuedBytes, int? bytesPerSecond = null)
 {
-    private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan TimeoutCheckInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan RestartIn = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan RestartFor = TimeSpan.FromSeconds(10);
 
     private readonly Dictionary<RelayId, RelayServerClient> _active = [];
     private readonly HashSet<RelayServerClient> _clients = [];
-    private readonly RelayBudget _budget = new(maxWaitingBytes);
-    private TimeSpan _lookAt;
+    private readonly RelayBudget _budget = new(maxQueuedBytes);
+    private TimeSpan _nextCheckAt;
 
     public RelayServerCounters Counters { get; } = new();
 
@@ -29,32 +29,32 @@ internal sealed class RelayServerCore(RandomSource random, long maxWaitingBytes,
     public int Nodes => _active.Count;
 
     /// <summary>The total size of all send queues.</summary>
-    public long WaitingBytes => _budget.Taken;
+    public long QueuedBytes => _budget.ReservedBytes;
 
     /// <summary>The time at which <see cref="HandleTimeout"/> must be called next.</summary>
-    public TimeSpan NextTimeout => _clients.Count == 0 ? TimeSpan.MaxValue : _lookAt;
+    public TimeSpan NextTimeout => _clients.Count == 0 ? TimeSpan.MaxValue : _nextCheckAt;
 
     /// <summary>
     /// Registers a client and queues the authentication confirmation as its first frame, so a confirmed client is already reachable.
     /// </summary>
     /// <param name="id">The authenticated node id.</param>
-    /// <param name="knowsStatus">Whether the client uses protocol version 2.</param>
+    /// <param name="supportsStatus">Whether the client uses protocol version 2.</param>
     /// <param name="connection">The client's transport.</param>
     /// <param name="now">The time.</param>
-    public RelayServerClient Add(RelayId id, bool knowsStatus, IRelayConnection connection, TimeSpan now)
+    public RelayServerClient Add(RelayId id, bool supportsStatus, IRelayConnection connection, TimeSpan now)
     {
-        var client = new RelayServerClient(id, knowsStatus, connection, _budget, random, now)
+        var client = new RelayServerClient(id, supportsStatus, connection, _budget, random, now)
         {
-            Pace = bytesPerSecond is { } rate ? new RelayPace(rate) : null,
+            RateLimiter = bytesPerSecond is { } rate ? new RelayRateLimiter(rate) : null,
         };
         if (_clients.Count == 0)
-            _lookAt = now + LookInterval;
+            _nextCheckAt = now + TimeoutCheckInterval;
         _clients.Add(client);
-        client.Link.Send(RelayFrameWriter.ConfirmsAuth());
+        client.Link.SendControl(RelayFrameWriter.ConfirmsAuth());
         if (_active.TryGetValue(id, out var older))
         {
-            client.Older = older;
-            Tell(older, RelayStatus.SameIdElsewhere);
+            client.Previous = older;
+            SendStatus(older, RelayStatus.SameIdElsewhere);
         }
 
         _active[id] = client;
@@ -64,29 +64,29 @@ internal sealed class RelayServerCore(RandomSource random, long maxWaitingBytes,
     /// <summary>Unregisters a closed connection.</summary>
     public void Remove(RelayServerClient client)
     {
-        client.IsLeaving = true;
+        client.IsClosing = true;
         if (!_clients.Remove(client))
             return;
         client.Datagrams.Clear();
-        client.Link.End();
+        client.Link.OnClosed();
         var newest = _active[client.Id];
         if (newest != client)
         {
-            while (newest.Older != client)
-                newest = newest.Older!; // not null: the client is in this list
-            newest.Older = client.Older;
+            while (newest.Previous != client)
+                newest = newest.Previous!; // not null: the client is in this list
+            newest.Previous = client.Previous;
         }
-        else if (client.Older is { } older)
+        else if (client.Previous is { } older)
         {
             _active[client.Id] = older;
-            foreach (var peer in client.Correspondents)
-                older.SentTo(peer);
-            Tell(older, RelayStatus.Healthy);
+            foreach (var peer in client.Recipients)
+                older.RecordRecipient(peer);
+            SendStatus(older, RelayStatus.Healthy);
         }
         else
         {
             _active.Remove(client.Id);
-            TellGone(client);
+            SendEndpointGone(client);
         }
     }
 
@@ -94,12 +94,12 @@ internal sealed class RelayServerCore(RandomSource random, long maxWaitingBytes,
     /// <returns>How long to wait before reading more from this client.</returns>
     public TimeSpan Receive(RelayServerClient from, RelayMessage message, TimeSpan now)
     {
-        from.Link.ReceiveAny(now);
-        var pause = from.Pace?.Take(message.Length, now) ?? TimeSpan.Zero;
-        if (pause > TimeSpan.Zero && !from.IsHeldUp)
+        from.Link.RecordActivity(now);
+        var pause = from.RateLimiter?.Consume(message.Length, now) ?? TimeSpan.Zero;
+        if (pause > TimeSpan.Zero && !from.IsRateLimitReported)
         {
-            from.IsHeldUp = true;
-            Tell(from, RelayStatus.RateLimited);
+            from.IsRateLimitReported = true;
+            SendStatus(from, RelayStatus.RateLimited);
         }
 
         if (!RelayFrame.TryRead(message.Span, out var frame))
@@ -110,12 +110,12 @@ internal sealed class RelayServerCore(RandomSource random, long maxWaitingBytes,
         }
         else if (frame.Type is RelayFrameType.ClientToRelayDatagram or RelayFrameType.ClientToRelayDatagramBatch)
         {
-            PassOn(from, frame, message, now);
+            Forward(from, frame, message, now);
             return pause;
         }
         else if (frame.Type == RelayFrameType.Ping)
         {
-            from.Link.Answer(frame);
+            from.Link.ReplyIfPing(frame);
             from.Connection.Wake();
         }
 
@@ -123,17 +123,17 @@ internal sealed class RelayServerCore(RandomSource random, long maxWaitingBytes,
         return pause;
     }
 
-    /// <summary>Dequeues the next message for a client. Call <see cref="Written"/> when the write completes.</summary>
+    /// <summary>Dequeues the next message for a client. Call <see cref="OnWritten"/> when the write completes.</summary>
     public static bool TryTake(RelayServerClient client, TimeSpan now, out RelayMessage message) => client.Link.TryTake(now, out message);
 
-    public static void Written(RelayServerClient client) => client.Link.Written();
+    public static void OnWritten(RelayServerClient client) => client.Link.OnWritten();
 
     /// <summary>Pings idle clients and disconnects unresponsive ones.</summary>
     public void HandleTimeout(TimeSpan now)
     {
-        if (now < _lookAt)
+        if (now < _nextCheckAt)
             return;
-        _lookAt = now + LookInterval;
+        _nextCheckAt = now + TimeoutCheckInterval;
         foreach (var client in _clients)
         {
             if (now < client.Link.NextTimeout)
@@ -146,33 +146,33 @@ internal sealed class RelayServerCore(RandomSource random, long maxWaitingBytes,
     }
 
     /// <summary>On shutdown, asks all clients to reconnect soon. Each connection closes after its queue is written.</summary>
-    public void Restart()
+    public void AnnounceRestart()
     {
         foreach (var client in _clients)
         {
-            client.Link.Send(RelayFrameWriter.Restarting(RestartIn, RestartFor));
-            client.IsLeaving = true;
+            client.Link.SendControl(RelayFrameWriter.Restarting(RestartIn, RestartFor));
+            client.IsClosing = true;
             client.Connection.Wake();
         }
     }
 
     /// <summary>Notifies the recipients of a node that has stopped or switched relays, so that they need not wait for a timeout.</summary>
-    private void TellGone(RelayServerClient client)
+    private void SendEndpointGone(RelayServerClient client)
     {
         Span<byte> id = stackalloc byte[RelayFrame.IdLength];
         client.Id.CopyTo(id);
-        foreach (var peer in client.Correspondents)
+        foreach (var peer in client.Recipients)
         {
-            if (!_active.TryGetValue(peer, out var other) || other.IsLeaving)
+            if (!_active.TryGetValue(peer, out var other) || other.IsClosing)
                 continue;
-            other.Link.Send(RelayFrameWriter.Gone(id));
+            other.Link.SendControl(RelayFrameWriter.EndpointGone(id));
             other.Connection.Wake();
         }
     }
 
-    private void PassOn(RelayServerClient from, RelayFrame frame, RelayMessage message, TimeSpan now)
+    private void Forward(RelayServerClient from, RelayFrame frame, RelayMessage message, TimeSpan now)
     {
-        if (!_active.TryGetValue(RelayId.Of(frame.Id), out var to) || to.IsLeaving)
+        if (!_active.TryGetValue(RelayId.Of(frame.Id), out var to) || to.IsClosing)
         {
             Counters.Unknown++;
             message.Release();
@@ -180,24 +180,24 @@ internal sealed class RelayServerCore(RandomSource random, long maxWaitingBytes,
         }
 
         var (bytes, datagrams) = (frame.Payload.Length, frame.SegmentSize == 0 ? 1 : ((frame.Payload.Length - 1) / frame.SegmentSize) + 1);
-        if (!to.Datagrams.TryAdd(message.From(from.Id), datagrams, now))
+        if (!to.Datagrams.TryAdd(message.RewriteForForwarding(from.Id), datagrams, now))
         {
             Counters.Overflowed++;
             return;
         }
 
-        from.SentTo(to.Id);
+        from.RecordRecipient(to.Id);
         Counters.Frames++;
         Counters.Bytes += bytes;
         to.Connection.Wake();
     }
 
-    private static void Tell(RelayServerClient client, RelayStatus status)
+    private static void SendStatus(RelayServerClient client, RelayStatus status)
     {
-        if (client.KnowsStatus)
-            client.Link.Send(RelayFrameWriter.Status(status));
+        if (client.SupportsStatus)
+            client.Link.SendControl(RelayFrameWriter.Status(status));
         else if (status == RelayStatus.SameIdElsewhere)
-            client.Link.Send(RelayFrameWriter.Health("another endpoint with the same id connected"));
+            client.Link.SendControl(RelayFrameWriter.Health("another endpoint with the same id connected"));
         client.Connection.Wake();
     }
 }

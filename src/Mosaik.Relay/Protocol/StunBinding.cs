@@ -19,7 +19,7 @@ internal static class StunBinding
 
     public const int MaxResponseLength = HeaderLength + (2 * AttributeHeaderLength) + (2 * MaxUnknown) + ReasonLength;
 
-    private const int HeaderLength = 20, AttributeHeaderLength = 4, TransactionIdAt = 8;
+    private const int HeaderLength = 20, AttributeHeaderLength = 4, TransactionIdOffset = 8;
     private const int MaxUnknown = 8, ReasonLength = 4 + 20;
     private const ushort Request = 0x0001, Success = 0x0101, Error = 0x0111;
     private const ushort XorMappedAddress = 0x0020, ErrorCode = 0x0009, UnknownAttributes = 0x000a, FirstOptional = 0x8000;
@@ -32,14 +32,14 @@ internal static class StunBinding
         && BinaryPrimitives.ReadUInt16BigEndian(datagram[2..]) == datagram.Length - HeaderLength && datagram.Length % 4 == 0;
 
     /// <summary>Writes a request.</summary>
-    /// <param name="to">The output buffer, of at least <see cref="RequestLength"/> bytes.</param>
+    /// <param name="buffer">The output buffer, of at least <see cref="RequestLength"/> bytes.</param>
     /// <param name="transactionId">12 random bytes that match the response to the request.</param>
-    public static void WriteRequest(Span<byte> to, ReadOnlySpan<byte> transactionId) => WriteHeader(to, Request, 0, transactionId);
+    public static void WriteRequest(Span<byte> buffer, ReadOnlySpan<byte> transactionId) => WriteHeader(buffer, Request, 0, transactionId);
 
     public static bool TryReadRequest(ReadOnlySpan<byte> datagram, out ReadOnlySpan<byte> transactionId)
     {
         var isRequest = IsMessage(datagram) && BinaryPrimitives.ReadUInt16BigEndian(datagram) == Request;
-        transactionId = isRequest ? datagram.Slice(TransactionIdAt, TransactionIdLength) : default;
+        transactionId = isRequest ? datagram.Slice(TransactionIdOffset, TransactionIdLength) : default;
         return isRequest;
     }
 
@@ -47,11 +47,11 @@ internal static class StunBinding
     /// Responds with the request's source address, or with error 420 if the request has unknown comprehension-required attributes (RFC 8489
     /// §6.3.1). Credential attributes are ignored, because this server requires no authentication.
     /// </summary>
-    /// <param name="to">The output buffer, of at least <see cref="MaxResponseLength"/> bytes.</param>
+    /// <param name="buffer">The output buffer, of at least <see cref="MaxResponseLength"/> bytes.</param>
     /// <param name="request">The request.</param>
     /// <param name="source">The request's source endpoint.</param>
     /// <returns>The length of the response, or 0 if the datagram is not a valid request.</returns>
-    public static int Answer(Span<byte> to, ReadOnlySpan<byte> request, IPEndPoint source)
+    public static int Answer(Span<byte> buffer, ReadOnlySpan<byte> request, IPEndPoint source)
     {
         if (!TryReadRequest(request, out var transactionId))
             return 0;
@@ -63,54 +63,54 @@ internal static class StunBinding
             var length = AttributeHeaderLength + ((BinaryPrimitives.ReadUInt16BigEndian(rest[2..]) + 3) & ~3);
             if (length > rest.Length)
                 return 0;
-            if (type < FirstOptional && !IsOfPasswords(type) && count < MaxUnknown)
+            if (type < FirstOptional && !IsCredentialAttribute(type) && count < MaxUnknown)
                 unknown[count++] = type;
             rest = rest[length..];
         }
 
-        return count == 0 ? WriteResponse(to, transactionId, source) : WriteError(to, transactionId, unknown[..count]);
+        return count == 0 ? WriteResponse(buffer, transactionId, source) : WriteError(buffer, transactionId, unknown[..count]);
     }
 
     // USERNAME, MESSAGE-INTEGRITY and its successor, REALM, NONCE, PASSWORD-ALGORITHM, USERHASH.
-    private static bool IsOfPasswords(ushort type) => type is 0x0006 or 0x0008 or 0x0014 or 0x0015 or 0x001c or 0x001d or 0x001e;
+    private static bool IsCredentialAttribute(ushort type) => type is 0x0006 or 0x0008 or 0x0014 or 0x0015 or 0x001c or 0x001d or 0x001e;
 
-    private static int WriteError(Span<byte> to, ReadOnlySpan<byte> transactionId, ReadOnlySpan<ushort> unknown)
+    private static int WriteError(Span<byte> buffer, ReadOnlySpan<byte> transactionId, ReadOnlySpan<ushort> unknown)
     {
         var reason = "Attribute is unknown"u8; // 20 bytes need no padding
-        var first = to[HeaderLength..];
-        var second = first[(AttributeHeaderLength + ReasonLength)..];
-        BinaryPrimitives.WriteUInt16BigEndian(first, ErrorCode);
-        BinaryPrimitives.WriteUInt16BigEndian(first[2..], ReasonLength);
-        BinaryPrimitives.WriteUInt32BigEndian(first[4..], (4 << 8) | 20); // class and number
-        reason.CopyTo(first[8..]);
-        BinaryPrimitives.WriteUInt16BigEndian(second, UnknownAttributes);
-        BinaryPrimitives.WriteUInt16BigEndian(second[2..], (ushort)(2 * unknown.Length));
+        var errorCode = buffer[HeaderLength..];
+        var unknownAttributes = errorCode[(AttributeHeaderLength + ReasonLength)..];
+        BinaryPrimitives.WriteUInt16BigEndian(errorCode, ErrorCode);
+        BinaryPrimitives.WriteUInt16BigEndian(errorCode[2..], ReasonLength);
+        BinaryPrimitives.WriteUInt32BigEndian(errorCode[4..], (4 << 8) | 20); // class and number
+        reason.CopyTo(errorCode[8..]);
+        BinaryPrimitives.WriteUInt16BigEndian(unknownAttributes, UnknownAttributes);
+        BinaryPrimitives.WriteUInt16BigEndian(unknownAttributes[2..], (ushort)(2 * unknown.Length));
         for (var i = 0; i < unknown.Length; i++)
-            BinaryPrimitives.WriteUInt16BigEndian(second[(AttributeHeaderLength + (2 * i))..], unknown[i]);
+            BinaryPrimitives.WriteUInt16BigEndian(unknownAttributes[(AttributeHeaderLength + (2 * i))..], unknown[i]);
         var padded = ((2 * unknown.Length) + 3) & ~3;
-        second.Slice(AttributeHeaderLength + (2 * unknown.Length), padded - (2 * unknown.Length)).Clear();
+        unknownAttributes.Slice(AttributeHeaderLength + (2 * unknown.Length), padded - (2 * unknown.Length)).Clear();
         var length = (2 * AttributeHeaderLength) + ReasonLength + padded;
-        WriteHeader(to, Error, length, transactionId);
+        WriteHeader(buffer, Error, length, transactionId);
         return HeaderLength + length;
     }
 
     /// <summary>Writes the response to a request.</summary>
-    /// <param name="to">The output buffer, of at least <see cref="MaxResponseLength"/> bytes.</param>
+    /// <param name="buffer">The output buffer, of at least <see cref="MaxResponseLength"/> bytes.</param>
     /// <param name="transactionId">The request's transaction id.</param>
     /// <param name="source">The request's source endpoint.</param>
     /// <returns>The length of the response.</returns>
-    public static int WriteResponse(Span<byte> to, ReadOnlySpan<byte> transactionId, IPEndPoint source)
+    public static int WriteResponse(Span<byte> buffer, ReadOnlySpan<byte> transactionId, IPEndPoint source)
     {
         var address = source.Address.IsIPv4MappedToIPv6 ? source.Address.MapToIPv4() : source.Address;
-        var value = to[(HeaderLength + AttributeHeaderLength)..];
+        var value = buffer[(HeaderLength + AttributeHeaderLength)..];
         address.TryWriteBytes(value[4..], out var length);
-        WriteHeader(to, Success, AttributeHeaderLength + 4 + length, transactionId);
-        BinaryPrimitives.WriteUInt16BigEndian(to[HeaderLength..], XorMappedAddress);
-        BinaryPrimitives.WriteUInt16BigEndian(to[(HeaderLength + 2)..], (ushort)(4 + length));
+        WriteHeader(buffer, Success, AttributeHeaderLength + 4 + length, transactionId);
+        BinaryPrimitives.WriteUInt16BigEndian(buffer[HeaderLength..], XorMappedAddress);
+        BinaryPrimitives.WriteUInt16BigEndian(buffer[(HeaderLength + 2)..], (ushort)(4 + length));
         value[0] = 0;
         value[1] = length == 4 ? FamilyV4 : FamilyV6;
         BinaryPrimitives.WriteUInt16BigEndian(value[2..], (ushort)(source.Port ^ (Cookie >> 16)));
-        Mask(value.Slice(4, length), to);
+        Mask(value.Slice(4, length), buffer);
         return HeaderLength + AttributeHeaderLength + 4 + length;
     }
 
@@ -123,7 +123,7 @@ internal static class StunBinding
     {
         address = null;
         if (!IsMessage(datagram) || BinaryPrimitives.ReadUInt16BigEndian(datagram) != Success
-            || !datagram.Slice(TransactionIdAt, TransactionIdLength).SequenceEqual(transactionId))
+            || !datagram.Slice(TransactionIdOffset, TransactionIdLength).SequenceEqual(transactionId))
             return false;
         for (var rest = datagram[HeaderLength..]; rest.Length >= AttributeHeaderLength;)
         {
@@ -152,12 +152,12 @@ internal static class StunBinding
         return true;
     }
 
-    private static void WriteHeader(Span<byte> to, ushort type, int length, ReadOnlySpan<byte> transactionId)
+    private static void WriteHeader(Span<byte> buffer, ushort type, int length, ReadOnlySpan<byte> transactionId)
     {
-        BinaryPrimitives.WriteUInt16BigEndian(to, type);
-        BinaryPrimitives.WriteUInt16BigEndian(to[2..], (ushort)length);
-        BinaryPrimitives.WriteUInt32BigEndian(to[4..], Cookie);
-        transactionId[..TransactionIdLength].CopyTo(to[TransactionIdAt..]);
+        BinaryPrimitives.WriteUInt16BigEndian(buffer, type);
+        BinaryPrimitives.WriteUInt16BigEndian(buffer[2..], (ushort)length);
+        BinaryPrimitives.WriteUInt32BigEndian(buffer[4..], Cookie);
+        transactionId[..TransactionIdLength].CopyTo(buffer[TransactionIdOffset..]);
     }
 
     /// <summary>

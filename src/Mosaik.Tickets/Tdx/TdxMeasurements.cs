@@ -38,7 +38,7 @@ public sealed record TdxMeasurements
         [("MRTD", Mrtd, 9), ("RTMR0", Rtmr0, 1), ("RTMR1", Rtmr1, 2), ("RTMR2", Rtmr2, 3), ("RTMR3", Rtmr3, 4)];
 
     /// <summary>Returns the name and actual value of the first required register that does not match, or null if all match.</summary>
-    internal string? DifferenceOf(TdxMeasurements actual) => Registers.Zip(actual.Registers)
+    internal string? FindMismatch(TdxMeasurements actual) => Registers.Zip(actual.Registers)
         .Where(static pair => pair.First.Value is not null && pair.First.Value != pair.Second.Value)
         .Select(static pair => $"{pair.Second.Name} {pair.Second.Value}").FirstOrDefault();
 

@@ -75,9 +75,9 @@ public sealed class TdxQuote
     {
         const int fixedProof = SignatureBytes + KeyBytes + 6;
         quote = null;
-        if (bytes.Length < HeaderBytes + 6 || Short(bytes, 2) != EcdsaP256 || Long(bytes, 4) != TeeTdx)
+        if (bytes.Length < HeaderBytes + 6 || ReadUInt16(bytes, 2) != EcdsaP256 || ReadUInt32(bytes, 4) != TeeTdx)
             return false;
-        var (bodyAt, bodyBytes) = (Short(bytes, 0), Short(bytes, HeaderBytes), Long(bytes, HeaderBytes + 2)) switch
+        var (bodyAt, bodyBytes) = (ReadUInt16(bytes, 0), ReadUInt16(bytes, HeaderBytes), ReadUInt32(bytes, HeaderBytes + 2)) switch
         {
             (4, _, _) => (HeaderBytes, BodyBytes),
             (5, 2, BodyBytes) => (HeaderBytes + 6, BodyBytes),
@@ -88,14 +88,14 @@ public sealed class TdxQuote
         var proofAt = bodyEnd + sizeof(uint);
         if (bodyBytes == 0 || bytes.Length < proofAt + fixedProof)
             return false;
-        var (proofBytes, certificationBytes) = (Long(bytes, bodyEnd), Long(bytes, proofAt + fixedProof - sizeof(uint)));
+        var (proofBytes, certificationBytes) = (ReadUInt32(bytes, bodyEnd), ReadUInt32(bytes, proofAt + fixedProof - sizeof(uint)));
         if (proofBytes > bytes.Length - proofAt || certificationBytes > proofBytes - fixedProof)
             return false;
         quote = new TdxQuote(bytes.ToArray(), bodyAt, bodyEnd, (int)certificationBytes);
         return true;
     }
 
-    private static int Short(ReadOnlySpan<byte> bytes, int at) => BinaryPrimitives.ReadUInt16LittleEndian(bytes[at..]);
+    private static int ReadUInt16(ReadOnlySpan<byte> bytes, int at) => BinaryPrimitives.ReadUInt16LittleEndian(bytes[at..]);
 
-    private static long Long(ReadOnlySpan<byte> bytes, int at) => BinaryPrimitives.ReadUInt32LittleEndian(bytes[at..]);
+    private static long ReadUInt32(ReadOnlySpan<byte> bytes, int at) => BinaryPrimitives.ReadUInt32LittleEndian(bytes[at..]);
 }

@@ -15,7 +15,7 @@ public sealed class TdxTicket
 {
     private const int MaxBytes = 64 * 1024, CompressionLevel = 3;
 
-    private TdxTicket(TdxQuote quote, Binding binding) => (Quote, Bound) = (quote, binding);
+    private TdxTicket(TdxQuote quote, Binding binding) => (Quote, NodeBinding) = (quote, binding);
 
     /// <summary>The ticket class of all TDX tickets.</summary>
     public static TicketClass Class { get; } = "mosaik.tee.tdx.ticket.v1";
@@ -24,21 +24,21 @@ public sealed class TdxTicket
     public TdxQuote Quote { get; }
 
     /// <summary>The id of the node that runs in the trust domain.</summary>
-    public PeerId PeerId => Bound.Peer;
+    public PeerId PeerId => NodeBinding.Peer;
 
     /// <summary>The id of the node's network.</summary>
-    public NetworkId NetworkId => Bound.Network;
+    public NetworkId NetworkId => NodeBinding.Network;
 
     /// <summary>The time at which the node started, in whole seconds.</summary>
-    public DateTimeOffset StartedAt => Bound.StartedAt;
+    public DateTimeOffset StartedAt => NodeBinding.StartedAt;
 
     /// <summary>The time at which the node requested the quote, according to its own clock.</summary>
-    public DateTimeOffset QuotedAt => Bound.QuotedAt;
+    public DateTimeOffset QuotedAt => NodeBinding.QuotedAt;
 
     /// <summary>The expiration that the node chose for the ticket.</summary>
-    public Expiration Expiration => Bound.Expiration;
+    public Expiration Expiration => NodeBinding.Expiration;
 
-    private Binding Bound { get; }
+    private Binding NodeBinding { get; }
 
     /// <summary>Creates a ticket for a node that runs in a trust domain.</summary>
     /// <param name="node">The node's peer entry.</param>
@@ -57,18 +57,18 @@ public sealed class TdxTicket
             throw new ArgumentOutOfRangeException(nameof(expiration), "The expiration must be in the future.");
         var binding = new Binding(node.Id, node.NetworkId, node.StartedAt, now, expiration);
         var bytes = getQuote([.. binding.Digest.AsSpan(), .. new byte[UniqueId.Length]]);
-        if (bytes is not { Length: < MaxBytes - 256 } || !TdxQuote.TryParse(bytes, out var quote) || !binding.IsIn(quote))
+        if (bytes is not { Length: < MaxBytes - 256 } || !TdxQuote.TryParse(bytes, out var quote) || !binding.MatchesReportData(quote))
             throw new FormatException(
                 "The callback did not return a version 4 or 5 TDX quote that contains the requested report data.");
         var writer = new PostcardWriter(new byte[MaxBytes]);
         writer.WriteBytes(bytes);
         writer.WriteRaw(node.Id.AsSpan());
         writer.WriteRaw(node.NetworkId.AsSpan());
-        writer.WriteString(Text(binding.StartedAt));
-        writer.WriteString(Text(now));
+        writer.WriteString(FormatTime(binding.StartedAt));
+        writer.WriteString(FormatTime(now));
         writer.WriteVariant(expiration.Time is null ? 0u : 1u);
         if (expiration.Time is { } end)
-            writer.WriteString(Text(end));
+            writer.WriteString(FormatTime(end));
         using var compressor = new Compressor(CompressionLevel);
         return new Ticket(Class, compressor.Wrap(writer.Written));
     }
@@ -101,27 +101,27 @@ public sealed class TdxTicket
             || !reader.TryReadRaw(PeerId.Length, out var id) || !PeerId.TryFromRaw(id, out var peer)
             || !reader.TryReadRaw(UniqueId.Length, out var network)
             || !reader.TryReadTimestamp(out var started) || !reader.TryReadTimestamp(out var quoted)
-            || !reader.TryReadVariant(2, out var ends) || (ends == 1 && !reader.TryReadTimestamp(out end)))
+            || !reader.TryReadVariant(2, out var expirationVariant) || (expirationVariant == 1 && !reader.TryReadTimestamp(out end)))
             return false;
 
         // The digest covers whole seconds and encodes "never" as Unix time 0, so an expiration at time 0 is ambiguous and rejected.
-        if (ends == 1 && end.ToUnixTimeSeconds() == 0)
+        if (expirationVariant == 1 && end.ToUnixTimeSeconds() == 0)
             return false;
-        var expiration = ends == 1 ? Expiration.At(Whole(end)) : Expiration.Never;
-        var binding = new Binding(peer, NetworkId.FromRaw(network), Whole(started), Whole(quoted), expiration);
-        ticket = binding.IsIn(quote) ? new TdxTicket(quote, binding) : null;
+        var expiration = expirationVariant == 1 ? Expiration.At(TruncateToSeconds(end)) : Expiration.Never;
+        var binding = new Binding(peer, NetworkId.FromRaw(network), TruncateToSeconds(started), TruncateToSeconds(quoted), expiration);
+        ticket = binding.MatchesReportData(quote) ? new TdxTicket(quote, binding) : null;
         return ticket is not null;
     }
 
-    private static DateTimeOffset Whole(DateTimeOffset time) => DateTimeOffset.FromUnixTimeSeconds(time.ToUnixTimeSeconds());
+    private static DateTimeOffset TruncateToSeconds(DateTimeOffset time) => DateTimeOffset.FromUnixTimeSeconds(time.ToUnixTimeSeconds());
 
-    private static string Text(DateTimeOffset time) => time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss'Z'", CultureInfo.InvariantCulture);
+    private static string FormatTime(DateTimeOffset time) => time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss'Z'", CultureInfo.InvariantCulture);
 
     internal sealed record Binding(PeerId Peer, NetworkId Network, DateTimeOffset StartedAt, DateTimeOffset QuotedAt, Expiration Expiration)
     {
         public UniqueId Digest => UniqueId.From("mosaik.tdx.ticket.extra").Derive(Peer.AsSpan()).Derive(Network.AsSpan())
             .DeriveTime(StartedAt).DeriveTime(QuotedAt).DeriveTime(Expiration.Time);
 
-        public bool IsIn(TdxQuote quote) => quote.ReportData.Span.StartsWith(Digest.AsSpan());
+        public bool MatchesReportData(TdxQuote quote) => quote.ReportData.Span.StartsWith(Digest.AsSpan());
     }
 }

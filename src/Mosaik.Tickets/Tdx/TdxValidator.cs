@@ -88,7 +88,7 @@ public sealed record TdxValidator : ITicketValidator
     /// <inheritdoc/>
     public string? Explain(ReadOnlySpan<byte> ticket, PeerEntry peer) => Check(ticket, peer, out _);
 
-    private static string Say(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
+    private static string FormatInvariant(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
 
     private string? Check(ReadOnlySpan<byte> data, PeerEntry peer, out Expiration expiration)
     {
@@ -101,16 +101,16 @@ public sealed record TdxValidator : ITicketValidator
             return "was issued for a different node or network";
         if (quote.IsDebug)
             return "comes from a trust domain in debug mode, which its host can inspect";
-        if (Baseline.DifferenceOf(quote.Measurements) is { } difference)
+        if (Baseline.FindMismatch(quote.Measurements) is { } difference)
             return $"has {difference}, but a different value is required";
-        if (Variants.Count > 0 && Variants.All(variant => variant.DifferenceOf(quote.Measurements) is not null))
+        if (Variants.Count > 0 && Variants.All(variant => variant.FindMismatch(quote.Measurements) is not null))
             return "has measurements that match none of the allowed variants";
         if (ticket.QuotedAt < NotBefore || (MaxAge is not null && (ticket.QuotedAt > now || now - ticket.QuotedAt > MaxAge)))
-            return Say($"was quoted at {ticket.QuotedAt:u}, which violates NotBefore or MaxAge (this node's time is {now:u})");
+            return FormatInvariant($"was quoted at {ticket.QuotedAt:u}, which violates NotBefore or MaxAge (this node's time is {now:u})");
         if (MaxLifetime is not null && (ticket.Expiration.Time is not { } end || end - ticket.QuotedAt > MaxLifetime))
-            return Say($"exceeds the maximum lifetime of {MaxLifetime}");
+            return FormatInvariant($"exceeds the maximum lifetime of {MaxLifetime}");
         if (ticket.Expiration.IsExpired(now))
-            return Say($"expired at {ticket.Expiration.Time:u} (this node's time is {now:u})");
+            return FormatInvariant($"expired at {ticket.Expiration.Time:u} (this node's time is {now:u})");
         if (!_isGenuine(quote))
             return "has a quote that was not verified as genuine";
         expiration = ticket.Expiration;

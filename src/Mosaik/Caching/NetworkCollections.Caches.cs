@@ -1,4 +1,5 @@
 using Mosaik.Caching.Driver;
+using Mosaik.Codecs.Protocol;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 
@@ -50,7 +51,7 @@ public sealed partial class NetworkCollections
         {
             if (!_caches.TryGetValue(channel, out var driver))
             {
-                driver = new CacheDriver(name, channel, options, Protocol.ValueForm<TKey>.Instance.Converter, values, _streams, _context, _logger);
+                driver = new CacheDriver(name, channel, options, ValueForm<TKey>.Instance.Converter, values, _streams, _context, _logger);
                 _caches.Add(channel, driver);
             }
             else if (driver.Values.Type != typeof(TValue))

@@ -149,7 +149,7 @@ public sealed record CollectionOptions
     public TimeSpan? QuorumHoldTime { get; init; }
 
     /// <summary>For tests and the simulation: the bounds of a table.</summary>
-    internal Protocol.Tables.TableLimits TableLimits { get; init; } = Protocol.Tables.TableLimits.Default;
+    internal Tables.Protocol.TableLimits TableLimits { get; init; } = Tables.Protocol.TableLimits.Default;
 
     /// <summary>The options that a host's settings give the source of the <see cref="Migration"/>.</summary>
     internal CollectionOptions? SourceSettings { get; init; }

@@ -124,7 +124,7 @@ public sealed partial class NetworkCollections
             RejoinTimeout = options.RejoinTimeout,
             Consensus = new ConsensusOptions { InheritedElectionTimeout = options.ElectionTimeout },
             Label = $"{kind.Name} {store} of {string.Join(", ", names)}",
-            Collection = (store.Name, IsTold: options.Secret is null),
+            Collection = (store.Name, IsReported: options.Secret is null),
         };
         group.Validate();
         var id = GroupIdentity.IdOf(key, group.Consensus, kind.GroupSignatureOf(signature), sync, group.Tickets, group.Safety);

@@ -101,42 +101,42 @@ public sealed record DiscoveryOptions
     /// <summary>The maximum age of an entry when it is announced. It leaves a margin for peers that tolerate less clock skew.</summary>
     internal long MaxAnnouncedAgeMs => Math.Min(5_000, MaxTimeDriftMs / 2);
 
-    private const string Record = nameof(DiscoveryOptions) + ".";
+    private const string NamePrefix = nameof(DiscoveryOptions) + ".";
 
     /// <summary>Validates the options.</summary>
     /// <exception cref="MosaikConfigurationException">An option is invalid.</exception>
     internal void Validate()
     {
-        OptionCheck.Require(EventsBacklog >= 1, Record + nameof(EventsBacklog), "must be at least 1");
+        OptionCheck.Require(EventsBacklog >= 1, NamePrefix + nameof(EventsBacklog), "must be at least 1");
         OptionCheck.Require(
             !BootstrapPeers.IsDefault && BootstrapPeers.All(static p => p is not null),
-            Record + nameof(BootstrapPeers),
+            NamePrefix + nameof(BootstrapPeers),
             "must not contain null");
-        OptionCheck.Require(!Tags.IsDefault, Record + nameof(Tags), "must be initialized; use an empty array for no tags");
-        OptionCheck.PositiveUpTo(365, PurgeAfter, Record + nameof(PurgeAfter));
-        OptionCheck.PositiveUpTo(365, MaxTimeDrift, Record + nameof(MaxTimeDrift));
-        OptionCheck.PositiveUpTo(365, AnnounceInterval, Record + nameof(AnnounceInterval));
-        OptionCheck.Require(AnnounceJitter is >= 0 and <= 1, Record + nameof(AnnounceJitter), "must be between 0 and 1");
+        OptionCheck.Require(!Tags.IsDefault, NamePrefix + nameof(Tags), "must be initialized; use an empty array for no tags");
+        OptionCheck.PositiveUpTo(365, PurgeAfter, NamePrefix + nameof(PurgeAfter));
+        OptionCheck.PositiveUpTo(365, MaxTimeDrift, NamePrefix + nameof(MaxTimeDrift));
+        OptionCheck.PositiveUpTo(365, AnnounceInterval, NamePrefix + nameof(AnnounceInterval));
+        OptionCheck.Require(AnnounceJitter is >= 0 and <= 1, NamePrefix + nameof(AnnounceJitter), "must be between 0 and 1");
         OptionCheck.Require(
             GracefulDepartureWindow >= TimeSpan.Zero && GracefulDepartureWindow <= TimeSpan.FromMinutes(1),
-            Record + nameof(GracefulDepartureWindow),
+            NamePrefix + nameof(GracefulDepartureWindow),
             "must be between 0 s and 60 s");
-        OptionCheck.Require(Enum.IsDefined(RttProbe), Record + nameof(RttProbe), "must be a defined enum value");
-        OptionCheck.PositiveUpTo(365, RttProbeInterval, Record + nameof(RttProbeInterval));
-        OptionCheck.Require(MaxRtt is null || MaxRtt > TimeSpan.Zero, Record + nameof(MaxRtt), "must be positive or null");
+        OptionCheck.Require(Enum.IsDefined(RttProbe), NamePrefix + nameof(RttProbe), "must be a defined enum value");
+        OptionCheck.PositiveUpTo(365, RttProbeInterval, NamePrefix + nameof(RttProbeInterval));
+        OptionCheck.Require(MaxRtt is null || MaxRtt > TimeSpan.Zero, NamePrefix + nameof(MaxRtt), "must be positive or null");
         OptionCheck.Require(
             PurgeAfter > AnnounceInterval * (1 + AnnounceJitter),
-            Record + nameof(PurgeAfter),
+            NamePrefix + nameof(PurgeAfter),
             "must be longer than AnnounceInterval × (1 + AnnounceJitter), or running peers expire from the catalog");
         OptionCheck.Require(
             DhtPollInterval >= TimeSpan.FromSeconds(1) && DhtPollInterval <= TimeSpan.FromHours(1),
-            Record + nameof(DhtPollInterval),
+            NamePrefix + nameof(DhtPollInterval),
             "must be between 1 s and 1 h");
         OptionCheck.Require(
             DhtPublishInterval >= TimeSpan.FromSeconds(10) && DhtPublishInterval <= TimeSpan.FromMinutes(10),
-            Record + nameof(DhtPublishInterval),
+            NamePrefix + nameof(DhtPublishInterval),
             "must be between 10 s and 10 min");
-        OptionCheck.Require(Gossip is not null, Record + nameof(Gossip), "must not be null");
+        OptionCheck.Require(Gossip is not null, NamePrefix + nameof(Gossip), "must not be null");
         Gossip!.Validate(); // not null: checked above
     }
 }

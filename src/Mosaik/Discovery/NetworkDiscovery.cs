@@ -39,7 +39,7 @@ public sealed class NetworkDiscovery
     /// <exception cref="EntryLimitException">This node's peer entry would exceed its size limit.</exception>
     public bool AddTags(params ReadOnlySpan<Tag> tags)
     {
-        _driver.WarnOfEmpty(tags);
+        _driver.WarnIfEmptyTag(tags);
         var copy = tags.ToArray();
         return Change((entry, now) => entry.AddTags(now, copy));
     }
@@ -221,7 +221,7 @@ public sealed class NetworkDiscovery
     }
 
     /// <summary>Syncs with a peer that must have this node's entry before it accepts a link. Clock skew is not an error here.</summary>
-    internal async ValueTask MeetAsync(EndpointAddress address, CancellationToken cancellationToken)
+    internal async ValueTask SyncIgnoringClockSkewAsync(EndpointAddress address, CancellationToken cancellationToken)
     {
         try
         {

@@ -19,7 +19,7 @@ public sealed partial class PeerEntry
     {
         ArgumentNullException.ThrowIfNull(address);
         return address.Id == Id
-            ? Encode(Decode() with { Address = address, Version = Advanced(now) })
+            ? Encode(Decode() with { Address = address, Version = NextVersion(now) })
             : throw DiscoveryException.PeerIdChanged(Id, address.Id);
     }
 
@@ -123,14 +123,14 @@ public sealed partial class PeerEntry
             return this;
         var writer = new PostcardWriter(stackalloc byte[1024]);
         writer.WriteRaw(bytes[.._layout.VersionStart]);
-        Advanced(now).Write(ref writer);
+        NextVersion(now).Write(ref writer);
         writer.WriteRaw(bytes[_layout.AddressStart..list.CountStart]);
         writer.WriteCount(list.Count + (isAdded ? changes.Count : -changes.Count));
         var copied = list.Start;
         foreach (var id in changes)
         {
-            var place = list.Find(bytes, id.AsSpan());
-            var at = list.Start + ((isAdded ? ~place : place) * UniqueId.Length);
+            var index = list.Find(bytes, id.AsSpan());
+            var at = list.Start + ((isAdded ? ~index : index) * UniqueId.Length);
             writer.WriteRaw(bytes[copied..at]);
             if (isAdded)
                 writer.WriteRaw(id.AsSpan());
@@ -146,11 +146,11 @@ public sealed partial class PeerEntry
         var bytes = _bytes.Span;
         var writer = new PostcardWriter(stackalloc byte[1024]);
         writer.WriteRaw(bytes[.._layout.VersionStart]);
-        Advanced(now).Write(ref writer);
+        NextVersion(now).Write(ref writer);
         writer.WriteRaw(bytes[_layout.AddressStart..(_layout.Groups.Start + (_layout.Groups.Count * UniqueId.Length))]);
         WriteTickets(ref writer, tickets);
         return OfCanonical(writer.Finish());
     }
 
-    private PeerVersion Advanced(DateTimeOffset now) => Version.Next(now.ToUnixTimeMilliseconds());
+    private PeerVersion NextVersion(DateTimeOffset now) => Version.Next(now.ToUnixTimeMilliseconds());
 }

@@ -7,7 +7,7 @@ namespace Mosaik.Discovery;
 // Reading tickets.
 public sealed partial class PeerEntry
 {
-    private const int MostExplained = 3;
+    private const int MaxExplainedTickets = 3;
 
     /// <summary>Returns a description that the node published with <see cref="NetworkDiscovery.Describe"/>.</summary>
     /// <param name="name">The name of the description.</param>
@@ -45,9 +45,9 @@ public sealed partial class PeerEntry
         var found = false;
         foreach (var ticket in TicketsOf(validator.Class))
         {
-            if (!validator.TryValidate(ticket.Data.Span, this, out var one) || one.IsExpired(now))
+            if (!validator.TryValidate(ticket.Data.Span, this, out var candidate) || candidate.IsExpired(now))
                 continue;
-            expiration = !found || one > expiration ? one : expiration;
+            expiration = !found || candidate > expiration ? candidate : expiration;
             found = true;
         }
         return found;
@@ -64,9 +64,9 @@ public sealed partial class PeerEntry
         expiration = Expiration.Never;
         foreach (var validator in validators)
         {
-            if (!ValidateTicket(validator, now, out var one))
+            if (!ValidateTicket(validator, now, out var candidate))
                 return false;
-            expiration = one < expiration ? one : expiration;
+            expiration = candidate < expiration ? candidate : expiration;
         }
         return true;
     }
@@ -80,15 +80,15 @@ public sealed partial class PeerEntry
     public string? ExplainTickets(IEnumerable<ITicketValidator> validators, DateTimeOffset now)
     {
         ArgumentNullException.ThrowIfNull(validators);
-        if (validators.FirstOrDefault(v => !ValidateTicket(v, now, out _)) is not { } refuser)
+        if (validators.FirstOrDefault(v => !ValidateTicket(v, now, out _)) is not { } rejecting)
             return null;
-        var reasons = TicketsOf(refuser.Class).Take(MostExplained).Select(Reason).Distinct(StringComparer.Ordinal).ToList();
+        var reasons = TicketsOf(rejecting.Class).Take(MaxExplainedTickets).Select(Reason).Distinct(StringComparer.Ordinal).ToList();
         return reasons.Count == 0
-            ? $"there is no ticket for {refuser.GetType().Name}"
+            ? $"there is no ticket for {rejecting.GetType().Name}"
             : "the ticket " + string.Join("; another one ", reasons);
 
-        string Reason(Ticket ticket) => refuser.TryValidate(ticket.Data.Span, this, out var end) && end.Time is { } time
+        string Reason(Ticket ticket) => rejecting.TryValidate(ticket.Data.Span, this, out var end) && end.Time is { } time
             ? string.Create(CultureInfo.InvariantCulture, $"has expired at {time:u}")
-            : refuser.Explain(ticket.Data.Span, this) ?? $"is refused by {refuser.GetType().Name}";
+            : rejecting.Explain(ticket.Data.Span, this) ?? $"is refused by {rejecting.GetType().Name}";
     }
 }

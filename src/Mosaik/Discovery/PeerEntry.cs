@@ -90,7 +90,7 @@ public sealed partial class PeerEntry : IEquatable<PeerEntry>
     /// Whether the entry lacks the .NET marker (a "plain peer" in docs/protocol/). The node may also be an older .NET release, but only the
     /// behavior of Rust nodes can be assumed.
     /// </summary>
-    internal bool IsPlain => _layout.IsPlain(_bytes.Span);
+    internal bool IsRustPeer => _layout.IsRustPeer(_bytes.Span);
 
     /// <summary>Creates an entry without tags, streams, groups or tickets.</summary>
     /// <param name="networkId">The network.</param>
@@ -112,7 +112,7 @@ public sealed partial class PeerEntry : IEquatable<PeerEntry>
         Encode(new Fields(protocol, networkId, version, address, [], [], [], ImmutableSortedDictionary<UniqueId, Ticket>.Empty));
 
     /// <summary>Checks for a stream without decoding the stream list.</summary>
-    internal bool Lists(StreamId stream) => _layout.Streams.Find(_bytes.Span, stream.AsSpan()) >= 0;
+    internal bool HasStream(StreamId stream) => _layout.Streams.Find(_bytes.Span, stream.AsSpan()) >= 0;
 
     /// <summary>Returns the time since the node's process started. The result is never negative.</summary>
     /// <param name="now">The current time.</param>

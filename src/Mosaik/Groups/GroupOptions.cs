@@ -196,7 +196,7 @@ public sealed record GroupOptions
     /// <summary>
     /// Set only for a collection: its name (null if this process knows only the id), and whether the name may be shared with other nodes.
     /// </summary>
-    internal (string? Name, bool IsTold)? Collection { get; init; }
+    internal (string? Name, bool IsReported)? Collection { get; init; }
 
     /// <summary>Whether <see cref="Name"/> identifies the group within its application, as in a .NET host.</summary>
     internal bool IsHosted { get; init; }

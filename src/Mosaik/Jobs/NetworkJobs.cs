@@ -72,7 +72,7 @@ public sealed class NetworkJobs
             AllowEmptyStart = options.AllowEmptyStart,
             AffectsReadiness = options.AffectsReadiness,
             Label = QueueIdentity.LabelPrefix + identity.Type,
-            Collection = (identity.Name, IsTold: options.Secret is null),
+            Collection = (identity.Name, IsReported: options.Secret is null),
             Layouts = layout is null ? null : new GroupLayouts(layout),
         };
         if (options is { IsStored: null, Role: GroupRole.Voter } && _groups.Context.Data is null)

@@ -19,7 +19,7 @@ public sealed partial class LocalNode
     {
         var now = Now;
         lock (_lock)
-            return _live.PathOf(peer) ?? _book.LastPath(peer, now);
+            return _connections.PathOf(peer) ?? _addressBook.LastPath(peer, now);
     }
 
     /// <summary>Keeps the node offline until it has a relay or <see cref="StopWaitingForRelay"/> is called.</summary>
@@ -33,36 +33,36 @@ public sealed partial class LocalNode
         {
             var hasNone = _awaitsRelay;
             _awaitsRelay = false;
-            SetOnline();
+            UpdateOnlineState();
             return hasNone;
         }
     }
 
-    private void CallBackTo(PeerId peer)
+    private void StartReverseDial(PeerId peer)
     {
-        _watches.Start(() => _callBack.RunAsync(peer, ComesByRelay, () => ResolveKnown(peer), _context.Termination));
+        _tasks.Start(() => _reverseDialer.RunAsync(peer, HasRelayedInbound, () => ResolveKnown(peer), _context.Termination));
 
-        bool ComesByRelay()
+        bool HasRelayedInbound()
         {
             lock (_lock)
-                return _live.ComesByRelay(peer);
+                return _connections.HasRelayedInbound(peer);
         }
     }
 
     private bool IsConnectedWith(PeerId peer)
     {
         lock (_lock)
-            return _live.PathOf(peer) is not null;
+            return _connections.PathOf(peer) is not null;
     }
 
     private IReadOnlyList<(PeerId Peer, TransportAddress.Ip At)> DirectPeers()
     {
         lock (_lock)
-            return _live.Direct();
+            return _connections.GetDirectPeers();
     }
 
     /// <summary>Updates whether the node is reachable. Only the first relay is waited for. The caller must hold the lock.</summary>
-    private void SetOnline()
+    private void UpdateOnlineState()
     {
         _awaitsRelay &= !_address.Relays.Any();
         if (_installed && !_leaving)
@@ -70,7 +70,7 @@ public sealed partial class LocalNode
     }
 
     /// <summary>Records the path that a connection migrated to, so that later connections try it first.</summary>
-    private void OnMoved(PeerId peer, TransportAddress to) => UpdateAddresses((book, now) =>
+    private void OnPathMigrated(PeerId peer, TransportAddress to) => UpdateAddresses((book, now) =>
     {
         book.OnConnected(peer, to, isDialler: true, now);
         book.OnDisconnected(peer, to, isDialler: true, now);
@@ -79,33 +79,33 @@ public sealed partial class LocalNode
     private void OnLocalAddressesChanged(object? sender, EventArgs e)
     {
         EndpointAddress address;
-        InsistentDial[] dialling = [];
+        HedgedDial[] pendingDials = [];
         lock (_lock)
         {
-            address = MakeAddress();
+            address = BuildAddress();
             if (address.Equals(_address))
                 return;
-            var hasMoved = !address.EndPoints.SequenceEqual(_address.EndPoints);
+            var endPointsChanged = !address.EndPoints.SequenceEqual(_address.EndPoints);
             _address = address;
-            if (hasMoved)
+            if (endPointsChanged)
             {
-                _turns.OnAddressChanged();
-                dialling = [.. _dialling];
+                _dialThrottle.OnAddressChanged();
+                pendingDials = [.. _pendingDials];
             }
 
-            SetOnline();
+            UpdateOnlineState();
         }
 
         NetworkLog.AddressesChanged(_context.Logger, string.Join(", ", address.Addresses));
-        foreach (var dial in dialling)
-            dial.OnMoved();
+        foreach (var dial in pendingDials)
+            dial.OnAddressChanged();
         AddressChanged?.Invoke(address);
     }
 
-    private EndpointAddress MakeAddress()
+    private EndpointAddress BuildAddress()
     {
-        var outside = (Endpoint as QuicTransport)?.OutsideAddresses ?? [];
-        IEnumerable<TransportAddress> addresses = outside.Concat(Endpoint.LocalAddresses).Select(static e => new TransportAddress.Ip(e));
+        var external = (Endpoint as QuicTransport)?.ExternalAddresses ?? [];
+        IEnumerable<TransportAddress> addresses = external.Concat(Endpoint.LocalAddresses).Select(static e => new TransportAddress.Ip(e));
         return EndpointAddress.Publishable(Id, Endpoint.HomeRelay is { } relay ? addresses.Prepend(relay) : addresses, _loopbackOnly);
     }
 }

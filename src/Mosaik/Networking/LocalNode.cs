@@ -18,12 +18,12 @@ public sealed partial class LocalNode
     private readonly Lock _lock = new();
     private readonly LinkContext _context;
     private readonly CancellationTokenSource _termination;
-    private readonly TaskSet _watches;
-    private readonly AddressBook _book = new();
-    private readonly LiveConnections _live = new();
-    private readonly CallBack _callBack;
-    private readonly DialTurns _turns;
-    private readonly HashSet<InsistentDial> _dialling = [];
+    private readonly TaskSet _tasks;
+    private readonly AddressBook _addressBook = new();
+    private readonly LiveConnections _connections = new();
+    private readonly ReverseDialer _reverseDialer;
+    private readonly DialThrottle _dialThrottle;
+    private readonly HashSet<HedgedDial> _pendingDials = [];
     private readonly List<IAddressLookup> _lookups = [];
     private readonly ConditionSource _online;
     private readonly Action<string, Exception> _failed;
@@ -48,31 +48,31 @@ public sealed partial class LocalNode
         _context = context;
         _termination = termination;
         _failed = failed;
-        _watches = new TaskSet(context.Scheduler);
-        _turns = new DialTurns(context.TimeProvider, context.Scheduler);
+        _tasks = new TaskSet(context.Scheduler);
+        _dialThrottle = new DialThrottle(context.TimeProvider, context.Scheduler);
         _online = new ConditionSource(false, context.Scheduler);
         _epoch = context.TimeProvider.GetTimestamp();
         _loopbackOnly = transport.LocalEndPoints.All(static e => IPAddress.IsLoopback(e.Address));
         Faults = new ContactFaults(() => Now);
-        Guarded = key is null ? transport : new KeyedTransport(transport, key, context, _watches, Faults);
+        AuthenticatedTransport = key is null ? transport : new KeyedTransport(transport, key, context, _tasks, Faults);
         Router = new ProtocolRouter(
-            Guarded,
+            AuthenticatedTransport,
             context,
-            (connection, at) => OnOpened(connection, at, isDialler: false),
-            (connection, at) => OnClosed(connection, at, isDialler: false),
+            (connection, remoteAddress) => OnOpened(connection, remoteAddress, isDialler: false),
+            (connection, remoteAddress) => OnClosed(connection, remoteAddress, isDialler: false),
             e => Fail("accepting connections", e));
-        _callBack = new CallBack(Guarded, context.TimeProvider, context.Scheduler);
+        _reverseDialer = new ReverseDialer(AuthenticatedTransport, context.TimeProvider, context.Scheduler);
         if (transport is QuicTransport quic)
         {
             quic.KnownAddresses = ResolveKnown;
             quic.DirectPeers = DirectPeers;
-            quic.Guarded = Guarded;
+            quic.AuthenticatedTransport = AuthenticatedTransport;
             quic.IsAdmitted = IsConnectedWith;
-            quic.Moved = OnMoved;
-            quic.Moved += NotePath;
+            quic.PathMigrated = OnPathMigrated;
+            quic.PathMigrated += RecordPath;
         }
 
-        _address = MakeAddress();
+        _address = BuildAddress();
         transport.LocalAddressesChanged += OnLocalAddressesChanged;
     }
 
@@ -110,7 +110,7 @@ public sealed partial class LocalNode
     public CancellationToken Termination => _context.Termination;
 
     /// <summary>The transport for all of the node's connections. If the network has a key, both sides have proved that they have it.</summary>
-    internal ITransport Guarded { get; }
+    internal ITransport AuthenticatedTransport { get; }
 
     /// <summary>Accepts connections for the protocols of subsystems.</summary>
     internal ProtocolRouter Router { get; }
@@ -129,7 +129,7 @@ public sealed partial class LocalNode
     /// <summary>
     /// Returns the delays, from the start of a connect call, at which to start additional attempts to an unresponsive peer. Usually empty.
     /// </summary>
-    internal Func<PeerId, IReadOnlyList<TimeSpan>> Redials { get; set; } = static _ => [];
+    internal Func<PeerId, IReadOnlyList<TimeSpan>> HedgeDelays { get; set; } = static _ => [];
 
     /// <summary>The monotonic time since the node was created. The address book uses this clock.</summary>
     internal TimeSpan Now => _context.TimeProvider.GetElapsedTime(_epoch);
@@ -153,9 +153,9 @@ public sealed partial class LocalNode
     /// Opens a link, offering a preferred variant of the protocol first. <see cref="Link.Alpn"/> is the name that the peer selected.
     /// </summary>
     internal async ValueTask<Link> OpenLinkAsync(
-        WireProtocol protocol, EndpointAddress address, WireProtocol? rather, CancellationToken owner, CancellationToken cancellationToken)
+        WireProtocol protocol, EndpointAddress address, WireProtocol? preferred, CancellationToken owner, CancellationToken cancellationToken)
     {
-        var connection = await ConnectAsync(protocol, address, rather, cancellationToken).ConfigureAwait(false);
+        var connection = await ConnectAsync(protocol, address, preferred, cancellationToken).ConfigureAwait(false);
         return await Link.OpenAsync(_context, protocol, connection, owner, cancellationToken).ConfigureAwait(false);
     }
 
@@ -166,13 +166,13 @@ public sealed partial class LocalNode
     /// <summary>Connects to a peer for a protocol, with a timeout of 10 s.</summary>
     /// <param name="protocol">The protocol, which is offered under its primary name.</param>
     /// <param name="address">The peer.</param>
-    /// <param name="rather">An optional protocol to offer first. The connection's ALPN shows the peer's choice.</param>
+    /// <param name="preferred">An optional protocol to offer first. The connection's ALPN shows the peer's choice.</param>
     /// <param name="cancellationToken">Cancels the attempt.</param>
     /// <exception cref="LinkException">No address is known or none worked.</exception>
     /// <exception cref="MosaikTimeoutException">The attempt timed out.</exception>
     /// <exception cref="NetworkClosedException">The node is stopping.</exception>
     internal async ValueTask<ITransportConnection> ConnectAsync(
-        WireProtocol protocol, EndpointAddress address, WireProtocol? rather, CancellationToken cancellationToken)
+        WireProtocol protocol, EndpointAddress address, WireProtocol? preferred, CancellationToken cancellationToken)
     {
         var peer = address.Id;
         if (_context.Termination.IsCancellationRequested)
@@ -184,16 +184,16 @@ public sealed partial class LocalNode
         try
         {
             var found = await ResolveAsync(address, deadline.Token).ConfigureAwait(false);
-            await _turns.WaitAsync(peer, deadline.Token).ConfigureAwait(false);
+            await _dialThrottle.WaitAsync(peer, deadline.Token).ConfigureAwait(false);
             var connection = await DialAsync(
                 peer,
-                token => rather is null
-                    ? Guarded.ConnectAsync(peer, KnownBeside(peer, found), protocol.Alpn, token)
-                    : Guarded.ConnectAnyAsync(peer, KnownBeside(peer, found), [rather.Alpn, protocol.Alpn], token),
+                token => preferred is null
+                    ? AuthenticatedTransport.ConnectAsync(peer, MergeWithKnownAddresses(peer, found), protocol.Alpn, token)
+                    : AuthenticatedTransport.ConnectAnyAsync(peer, MergeWithKnownAddresses(peer, found), [preferred.Alpn, protocol.Alpn], token),
                 deadline.Token).ConfigureAwait(false);
             NetworkLog.Connected(_context.Logger, peer, connection.RemoteAddress, connection.Alpn);
-            _turns.OnSuccess(peer);
-            WatchPath(connection);
+            _dialThrottle.OnSuccess(peer);
+            TrackOutbound(connection);
             return connection;
         }
         catch (OperationCanceledException e)
@@ -219,12 +219,12 @@ public sealed partial class LocalNode
     /// address book is not updated.
     /// </summary>
     /// <exception cref="LinkException">The peer cannot be reached.</exception>
-    internal async ValueTask<Link> OpenLinkToTwinAsync(
+    internal async ValueTask<Link> OpenLinkToDuplicateAsync(
         WireProtocol protocol, IReadOnlyList<TransportAddress> addresses, CancellationToken owner, CancellationToken cancellationToken)
     {
         try
         {
-            var connection = await Guarded.ConnectAsync(Id, addresses, protocol.Alpn, cancellationToken).ConfigureAwait(false);
+            var connection = await AuthenticatedTransport.ConnectAsync(Id, addresses, protocol.Alpn, cancellationToken).ConfigureAwait(false);
             return await Link.OpenAsync(_context, protocol, connection, owner, cancellationToken).ConfigureAwait(false);
         }
         catch (TransportException e)
@@ -234,14 +234,14 @@ public sealed partial class LocalNode
     }
 
     /// <summary>Starts a task that completes when its connection closes. The node awaits it at shutdown.</summary>
-    internal void Own(Func<Task> body) => _watches.Start(body);
+    internal void StartBackgroundTask(Func<Task> body) => _tasks.Start(body);
 
     /// <summary>Modifies the address book. The callback runs under the node's lock and must not block.</summary>
     internal void UpdateAddresses(Action<AddressBook, TimeSpan> change)
     {
         var now = Now;
         lock (_lock)
-            change(_book, now);
+            change(_addressBook, now);
     }
 
     /// <summary>Returns the peer's addresses from the address book.</summary>
@@ -249,21 +249,21 @@ public sealed partial class LocalNode
     {
         var now = Now;
         lock (_lock)
-            return _book.Resolve(peer, now);
+            return _addressBook.Resolve(peer, now);
     }
 
     /// <summary>Returns the round-trip time of an existing connection to a peer, or null if there is none.</summary>
     internal TimeSpan? TryGetRtt(PeerId peer)
     {
         lock (_lock)
-            return _live.RttOf(peer);
+            return _connections.RttOf(peer);
     }
 
     /// <summary>Adds an address lookup. Must be called before the node accepts connections.</summary>
     internal void AddLookup(IAddressLookup lookup) => _lookups.Add(lookup);
 
     /// <summary>Stops the whole node because of a fatal error in one component.</summary>
-    internal void Fail(string what, Exception cause) => _failed(what, cause);
+    internal void Fail(string component, Exception cause) => _failed(component, cause);
 
     /// <summary>Called when all protocols are registered and the node accepts connections.</summary>
     internal void OnInstalled()
@@ -271,7 +271,7 @@ public sealed partial class LocalNode
         lock (_lock)
         {
             _installed = true;
-            SetOnline();
+            UpdateOnlineState();
         }
     }
 
@@ -307,7 +307,7 @@ public sealed partial class LocalNode
     internal async ValueTask WhenEndedAsync()
     {
         await Router.DisposeAsync().ConfigureAwait(false);
-        await _watches.WhenEmptyAsync().ConfigureAwait(false);
+        await _tasks.WhenEmptyAsync().ConfigureAwait(false);
     }
 
     private static LinkException OpenFailed(PeerId peer, string problem) =>
@@ -315,14 +315,14 @@ public sealed partial class LocalNode
 
     private async ValueTask<IReadOnlyList<TransportAddress>> ResolveAsync(EndpointAddress address, CancellationToken token)
     {
-        var all = KnownBeside(address.Id, address.Addresses);
+        var all = MergeWithKnownAddresses(address.Id, address.Addresses);
         if (all.Length > 0)
             return all;
         if (_lookups.Count == 0)
             throw OpenFailed(address.Id, "no address is known");
         foreach (var lookup in _lookups) // fast lookups come first, because searching for an absent peer takes seconds
         {
-            all = [.. (await AskAsync(lookup, address.Id, token).ConfigureAwait(false)).Distinct().Take(AddressBook.MaxResolved)];
+            all = [.. (await TryLookupAsync(lookup, address.Id, token).ConfigureAwait(false)).Distinct().Take(AddressBook.MaxResolved)];
             if (all.Length > 0)
                 return all;
         }
@@ -330,10 +330,10 @@ public sealed partial class LocalNode
         throw OpenFailed(address.Id, "no address is known, and the lookup found none");
     }
 
-    private TransportAddress[] KnownBeside(PeerId peer, IEnumerable<TransportAddress> others) =>
+    private TransportAddress[] MergeWithKnownAddresses(PeerId peer, IEnumerable<TransportAddress> others) =>
         [.. ResolveKnown(peer).Union(others).Take(AddressBook.MaxResolved)];
 
-    private async Task<IReadOnlyList<TransportAddress>> AskAsync(IAddressLookup lookup, PeerId peer, CancellationToken token)
+    private async Task<IReadOnlyList<TransportAddress>> TryLookupAsync(IAddressLookup lookup, PeerId peer, CancellationToken token)
     {
         try
         {
@@ -349,57 +349,57 @@ public sealed partial class LocalNode
     private async ValueTask<ITransportConnection> DialAsync(
         PeerId peer, Func<CancellationToken, ValueTask<ITransportConnection>> connect, CancellationToken token)
     {
-        var dial = new InsistentDial(connect, _context.TimeProvider, _context.Scheduler);
+        var dial = new HedgedDial(connect, _context.TimeProvider, _context.Scheduler);
         lock (_lock)
-            _dialling.Add(dial);
+            _pendingDials.Add(dial);
         try
         {
-            return await dial.RunAsync(Redials(peer), () => _turns.TryTakeAgain(peer), token).ConfigureAwait(false);
+            return await dial.RunAsync(HedgeDelays(peer), () => _dialThrottle.TryReserveAdditional(peer), token).ConfigureAwait(false);
         }
         finally
         {
             lock (_lock)
-                _dialling.Remove(dial);
+                _pendingDials.Remove(dial);
         }
     }
 
     /// <summary>Records an outbound connection's path in the address book, and later records its close.</summary>
-    private void WatchPath(ITransportConnection connection)
+    private void TrackOutbound(ITransportConnection connection)
     {
-        var at = connection.RemoteAddress;
-        OnOpened(connection, at, isDialler: true);
-        _watches.Start(async () =>
+        var remoteAddress = connection.RemoteAddress;
+        OnOpened(connection, remoteAddress, isDialler: true);
+        _tasks.Start(async () =>
         {
             await connection.WaitClosedAsync().ConfigureAwait(false);
-            OnClosed(connection, at, isDialler: true);
+            OnClosed(connection, remoteAddress, isDialler: true);
         });
     }
 
-    private void OnOpened(ITransportConnection connection, TransportAddress at, bool isDialler)
+    private void OnOpened(ITransportConnection connection, TransportAddress remoteAddress, bool isDialler)
     {
         UpdateAddresses((book, now) =>
         {
-            book.OnConnected(connection.RemoteId, at, isDialler, now);
-            _live.Add(connection);
+            book.OnConnected(connection.RemoteId, remoteAddress, isDialler, now);
+            _connections.Add(connection);
         });
-        NoteOpened(connection);
+        RecordOpened(connection);
         if (!isDialler)
-            _turns.OnSeen(connection.RemoteId); // after the update, so that woken attempts see the new address
-        if (!isDialler && at is TransportAddress.Relay && Endpoint.LocalEndPoints.Count > 0)
-            CallBackTo(connection.RemoteId);
+            _dialThrottle.OnSeen(connection.RemoteId); // after the update, so that woken attempts see the new address
+        if (!isDialler && remoteAddress is TransportAddress.Relay && Endpoint.LocalEndPoints.Count > 0)
+            StartReverseDial(connection.RemoteId);
     }
 
     /// <param name="connection">The connection that closed.</param>
-    /// <param name="at">The peer's address when the connection opened.</param>
+    /// <param name="remoteAddress">The peer's address when the connection opened.</param>
     /// <param name="isDialler">Whether this node opened the connection.</param>
-    private void OnClosed(ITransportConnection connection, TransportAddress at, bool isDialler)
+    private void OnClosed(ITransportConnection connection, TransportAddress remoteAddress, bool isDialler)
     {
         UpdateAddresses((book, now) =>
         {
-            book.OnDisconnected(connection.RemoteId, at, isDialler, now);
-            _live.Remove(connection);
+            book.OnDisconnected(connection.RemoteId, remoteAddress, isDialler, now);
+            _connections.Remove(connection);
         });
-        NoteClosed(connection);
+        RecordClosed(connection);
         if (connection.CloseInfo?.Kind is TransportCloseKind.Reset or TransportCloseKind.TimedOut)
             ConnectionLost?.Invoke(connection.RemoteId);
     }

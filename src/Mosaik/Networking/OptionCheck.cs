@@ -32,8 +32,8 @@ internal static class OptionCheck
         Require(Enum.IsDefined(value), property, $"must be a defined enum value, but is {value:D}");
 
     /// <summary>Checks a lower bound. Null means unset, and is valid.</summary>
-    public static void AtLeast(long? value, long least, [CallerArgumentExpression(nameof(value))] string property = "") =>
-        Require(value is null || value >= least, property, string.Create(CultureInfo.InvariantCulture, $"must be at least {least}"));
+    public static void AtLeast(long? value, long min, [CallerArgumentExpression(nameof(value))] string property = "") =>
+        Require(value is null || value >= min, property, string.Create(CultureInfo.InvariantCulture, $"must be at least {min}"));
 
     public static void Within(long value, long min, long max, [CallerArgumentExpression(nameof(value))] string property = "") =>
         Require(

@@ -19,7 +19,7 @@ namespace Mosaik.Protocols;
 /// <typeparam name="TReceive">The type of the messages that the peer sends.</typeparam>
 public sealed class Link<TSend, TReceive> : IAsyncDisposable
 {
-    private const ulong FirstOwnCode = 200, LastCode = (1UL << 62) - 1;
+    private const ulong MinApplicationCode = 200, MaxCode = (1UL << 62) - 1;
 
     private readonly OpenLink _link;
     private readonly MessageCodec<TSend> _outgoing;
@@ -77,7 +77,7 @@ public sealed class Link<TSend, TReceive> : IAsyncDisposable
             {
                 message = await ReceiveAsync(cancellationToken).ConfigureAwait(false);
             }
-            catch (LinkException end) when (_link.IsOrderly(end))
+            catch (LinkException error) when (_link.IsGracefulClose(error))
             {
                 yield break;
             }
@@ -99,7 +99,7 @@ public sealed class Link<TSend, TReceive> : IAsyncDisposable
     public ValueTask<bool> CloseAsync(CloseCode code, string reason = "")
     {
         ArgumentNullException.ThrowIfNull(reason);
-        if (code.Value is < FirstOwnCode or > LastCode)
+        if (code.Value is < MinApplicationCode or > MaxCode)
             throw new ArgumentOutOfRangeException(nameof(code), code.Value, "An application close code must be between 200 and 2^62 - 1.");
         return _link.CloseAsync(code, reason);
     }

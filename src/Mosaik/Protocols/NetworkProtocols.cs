@@ -14,9 +14,9 @@ public sealed class NetworkProtocols
 {
     private const string Reserved = "/mosaik/";
 
-    private readonly ProtocolsSubsystem _room;
+    private readonly ProtocolsSubsystem _subsystem;
 
-    internal NetworkProtocols(ProtocolsSubsystem room) => _room = room;
+    internal NetworkProtocols(ProtocolsSubsystem subsystem) => _subsystem = subsystem;
 
     /// <summary>Starts accepting links for a protocol.</summary>
     /// <typeparam name="TRequest">The type of the messages that peers send.</typeparam>
@@ -53,13 +53,13 @@ public sealed class NetworkProtocols
         var responses = new MessageCodec<TResponse>(protocol.ResponseCodec);
         var layouts = LinkLayouts.Of(protocol.Name, responses.Layout, requests.Layout);
         var acceptor = new Acceptor(
-            _room,
-            WireProtocol.Own(protocol.Name, protocol.MaxMessageBytes, options.MaxLinksPerPeer, options.MaxLinks, layouts is null ? [] : [layouts.Alpn]),
+            _subsystem,
+            WireProtocol.Custom(protocol.Name, protocol.MaxMessageBytes, options.MaxLinksPerPeer, options.MaxLinks, layouts is null ? [] : [layouts.Alpn]),
             layouts,
             options,
             protocol.DrainTimeout,
             (link, stop) => serve(new Link<TResponse, TRequest>(link, responses, requests), stop));
-        _room.Add(acceptor);
+        _subsystem.Add(acceptor);
         return new ProtocolListener(acceptor);
     }
 
@@ -91,18 +91,18 @@ public sealed class NetworkProtocols
     {
         ArgumentNullException.ThrowIfNull(protocol);
         ArgumentNullException.ThrowIfNull(peer);
-        if (peer.Id == _room.Node.Id)
+        if (peer.Id == _subsystem.Node.Id)
             throw new ArgumentException("A node cannot connect to itself. Pass the address of another node.", nameof(peer));
         options ??= new DialOptions();
         protocol.Validate();
         OptionCheck.NoNulls(options.Tickets, nameof(options.Tickets));
         var requests = new MessageCodec<TRequest>(protocol.RequestCodec);
         var responses = new MessageCodec<TResponse>(protocol.ResponseCodec);
-        var link = await _room.DialAsync(
-            WireProtocol.Own(protocol.Name, protocol.MaxMessageBytes),
+        var link = await _subsystem.DialAsync(
+            WireProtocol.Custom(protocol.Name, protocol.MaxMessageBytes),
             LinkLayouts.Of(protocol.Name, requests.Layout, responses.Layout),
             peer,
-            new Gate(_room, protocol.Name, options.DialIf, options.Tickets),
+            new Gate(_subsystem, protocol.Name, options.DialIf, options.Tickets),
             protocol.DrainTimeout,
             cancellationToken).ConfigureAwait(false);
         return new Link<TRequest, TResponse>(link, requests, responses);

@@ -39,8 +39,8 @@ public sealed partial class Broadcast<T>
         if (cancellationToken.IsCancellationRequested)
             return ValueTask.FromCanceled(cancellationToken);
         if (_isDisposed)
-            return ValueTask.FromException(_speaker.Producer.ClosedException());
-        var sending = _speaker.SendAsync(datum, peers, topics);
+            return ValueTask.FromException(_sender.Producer.ClosedException());
+        var sending = _sender.SendAsync(datum, peers, topics);
         return sending.IsCompleted || !cancellationToken.CanBeCanceled ? sending : new(sending.AsTask().WaitAsync(cancellationToken));
     }
 }

@@ -17,14 +17,14 @@ public sealed partial class Broadcast<T> : ILingering
     /// </summary>
     internal Func<bool>? HasDataToDeliver { get; set; }
 
-    /// <inheritdoc cref="Roster.Expected"/>
-    internal List<PeerId> ExpectedPeers => _roster.Expected();
+    /// <inheritdoc cref="BroadcastParticipants.Expected"/>
+    internal List<PeerId> ExpectedPeers => _participants.Expected();
 
-    /// <inheritdoc cref="Roster.Unreachable"/>
-    internal List<PeerId> UnreachablePeers => _roster.Unreachable();
+    /// <inheritdoc cref="BroadcastParticipants.Unreachable"/>
+    internal List<PeerId> UnreachablePeers => _participants.Unreachable();
 
-    /// <inheritdoc cref="Roster.IsIsolated"/>
-    internal bool IsIsolated => _roster.IsIsolated;
+    /// <inheritdoc cref="BroadcastParticipants.IsIsolated"/>
+    internal bool IsIsolated => _participants.IsIsolated;
 
     bool ILingering.IsDisposed => _isDisposed;
 
@@ -32,15 +32,15 @@ public sealed partial class Broadcast<T> : ILingering
 
     private bool HasEnded => Volatile.Read(ref _hasEnded) != 0;
 
-    private bool AwaitsPeers => !HasEnded && (_roster.AwaitsFirstContact || _roster.Expected().Count > 0);
+    private bool AwaitsPeers => !HasEnded && (_participants.AwaitsFirstContact || _participants.Expected().Count > 0);
 
-    private bool HasRecentData => _speaker.HasRecent && HasDataToDeliver?.Invoke() != false;
+    private bool HasRecentData => _sender.HasRecent && HasDataToDeliver?.Invoke() != false;
 
     private bool MustLinger => HasRecentData && AwaitsPeers;
 
     /// <summary>Waits until the catalog lists the other participants, for at most 5 s after the broadcast was opened.</summary>
     internal ValueTask WaitForFirstContactAsync(CancellationToken cancellationToken) =>
-        WaitWhileAsync(() => !HasEnded && _roster.AwaitsFirstContact, cancellationToken);
+        WaitWhileAsync(() => !HasEnded && _participants.AwaitsFirstContact, cancellationToken);
 
     ValueTask ILingering.LingerAsync(TimeSpan limit) => LingerAsync(limit);
 
@@ -49,7 +49,7 @@ public sealed partial class Broadcast<T> : ILingering
     void ILingering.Release()
     {
         End();
-        _speaker.Complete();
+        _sender.Complete();
     }
 
     private ValueTask LingerAsync(TimeSpan limit)
@@ -75,9 +75,9 @@ public sealed partial class Broadcast<T> : ILingering
         _router.Close();
         if (!HasRecentData)
             return;
-        if (_roster.NeverConnected() is [var peer, ..] missed)
+        if (_participants.NeverConnected() is [var peer, ..] missed)
             BroadcastLog.Undelivered(_context.Logger, Name, missed.Count, peer);
-        else if (_roster.IsIsolated)
+        else if (_participants.IsIsolated)
             BroadcastLog.UndeliveredInIsolation(_context.Logger, Name);
     }
 }

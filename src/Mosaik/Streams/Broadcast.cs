@@ -20,13 +20,13 @@ namespace Mosaik.Streams;
 /// <typeparam name="T">The message type.</typeparam>
 public sealed partial class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>, IAsyncDisposable
 {
-    private readonly Speaker<T> _speaker;
-    private readonly Listener<T> _listener;
+    private readonly BroadcastSender<T> _sender;
+    private readonly BroadcastListener<T> _listener;
     private readonly StreamContext _context;
-    private readonly JoiningPart _readiness;
+    private readonly JoiningComponent _readiness;
     private readonly NetworkStreams _streams;
     private readonly Router _router;
-    private readonly Roster _roster;
+    private readonly BroadcastParticipants _participants;
     private volatile bool _isDisposed;
 
     internal Broadcast(
@@ -35,19 +35,19 @@ public sealed partial class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>
         (Name, _context, _streams) = (name, context, streams);
         streams.ReleaseDisposedBroadcast(stream);
         _router = new Router(context, options.HasTopics);
-        _roster = new Roster(context, stream, new PeerRules(context, stream.Describe(), options.AcceptIf, options.Tickets));
-        _speaker = new Speaker<T>(streams, context, stream, codec, options, _router, _roster);
+        _participants = new BroadcastParticipants(context, stream, new PeerRules(context, stream.Describe(), options.AcceptIf, options.Tickets));
+        _sender = new BroadcastSender<T>(streams, context, stream, codec, options, _router, _participants);
         try
         {
-            _listener = new Listener<T>(streams, context, stream, codec, options, mismatch, _router, _roster);
+            _listener = new BroadcastListener<T>(streams, context, stream, codec, options, mismatch, _router, _participants);
         }
         catch
         {
-            _speaker.Complete();
+            _sender.Complete();
             throw;
         }
 
-        _readiness = new JoiningPart(context.TimeProvider, () => IsJoining) { Kind = "broadcast", Name = name, AffectsReadiness = options.AffectsReadiness };
+        _readiness = new JoiningComponent(context.TimeProvider, () => IsJoining) { Kind = "broadcast", Name = name, AffectsReadiness = options.AffectsReadiness };
         context.Discovery.Driver.Readiness.Add(_readiness);
         streams.AddBroadcast(stream, this);
     }
@@ -59,21 +59,21 @@ public sealed partial class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>
     /// The nodes that currently receive this node's messages. A crashed node stays in the list until its connection
     /// times out.
     /// </summary>
-    public IReadOnlyList<PeerId> Listeners => [.. _speaker.Producer.Consumers.Select(static channel => channel.ConsumerId).Distinct()];
+    public IReadOnlyList<PeerId> Listeners => [.. _sender.Producer.Consumers.Select(static channel => channel.ConsumerId).Distinct()];
 
     /// <summary>The stream id that participating nodes list in their peer entries.</summary>
-    internal StreamId StreamId => _speaker.Producer.StreamId;
+    internal StreamId StreamId => _sender.Producer.StreamId;
 
     /// <summary>Whether a peer that lists the broadcast is not yet connected in both directions.</summary>
     internal bool IsJoining => _context.Discovery.Catalog.PeersOf(StreamId).Select(static peer => peer.Id)
-        .Except(Listeners.Intersect(_listener.Speakers)).Any(peer => peer != _context.LocalId);
+        .Except(Listeners.Intersect(_listener.Senders)).Any(peer => peer != _context.LocalId);
 
     /// <summary>Waits until at least the given number of other nodes receive this node's messages.</summary>
     /// <param name="count">The minimum number of listeners.</param>
     /// <param name="cancellationToken">A token that cancels the wait.</param>
     /// <exception cref="ChannelClosedException">The broadcast or the network was closed.</exception>
     public ValueTask WaitForListenersAsync(int count, CancellationToken cancellationToken = default) =>
-        _speaker.Producer.When.Subscribed().AtLeast(count).WaitAsync(cancellationToken);
+        _sender.Producer.When.Subscribed().AtLeast(count).WaitAsync(cancellationToken);
 
     /// <summary>
     /// Sends a message to all other nodes. The call completes immediately, even without listeners, unless all listeners
@@ -118,6 +118,6 @@ public sealed partial class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>
         ((ILingering)this).Release();
         _streams.RemoveBroadcast(StreamId, this);
         await _listener.DisposeAsync().ConfigureAwait(false);
-        await _speaker.Producer.DisposeAsync().ConfigureAwait(false);
+        await _sender.Producer.DisposeAsync().ConfigureAwait(false);
     }
 }

@@ -202,7 +202,7 @@ public sealed class ChannelCondition
     {
         if (--_waiting > 0)
             return false;
-        _set.LetGo(this);
+        _set.Release(this);
         return true;
     }
 }

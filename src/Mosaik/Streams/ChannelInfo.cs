@@ -23,8 +23,8 @@ public sealed class ChannelInfo
     private long _datums;
     private long _bytes;
     private long _dropped;
-    private long _datumsTakenBack;
-    private long _bytesTakenBack;
+    private long _undeliveredDatums;
+    private long _undeliveredBytes;
     private CloseCode? _closeReason;
 
     internal ChannelInfo(
@@ -72,13 +72,13 @@ public sealed class ChannelInfo
     /// The number of messages passed to the transport (on the producer) or received (on the consumer). When a slow
     /// consumer is disconnected, its unacknowledged messages move from this count to <see cref="Dropped"/>.
     /// </summary>
-    public long Datums => Volatile.Read(ref _datums) - Volatile.Read(ref _datumsTakenBack);
+    public long Datums => Volatile.Read(ref _datums) - Volatile.Read(ref _undeliveredDatums);
 
     /// <summary>
     /// The payload bytes of the messages counted in <see cref="Datums"/>, excluding each message's 4-byte length
     /// prefix.
     /// </summary>
-    public long Bytes => Volatile.Read(ref _bytes) - Volatile.Read(ref _bytesTakenBack);
+    public long Bytes => Volatile.Read(ref _bytes) - Volatile.Read(ref _undeliveredBytes);
 
     /// <summary>
     /// On the producer, the number of messages that the consumer missed because it lagged or was disconnected for
@@ -138,10 +138,10 @@ public sealed class ChannelInfo
     }
 
     /// <summary>Sets the amounts that were counted as sent but were not delivered.</summary>
-    internal void TakeBack(long datums, long bytes)
+    internal void SetUndelivered(long datums, long bytes)
     {
-        Volatile.Write(ref _datumsTakenBack, datums);
-        Volatile.Write(ref _bytesTakenBack, bytes);
+        Volatile.Write(ref _undeliveredDatums, datums);
+        Volatile.Write(ref _undeliveredBytes, bytes);
     }
 
     internal void SetDropped(long datums) => Volatile.Write(ref _dropped, datums);

@@ -110,7 +110,7 @@ public sealed record ConsumerOptions<T>
     public Func<IBackoff>? Backoff { get; init; }
 
     /// <summary>Per-connection receive hooks, which only broadcasts set.</summary>
-    internal IConnectionReading<T>? Reading { get; init; }
+    internal IReceiveHooks<T>? ReceiveHooks { get; init; }
 
     /// <summary>Returns a copy of these options with an additional access rule that producers must satisfy.</summary>
     /// <param name="predicate">The rule, which is evaluated like <see cref="SubscribeIf"/>.</param>

@@ -48,7 +48,7 @@ public sealed partial class NetworkStreams
     /// </example>
     public Producer<T> Produce<T>(ProducerOptions<T>? options = null)
     {
-        if (!TryProduceNew(options, out var producer) && options?.IgnoredBeside(producer.Options).ToArray() is [_, ..] ignored)
+        if (!TryProduceNew(options, out var producer) && options?.FindIgnoredOptions(producer.Options).ToArray() is [_, ..] ignored)
             StreamsLog.ProducedAgain(_context.Logger, producer.StreamId.Describe(), string.Join(", ", ignored));
         return producer;
     }
@@ -164,7 +164,7 @@ public sealed partial class NetworkStreams
                 (id, options) = (format.Id, options with { Codec = format.Codec, Format = null, Mismatch = format.Mismatch });
             }
 
-            var driver = new ConsumerDriver<T>(_context, id, AliasOf<T>(id), options, Forget);
+            var driver = new ConsumerDriver<T>(_context, id, AliasOf<T>(id), options, RemoveConsumer);
             _consumers.Add(driver);
             return new Consumer<T>(driver);
         }
@@ -349,7 +349,7 @@ public sealed partial class NetworkStreams
         }
     }
 
-    private void Forget(IConsumerWorker consumer)
+    private void RemoveConsumer(IConsumerWorker consumer)
     {
         lock (_lock)
             _consumers.Remove(consumer);

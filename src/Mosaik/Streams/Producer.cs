@@ -83,7 +83,7 @@ public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable, IDisposabl
     {
         try
         {
-            await _driver.WaitForRoomAsync(_handle, cancellationToken).ConfigureAwait(false);
+            await _driver.WaitForCapacityAsync(_handle, cancellationToken).ConfigureAwait(false);
             return true;
         }
         catch (ChannelClosedException)

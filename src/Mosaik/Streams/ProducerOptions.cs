@@ -124,7 +124,7 @@ public sealed record ProducerOptions<T>
         OptionCheck.AtLeast(MaxConsumers, 1);
         OptionCheck.AtLeast(MaxDatumBytes, 1);
         OptionCheck.Require(
-            DrainTimeout is null || (DrainTimeout >= TimeSpan.Zero && DrainTimeout <= StreamsOptions.Longest),
+            DrainTimeout is null || (DrainTimeout >= TimeSpan.Zero && DrainTimeout <= StreamsOptions.MaxTimeout),
             nameof(DrainTimeout),
             "must be between zero and one day");
         OptionCheck.NoNulls(Tickets);
@@ -137,7 +137,7 @@ public sealed record ProducerOptions<T>
     }
 
     /// <summary>Returns the names of the non-default options that differ from those of an existing stream.</summary>
-    internal IEnumerable<string> IgnoredBeside(ProducerOptions<T> existing)
+    internal IEnumerable<string> FindIgnoredOptions(ProducerOptions<T> existing)
     {
         // Rules and codecs are often recreated for each call, so compare their method or type instead of the instance.
         (string Name, Func<ProducerOptions<T>, object?> Of)[] settings =

@@ -10,7 +10,7 @@ namespace Mosaik.Streams;
 public sealed record StreamsOptions
 {
     /// <summary>The upper limit of timeouts. It is long enough in practice, and within the range of timers.</summary>
-    internal static readonly TimeSpan Longest = TimeSpan.FromDays(1);
+    internal static readonly TimeSpan MaxTimeout = TimeSpan.FromDays(1);
 
     /// <summary>
     /// The maximum size in bytes of a serialized message that is sent or received. A producer or consumer can set a
@@ -55,13 +55,13 @@ public sealed record StreamsOptions
         RequirePositive(HandshakeTimeout, nameof(HandshakeTimeout));
         RequirePositive(StartTimeout, nameof(StartTimeout));
         RequirePositive(ConnectTimeout, nameof(ConnectTimeout));
-        OptionCheck.Require(DrainTimeout >= TimeSpan.Zero && DrainTimeout <= Longest, nameof(DrainTimeout),
+        OptionCheck.Require(DrainTimeout >= TimeSpan.Zero && DrainTimeout <= MaxTimeout, nameof(DrainTimeout),
             "must be between zero and one day");
     }
 
     private static void RequirePositive(TimeSpan value, string property)
     {
         OptionCheck.Positive(value, property);
-        OptionCheck.Require(value <= Longest, property, "must not be longer than one day");
+        OptionCheck.Require(value <= MaxTimeout, property, "must not be longer than one day");
     }
 }

@@ -10,14 +10,14 @@ public sealed class EcnMarkingTests
         var marking = new EcnMarking();
         for (var i = 0; i < EcnMarking.TestPackets; i++)
         {
-            Assert.True(marking.IsWanted);
+            Assert.True(marking.ShouldMark);
             marking.OnSent();
         }
-        Assert.False(marking.IsWanted);
+        Assert.False(marking.ShouldMark);
         Assert.False(marking.OnAcknowledged(4, true, 10, default, (4, 0, 0)));
-        Assert.True(marking.IsWanted);
+        Assert.True(marking.ShouldMark);
         Assert.True(marking.OnAcknowledged(2, true, 10, (4, 0, 0), (5, 0, 1)));
-        Assert.True(marking.IsWanted);
+        Assert.True(marking.ShouldMark);
     }
 
     [Theory]
@@ -33,7 +33,7 @@ public sealed class EcnMarkingTests
         Assert.False(marking.OnAcknowledged(1, true, 8, default, (1, 0, 0)));
         Assert.False(marking.OnAcknowledged(acknowledged, true, 8, (1, 0, 0), (ect0, ect1, experienced)));
         Assert.True(marking.HasFailed);
-        Assert.False(marking.IsWanted);
+        Assert.False(marking.ShouldMark);
     }
 
     [Fact]
@@ -42,12 +42,12 @@ public sealed class EcnMarkingTests
         var marking = new EcnMarking();
         marking.OnLost(At(2), At(1));
         marking.OnLost(At(2), At(1));
-        Assert.True(marking.IsWanted);
+        Assert.True(marking.ShouldMark);
         marking.OnLost(At(2), At(1));
         Assert.True(marking.HasFailed);
 
         marking.OnLossesUndone();
-        Assert.True(marking.IsWanted && marking.IsTesting, "they were only late");
+        Assert.True(marking.ShouldMark && marking.IsTesting, "they were only late");
     }
 
     [Fact]
@@ -60,10 +60,10 @@ public sealed class EcnMarkingTests
             for (var i = 0; i < 100; i++)
                 marking.OnLost(At(10 * round), At((10 * round) - 5));
         }
-        Assert.True(marking.IsWanted);
+        Assert.True(marking.ShouldMark);
         marking.OnAcknowledged(1, true, 300, (1, 0, 0), (2, 0, 0));
         marking.OnLost(At(100), At(95));
-        Assert.True(marking.IsWanted);
+        Assert.True(marking.ShouldMark);
         for (var round = 11; round < 10 + EcnMarking.LostRounds; round++)
             marking.OnLost(At(10 * round), At((10 * round) - 5));
         Assert.True(marking.HasFailed);

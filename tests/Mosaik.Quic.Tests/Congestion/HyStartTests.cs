@@ -18,11 +18,11 @@ public sealed class HyStartTests
         var start = new HyStart();
         Round(start, before);
         Round(start, after, HyStart.MinSamples - 1);
-        Assert.False(start.IsCareful);
+        Assert.False(start.IsConservative);
         start.OnSample(Ms(after + 100));
-        Assert.Equal(isCareful, start.IsCareful);
+        Assert.Equal(isCareful, start.IsConservative);
         Assert.Equal(isCareful ? 300 : 1200, start.GrowthFor(1200));
-        Assert.False(start.IsOver);
+        Assert.False(start.IsComplete);
     }
 
     [Fact]
@@ -31,18 +31,18 @@ public sealed class HyStartTests
         var start = new HyStart();
         Round(start, 10);
         Round(start, 20);
-        for (var i = 1; i < HyStart.CarefulRounds; i++)
+        for (var i = 1; i < HyStart.ConservativeRounds; i++)
             Round(start, 20);
-        Assert.False(start.IsOver);
+        Assert.False(start.IsComplete);
         Round(start, 19);       // it was jitter
-        Assert.False(start.IsCareful);
+        Assert.False(start.IsConservative);
         Round(start, 30);
-        for (var i = 0; i < HyStart.CarefulRounds; i++)
+        for (var i = 0; i < HyStart.ConservativeRounds; i++)
         {
-            Assert.False(start.IsOver);
+            Assert.False(start.IsComplete);
             Round(start, 30);
         }
-        Assert.True(start.IsOver);
+        Assert.True(start.IsComplete);
     }
 
     private static void Round(HyStart start, double ms, int samples = HyStart.MinSamples)

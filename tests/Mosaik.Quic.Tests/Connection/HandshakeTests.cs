@@ -122,7 +122,7 @@ public sealed class HandshakeTests
         (var world, _, _, var peer, _) =
             Scenarios.Connected(profile: new NetworkProfile { Latency = TimeSpan.FromMilliseconds(700) });
         Assert.InRange(peer.Core.SmoothedRtt, TimeSpan.FromMilliseconds(1399), TimeSpan.FromMilliseconds(1500));
-        Assert.Equal(0UL, peer.Core.Statistics.PacketsNotOpened);
+        Assert.Equal(0UL, peer.Core.Statistics.DecryptionFailures);
         world.RunFor(1);
     }
 
@@ -210,7 +210,7 @@ public sealed class HandshakeTests
         world.Filter = null;
         world.Send(held);
         world.RunUntil(() => peer.Ended.Contains(id), 1);
-        Assert.Equal(0UL, server.Peers[0].Core.Statistics.PacketsNotOpened);
+        Assert.Equal(0UL, server.Peers[0].Core.Statistics.DecryptionFailures);
     }
 
     [Fact]
@@ -410,7 +410,7 @@ public sealed class HandshakeTests
             server.Receive(new Datagram(client.Address, server.Address, early));
         }
         Assert.Equal(8, core.EarlyPackets);
-        Assert.Equal(0UL, core.Statistics.PacketsNotOpened);
+        Assert.Equal(0UL, core.Statistics.DecryptionFailures);
     }
 
     [Fact]

@@ -379,7 +379,7 @@ public sealed class HostileTests
         });
         server.Receive(new Datagram(clientNode.Address, server.Address, Forge.Packet(client, frames, number: Number - 1)));
         world.RunFor(1);    // time stands still while an acknowledgement is due that cannot be sent
-        Assert.False(peer.Core.Level(EncryptionLevel.OneRtt).Space.Acks.IsOwed);
+        Assert.False(peer.Core.Level(EncryptionLevel.OneRtt).Space.Acks.IsPending);
         Assert.False(peer.Closed);
     }
 

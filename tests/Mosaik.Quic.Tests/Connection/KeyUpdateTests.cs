@@ -23,7 +23,7 @@ public sealed class KeyUpdateTests
             Echo(world, client, 30_000);
         Assert.True(client.Core.OneRttKeys.WriteGeneration >= 3, $"only {client.Core.OneRttKeys.WriteGeneration} updates");
         Assert.InRange(peer.Core.OneRttKeys.ReadGeneration, client.Core.OneRttKeys.WriteGeneration - 1, client.Core.OneRttKeys.WriteGeneration);
-        Assert.Equal(0UL, client.Core.Statistics.PacketsNotOpened + peer.Core.Statistics.PacketsNotOpened);
+        Assert.Equal(0UL, client.Core.Statistics.DecryptionFailures + peer.Core.Statistics.DecryptionFailures);
     }
 
     [Theory]

@@ -44,7 +44,7 @@ public sealed class MoveTests
             peer.Write(down, Scenarios.Bytes(250_000, salt: 3), finish: true);
             world.RunFor(0.02);
             var before = client.Core.Recovery.Congestion;
-            client.Core.TryMove(world.Now, new PathAddress(Other));
+            client.Core.TryMigrate(world.Now, new PathAddress(Other));
             world.RunUntil(() => client.MovesEnded == 1, 15, "the end of the attempt");
             Assert.Equal(Other, client.Core.Path.Remote);
             Assert.NotSame(before, client.Core.Recovery.Congestion);
@@ -73,7 +73,7 @@ public sealed class MoveTests
             challenges.Add(world.Now - start);
             return false;
         };
-        client.Core.TryMove(world.Now, new PathAddress(Nowhere));
+        client.Core.TryMigrate(world.Now, new PathAddress(Nowhere));
         for (var i = 0; i < 69; i++)
         {
             var id = client.Open();
@@ -82,9 +82,9 @@ public sealed class MoveTests
             world.RunFor(0.1);
             Assert.Equal(0, client.Core.UnansweredProbes);
         }
-        Assert.True(client.Core.IsMoving);
+        Assert.True(client.Core.IsMigrating);
         world.RunFor(0.2);
-        Assert.False(client.Core.IsMoving);
+        Assert.False(client.Core.IsMigrating);
         Assert.Equal([0, 999, 2997], challenges.Select(static at => at.TotalMilliseconds));
         Assert.Equal(server.Address, client.Core.Path.Remote);
         Assert.Equal((congestion, events), (client.Core.Recovery.Congestion, client.Core.Recovery.Congestion.CongestionEvents));
@@ -116,7 +116,7 @@ public sealed class MoveTests
         world.Filter = d => !d.To.Equals(server.Address) && !d.From.Equals(server.Address);
         client.Write(id, Scenarios.Bytes(100_000), finish: true);
         world.RunUntil(() => client.Core.UnansweredProbes == 3, 1, "three probe timeouts");
-        client.Core.TryMove(world.Now, new PathAddress(Other));
+        client.Core.TryMigrate(world.Now, new PathAddress(Other));
         world.RunUntil(() => peer.Ended.Contains(id), 1, "the data on the other way");
         Assert.Equal(0, client.Core.UnansweredProbes);
         Assert.Equal(Scenarios.Bytes(100_000), peer.Received[id]);
@@ -138,10 +138,10 @@ public sealed class MoveTests
         Assert.Equal(clientNode.Aliases[0], peer.Core.Path.Remote);
         var late = Forge.Packet(client, [0x01]);
         late[^1] ^= 1;
-        var before = peer.Core.Statistics.PacketsNotOpened;
+        var before = peer.Core.Statistics.DecryptionFailures;
         for (var i = 0; i < 300; i++)
             server.Receive(new Datagram(clientNode.Address, server.Address, [.. late]));
-        Assert.Equal(before + 300, peer.Core.Statistics.PacketsNotOpened);
+        Assert.Equal(before + 300, peer.Core.Statistics.DecryptionFailures);
     }
 
     [Fact]
@@ -151,7 +151,7 @@ public sealed class MoveTests
         Node clientNode = world.Add("10.0.0.1:1000"), server = world.Add("10.0.0.2:2000");
         server.Aliases.Add(Other);
         var client = clientNode.Connect(server);
-        client.Core.TryMove(world.Now, new PathAddress(Other));
+        client.Core.TryMigrate(world.Now, new PathAddress(Other));
         world.Filter = d =>
         {
             Assert.True(client.Core.IsHandshakeConfirmed || !d.To.Equals(Other));
@@ -170,8 +170,8 @@ public sealed class MoveTests
         });
         world.RunFor(0.5);
         world.Filter = d => d.To.Equals(Other) ? throw new InvalidOperationException("a challenge") : true;
-        client.Core.TryMove(world.Now, new PathAddress(Other));
-        Assert.False(client.Core.IsMoving);
+        client.Core.TryMigrate(world.Now, new PathAddress(Other));
+        Assert.False(client.Core.IsMigrating);
         world.RunFor(0.1);
         Assert.Equal(1, client.MovesEnded);
         Assert.Equal(server.Address, client.Core.Path.Remote);
@@ -183,9 +183,9 @@ public sealed class MoveTests
         (var world, _, var server, var client, _) = Connected();
         // Somebody swallows what the server sends from its other address.
         world.Filter = d => !d.From.Equals(Other);
-        client.Core.TryMove(world.Now, new PathAddress(Other));
+        client.Core.TryMigrate(world.Now, new PathAddress(Other));
         world.RunFor(8);
-        Assert.False(client.Core.IsMoving);
+        Assert.False(client.Core.IsMigrating);
         Assert.Equal(server.Address, client.Core.Path.Remote);
     }
 
@@ -201,8 +201,8 @@ public sealed class MoveTests
 
     private static void Move(World world, Peer client, IPEndPoint to)
     {
-        client.Core.TryMove(world.Now, new PathAddress(to));
-        world.RunUntil(() => !client.Core.IsMoving, 1, "a move to " + to);
+        client.Core.TryMigrate(world.Now, new PathAddress(to));
+        world.RunUntil(() => !client.Core.IsMigrating, 1, "a move to " + to);
         Assert.Equal(to, client.Core.Path.Remote);
     }
 }

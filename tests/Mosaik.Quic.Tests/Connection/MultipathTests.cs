@@ -45,7 +45,7 @@ public sealed class MultipathTests
         pair.World.RunFor(10);
         Assert.Empty(pair.SentDirectly);
         pair.World.Send(new Datagram(pair.ServerNode.Address, pair.ClientNode.Address, [0]));   // opens the server's router
-        pair.Client.Core.TryMove(pair.World.Now, new PathAddress(pair.ServerNode.Address));
+        pair.Client.Core.TryMigrate(pair.World.Now, new PathAddress(pair.ServerNode.Address));
         pair.Direct().Transfer(pair.Server, 10_000);
         Assert.True(pair.Client.Core.PathSlots.IsEmpty && pair.Server.Core.PathSlots.IsEmpty);
     }
@@ -82,7 +82,7 @@ public sealed class MultipathTests
         Assert.Equal(10 * 2 * PathProbes.MaxTries, pair.SentDirectly.Count);
         Assert.All(pair.SentDirectly, static sent => Assert.Equal(PathSet.SmallestUsefulDatagram, sent.Length));
         pair.IsDirectWayCut = false;
-        pair.World.RunUntil(() => pair.IsDirect, PathSearch.LongestPause.TotalSeconds + 1);
+        pair.World.RunUntil(() => pair.IsDirect, PathSearch.MaxInterval.TotalSeconds + 1);
     }
 
     [Theory, InlineData(true), InlineData(false)]
@@ -136,7 +136,7 @@ public sealed class MultipathTests
         var pair = new RelayedPair().Direct();
         var routers = pair.World.Filter!;   // the pair has set it
         pair.World.Filter = datagram => !datagram.To.Equals(pair.ServerNode.Address) && routers(datagram);
-        for (var second = 0; second < PathManager.LongestSilence.TotalSeconds + 2; second++)
+        for (var second = 0; second < PathManager.SilenceTimeout.TotalSeconds + 2; second++)
         {
             pair.World.RunFor(1);
             pair.Client.Core.PathOf(1)?.OnAcknowledged(ulong.MaxValue, pair.Client.Core.OneRttKeys);  // as iroh, it never doubts for long
@@ -157,7 +157,7 @@ public sealed class MultipathTests
 
         // Then a move is the way back to it.
         (pair.IsRelayDown, pair.IsDirectWayCut) = (false, true);
-        pair.Client.Core.TryMove(pair.World.Now, new PathAddress(RelayedPair.ServerAtRelay));
+        pair.Client.Core.TryMigrate(pair.World.Now, new PathAddress(RelayedPair.ServerAtRelay));
         pair.World.RunUntil(() => pair.Client.MovesEnded == 1, seconds: 1);
         Assert.Equal(RelayedPair.ServerAtRelay, pair.Client.Core.Path.Remote);
         pair.Transfer(pair.Server, 10_000);
@@ -169,7 +169,7 @@ public sealed class MultipathTests
         var pair = new RelayedPair().Direct();
         for (var i = 1; i <= 3 * PathTable.MaxPaths; i++)
         {
-            pair.Client.Core.TryMove(pair.World.Now, new PathAddress(RelayedPair.ServerAtRelay));
+            pair.Client.Core.TryMigrate(pair.World.Now, new PathAddress(RelayedPair.ServerAtRelay));
             pair.World.RunUntil(() => pair.Client.MovesEnded == i, seconds: 1);
             Assert.Equal(RelayedPair.ServerAtRelay, pair.Client.Core.Path.Remote);
             pair.Direct().Transfer(i % 2 == 0 ? pair.Client : pair.Server, 5000);
@@ -205,7 +205,7 @@ public sealed class MultipathTests
     public void A_move_to_nobody_ends_and_changes_nothing()
     {
         var pair = new RelayedPair().Direct();
-        pair.Client.Core.TryMove(pair.World.Now, new PathAddress(IPEndPoint.Parse("10.99.0.1:9")));
+        pair.Client.Core.TryMigrate(pair.World.Now, new PathAddress(IPEndPoint.Parse("10.99.0.1:9")));
         pair.World.RunUntil(() => pair.Client.MovesEnded == 1, seconds: 9);
         Assert.Equal(pair.ServerNode.Address, pair.Client.Core.Path.Remote);
         Assert.Equal([0u, 1u], RelayedPair.OpenPaths(pair.Client));
@@ -234,7 +234,7 @@ public sealed class MultipathTests
             pair.World.RunFor(2);
         }
         Assert.InRange(pair.Client.Core.OneRttKeys.WriteGeneration, 8ul, 100ul);
-        Assert.Equal(0ul, pair.Server.Core.Statistics.PacketsNotOpened);
+        Assert.Equal(0ul, pair.Server.Core.Statistics.DecryptionFailures);
     }
 
     [Fact]

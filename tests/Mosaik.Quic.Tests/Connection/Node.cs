@@ -170,7 +170,7 @@ internal sealed class Peer(World world, QuicConnectionCore core) : IConnectionLi
                 Assert.True(Closed);
                 Drained = true;
                 break;
-            case ConnectionEventKind.MoveEnded:
+            case ConnectionEventKind.MigrationEnded:
                 MovesEnded++;
                 break;
             case ConnectionEventKind.Unanswered or ConnectionEventKind.Datagram or ConnectionEventKind.PathChanged

@@ -297,14 +297,14 @@ public sealed class PathTests
         world.RunFor(0.5);
         var forged = Forge.Packet(client, [0x01]);
         forged[^1] ^= 1;
-        var before = peer.Core.Statistics.PacketsNotOpened;
+        var before = peer.Core.Statistics.DecryptionFailures;
         for (var i = 0; i < 500; i++)
             server.Receive(new Datagram(IPEndPoint.Parse("6.6.6.6:1"), server.Address, [.. forged]));
-        Assert.Equal(before + 100, peer.Core.Statistics.PacketsNotOpened);
+        Assert.Equal(before + 100, peer.Core.Statistics.DecryptionFailures);
         world.RunFor(1.1);
-        before = peer.Core.Statistics.PacketsNotOpened;
+        before = peer.Core.Statistics.DecryptionFailures;
         server.Receive(new Datagram(IPEndPoint.Parse("6.6.6.6:1"), server.Address, [.. forged]));
-        Assert.Equal(before + 1, peer.Core.Statistics.PacketsNotOpened);
+        Assert.Equal(before + 1, peer.Core.Statistics.DecryptionFailures);
     }
 
     [Fact]

@@ -248,7 +248,7 @@ public sealed class TraceReplayTests
 
         public byte[] CreateAddressToken(TimeSpan now, in PathAddress client) => [1];
 
-        public void KeepAddressToken(QuicConnectionCore connection, ReadOnlySpan<byte> token)
+        public void StoreAddressToken(QuicConnectionCore connection, ReadOnlySpan<byte> token)
         {
         }
 

@@ -9,6 +9,6 @@ public sealed class SipHashTests
     public void Published_vector()
     {
         byte[] bytes = [.. Enumerable.Range(0, SipHash.Length).Select(static i => (byte)i)];
-        Assert.Equal(0x3f2acc7f57c29bdbUL, new SipHash(bytes).Of(bytes));
+        Assert.Equal(0x3f2acc7f57c29bdbUL, new SipHash(bytes).Compute(bytes));
     }
 }

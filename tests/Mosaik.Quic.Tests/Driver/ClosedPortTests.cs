@@ -16,15 +16,15 @@ public sealed class ClosedPortTests
         using var open = new UdpClient(new IPEndPoint(IPAddress.Loopback, 0));
         using var closed = new UdpClient(new IPEndPoint(IPAddress.Loopback, 0));
         closed.Connect((IPEndPoint)open.Client.LocalEndPoint!); // the port stays reserved, but is closed to every other sender
-        using var socket = SystemSockets.Take(
+        using var socket = SystemSockets.Wrap(
             isDualStack ? new Socket(SocketType.Dgram, ProtocolType.Udp) : new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp));
         List<byte[]> reports = [];
         socket.ReportClosedPorts(quoted => reports.Add(quoted.ToArray()));
 
-        socket.Address((IPEndPoint)closed.Client.LocalEndPoint!, null, default);
+        socket.SetDestination((IPEndPoint)closed.Client.LocalEndPoint!, null, default);
         socket.Send([1, 2, 3]);
         Assert.True(socket.Socket.Poll(BusyMachine.Patience, SelectMode.SelectError));
-        socket.Address((IPEndPoint)open.Client.LocalEndPoint!, null, default);
+        socket.SetDestination((IPEndPoint)open.Client.LocalEndPoint!, null, default);
 
         Assert.Equal(SocketError.Success, socket.Send([4]));
         Assert.True(open.Client.Poll(BusyMachine.Patience, SelectMode.SelectRead));

@@ -46,14 +46,14 @@ public sealed class FineTimersTests : IDisposable
     [Fact]
     public void Only_the_clock_of_windows_is_asked()
     {
-        Assert.Null(new FineTimers(_world.Time).Coarse);
-        Assert.Equal(OperatingSystem.IsWindows(), new FineTimers(TimeProvider.System).Coarse is not null);
+        Assert.Null(new TimerResolutionRequest(_world.Time).Coarse);
+        Assert.Equal(OperatingSystem.IsWindows(), new TimerResolutionRequest(TimeProvider.System).Coarse is not null);
     }
 
     private QuicOptions WithCoarseClock(QuicOptions options) => options with { TimeProvider = new CoarseClock(_world.Time, _requests) };
 
     private sealed class CoarseClock(TimeProvider time, List<bool> requests) : ForwardingClock(time), ICoarseClock
     {
-        public void RequestFineTimers(bool isRequested) => requests.Add(isRequested);
+        public void RequestHighResolution(bool isRequested) => requests.Add(isRequested);
     }
 }

@@ -9,7 +9,7 @@ public sealed class TurnGateTests
     public void A_host_stays_until_nothing_is_left()
     {
         var work = new Work(20);
-        work.Gate.Post(work, TurnShare.OfHost);
+        work.Gate.Post(work, TurnBudget.DriverThread);
         Assert.Equal((0, 0), (work.Left, work.HandOvers));
     }
 
@@ -19,9 +19,9 @@ public sealed class TurnGateTests
         var work = new Work(20);
         Assert.True(work.Gate.TryEnter());
         work.Gate.Add(work);
-        work.Gate.Leave(TurnShare.OfGuest);
-        Assert.Equal((20 - TurnShare.OfGuest.Passes, 1), (work.Left, work.HandOvers));
-        Assert.All(work.Shares, static share => Assert.Equal(TurnShare.OfGuest, share));
+        work.Gate.Leave(TurnBudget.ApplicationThread);
+        Assert.Equal((20 - TurnBudget.ApplicationThread.Passes, 1), (work.Left, work.HandOvers));
+        Assert.All(work.Shares, static share => Assert.Equal(TurnBudget.ApplicationThread, share));
         // Whoever it was handed to does the rest.
         work.Gate.RequestTurn();
         Assert.Equal((0, 1), (work.Left, work.HandOvers));
@@ -42,7 +42,7 @@ public sealed class TurnGateTests
 
         public int HandOvers { get; private set; }
 
-        public List<TurnShare> Shares { get; } = [];
+        public List<TurnBudget> Shares { get; } = [];
 
         public IWork? Next { get; set; }
 
@@ -52,7 +52,7 @@ public sealed class TurnGateTests
                 Gate.Add(this);
         }
 
-        private void Run(TurnShare share)
+        private void Run(TurnBudget share)
         {
             Gate.TakeRequest();
             if (Gate.TakePosted() is not { } work)

@@ -80,7 +80,7 @@ public sealed class MutationTests
             }
         }
         Assert.False(client.Closed || peer.Closed);
-        Assert.True(peer.Core.Statistics.PacketsNotOpened > 10_000);
+        Assert.True(peer.Core.Statistics.DecryptionFailures > 10_000);
     }
 
     [Fact]

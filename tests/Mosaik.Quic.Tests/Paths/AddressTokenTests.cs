@@ -30,6 +30,6 @@ public sealed class AddressTokenTests
 
     [Fact]
     public void It_is_never_taken_for_the_token_of_a_Retry() => Assert.Equal(
-        RetryTokenVerdict.Unknown,
+        RetryTokenStatus.Unknown,
         RetryToken.Check(Key, T0, new IPEndPoint(Client, 1), new(new byte[8]), AddressToken.Create(Key, T0, Client, 1), out _));
 }

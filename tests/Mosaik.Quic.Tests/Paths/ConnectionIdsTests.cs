@@ -229,19 +229,19 @@ public sealed class ConnectionIdsTests
     {
         IPEndPoint home = IPEndPoint.Parse("10.0.0.1:1"), a = IPEndPoint.Parse("10.0.0.2:1"), b = IPEndPoint.Parse("10.0.0.3:1");
         var ids = new RemoteConnectionIds(Id(0));
-        Assert.False(ids.TryUse(a, out _));
-        Assert.False(ids.TryMove(home, a));
+        Assert.False(ids.TryReserve(a, out _));
+        Assert.False(ids.TryMigrate(home, a));
         for (ulong n = 1; n < 5; n++)
             Assert.Null(ids.OnNewConnectionId(n, 0, Id(n), Token(n)));
-        Assert.True(ids.TryUse(a, out var forA));
-        Assert.True(ids.TryUse(b, out var forB));
-        Assert.True(ids.TryUse(a, out var again));
+        Assert.True(ids.TryReserve(a, out var forA));
+        Assert.True(ids.TryReserve(b, out var forB));
+        Assert.True(ids.TryReserve(a, out var again));
         Assert.Equal((Id(1), Id(2), Id(1), Id(0)), (forA, forB, again, ids.Current));
-        Assert.True(ids.TryMove(home, b));
+        Assert.True(ids.TryMigrate(home, b));
         Assert.Equal((Id(2), Id(0), Id(1)), (ids.Current, ids.UsedFor(home), ids.UsedFor(a)));
-        Assert.True(ids.TryMove(b, home));
+        Assert.True(ids.TryMigrate(b, home));
         Assert.Equal((Id(0), Id(2)), (ids.Current, ids.UsedFor(b)));
-        ids.LeaveAllBut(b);
+        ids.RetireReservedExcept(b);
         Assert.Equal([1ul], Write(ids));
         Assert.Null(ids.OnNewConnectionId(1, 0, Id(1), Token(1)));     // a late copy of what is retired
         Assert.Equal(4, ids.Count);
@@ -253,10 +253,10 @@ public sealed class ConnectionIdsTests
         var ids = new RemoteConnectionIds(Id(0));
         Assert.Null(ids.OnNewConnectionId(1, 0, Id(1), Token(1)));
         Assert.Null(ids.OnNewConnectionId(2, 0, Id(2), Token(2)));
-        Assert.True(ids.TryUse(IPEndPoint.Parse("10.0.0.1:1"), out _));
-        Assert.True(ids.TryUse(IPEndPoint.Parse("10.0.0.1:2"), out _));
-        Assert.False(ids.TryUse(IPEndPoint.Parse("10.0.0.1:3"), out _));
-        Assert.False(ids.TryUse(IPEndPoint.Parse("10.0.0.1:4"), out _));
+        Assert.True(ids.TryReserve(IPEndPoint.Parse("10.0.0.1:1"), out _));
+        Assert.True(ids.TryReserve(IPEndPoint.Parse("10.0.0.1:2"), out _));
+        Assert.False(ids.TryReserve(IPEndPoint.Parse("10.0.0.1:3"), out _));
+        Assert.False(ids.TryReserve(IPEndPoint.Parse("10.0.0.1:4"), out _));
         Assert.Equal([1ul], Write(ids));
         Assert.Equal(2, ids.Count);
     }
@@ -282,8 +282,8 @@ public sealed class ConnectionIdsTests
     {
         var ids = new RemoteConnectionIds(Id(0));
         Assert.Null(ids.OnNewConnectionId(1, 0, Id(1), Token(1)));
-        Assert.True(ids.TryUse(IPEndPoint.Parse("10.0.0.1:1"), out _));
-        ids.LeaveAllBut(null);
+        Assert.True(ids.TryReserve(IPEndPoint.Parse("10.0.0.1:1"), out _));
+        ids.RetireReservedExcept(null);
         // The peer wants all before number 1 back, and does not know yet that this one is retired as well.
         Assert.Null(ids.OnNewConnectionId(1, 1, Id(1), Token(1)));
         Assert.Equal(Id(0), ids.Current);

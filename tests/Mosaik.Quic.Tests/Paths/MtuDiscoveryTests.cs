@@ -32,8 +32,8 @@ public sealed class MtuDiscoveryTests
         Assert.InRange(mtu.Current, carried - MtuDiscovery.Resolution, carried);
         Assert.InRange(probes, 1, 45);
         // Routes change: later it is tried again, and not before.
-        Assert.False(mtu.TryTakeProbe(T0 + MtuDiscovery.RestTime - TimeSpan.FromSeconds(1), out _));
-        Search(mtu, T0 + MtuDiscovery.RestTime, 60_000);
+        Assert.False(mtu.TryTakeProbe(T0 + MtuDiscovery.SearchInterval - TimeSpan.FromSeconds(1), out _));
+        Search(mtu, T0 + MtuDiscovery.SearchInterval, 60_000);
         Assert.Equal(60_000, mtu.Current);
     }
 
@@ -72,8 +72,8 @@ public sealed class MtuDiscoveryTests
         Assert.Equal(1200, mtu.Current);
         mtu.OnAcknowledged(1452);       // a late answer to an old probe
         Assert.Equal(1200, mtu.Current);
-        Assert.False(mtu.TryTakeProbe(T0 + MtuDiscovery.HoleTime - TimeSpan.FromSeconds(1), out _));
-        Search(mtu, T0 + MtuDiscovery.HoleTime, 1452);
+        Assert.False(mtu.TryTakeProbe(T0 + MtuDiscovery.BlackHoleCooldown - TimeSpan.FromSeconds(1), out _));
+        Search(mtu, T0 + MtuDiscovery.BlackHoleCooldown, 1452);
         Assert.Equal(1452, mtu.Current);
     }
 

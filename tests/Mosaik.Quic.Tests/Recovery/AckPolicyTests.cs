@@ -98,7 +98,7 @@ public sealed class AckPolicyTests
         Assert.False(policy.IsDue(At(10_000)));
         Assert.Null(policy.Deadline);
         Assert.True(policy.HasUnreported);
-        Assert.False(policy.IsOwed);
+        Assert.False(policy.IsPending);
     }
 
     [Fact]

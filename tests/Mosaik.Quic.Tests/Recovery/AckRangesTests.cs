@@ -84,11 +84,11 @@ public sealed class AckRangesTests
         for (ulong n = 0; n <= 10; n++)
             ranges.TryAdd(n);
         ranges.TryAdd(20);
-        ranges.ForgetThrough(7);
+        ranges.RemoveThrough(7);
 
         Assert.Equal([new(20, 20), new(8, 10)], ranges.NewestFirst.ToArray());
         Assert.False(ranges.TryAdd(5));
-        ranges.ForgetThrough(20);
+        ranges.RemoveThrough(20);
         Assert.Equal(0, ranges.Count);
         Assert.Equal(20ul, ranges.Largest);
         Assert.True(ranges.TryAdd(15));
@@ -108,7 +108,7 @@ public sealed class AckRangesTests
             {
                 if (action == 0)
                 {
-                    ranges.ForgetThrough(number);
+                    ranges.RemoveThrough(number);
                     model.RemoveWhere(n => n <= number);
                 }
                 else

@@ -64,7 +64,7 @@ public sealed class AllocationTests
             }
             var two = largest - first > 20;
             var error = _loss.OnAckReceived(_now, PacketSpaceId.Application, 0, _ranges.AsSpan(0, two ? 2 : 1));
-            _received.ForgetThrough(largest);
+            _received.RemoveThrough(largest);
             return error is null;
         }
 

@@ -36,7 +36,7 @@ public sealed class SentPacketsTests
         sent.Trim();
         Assert.Equal(1024, sent.Capacity);
         for (ulong n = 0; n < 1000; n++)
-            sent.Settle(n, SentPacketState.Acknowledged);
+            sent.Resolve(n, SentPacketState.Acknowledged);
         sent.Trim();
         Assert.Equal(0, sent.Capacity);
         Assert.False(sent.IsOutstanding(999));
@@ -51,19 +51,19 @@ public sealed class SentPacketsTests
         var sent = new SentPackets();
         for (ulong n = 0; n < 6; n++)
             Add(sent, n);
-        sent.Settle(2, SentPacketState.Acknowledged);
-        sent.Settle(1, SentPacketState.Acknowledged);
+        sent.Resolve(2, SentPacketState.Acknowledged);
+        sent.Resolve(1, SentPacketState.Acknowledged);
         Assert.Equal(0ul, sent.First);
         Assert.False(sent.IsOutstanding(2));
-        sent.Settle(0, SentPacketState.Lost);
+        sent.Resolve(0, SentPacketState.Lost);
         Assert.Equal(3ul, sent.First);
         Assert.True(sent.PassedAcknowledged);
-        sent.Settle(3, SentPacketState.Lost);
+        sent.Resolve(3, SentPacketState.Lost);
         Assert.False(sent.PassedAcknowledged);
         Assert.Equal(2, sent.Count);
-        Assert.Throws<ArgumentOutOfRangeException>(() => sent.Settle(3, SentPacketState.Lost));
-        sent.Settle(5, SentPacketState.Acknowledged);
-        Assert.Throws<InvalidOperationException>(() => sent.Settle(5, SentPacketState.Lost));
+        Assert.Throws<ArgumentOutOfRangeException>(() => sent.Resolve(3, SentPacketState.Lost));
+        sent.Resolve(5, SentPacketState.Acknowledged);
+        Assert.Throws<InvalidOperationException>(() => sent.Resolve(5, SentPacketState.Lost));
         Assert.Throws<ArgumentOutOfRangeException>(() => Add(sent, 4));
     }
 
@@ -77,10 +77,10 @@ public sealed class SentPacketsTests
         Assert.False(sent.IsOutstanding(2));
         Assert.False(sent.IsOutstanding(3));
         Assert.False(sent.IsOutstanding(5));
-        sent.Settle(1, SentPacketState.Acknowledged);
+        sent.Resolve(1, SentPacketState.Acknowledged);
         Assert.Equal(4ul, sent.First);
         Assert.False(sent.PassedAcknowledged);
-        sent.Settle(4, SentPacketState.Acknowledged);
+        sent.Resolve(4, SentPacketState.Acknowledged);
         Assert.Equal(0, sent.Count);
         Add(sent, 1_000_000);
         Assert.Equal(1_000_000ul, sent.First);

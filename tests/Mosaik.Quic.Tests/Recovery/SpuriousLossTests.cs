@@ -49,24 +49,24 @@ public sealed class SpuriousLossTests
         Assert.False(losses.Remove(0, 100));
         losses.Add(1);
         losses.Add(3);
-        losses.Conclude(isReduction: true);
+        losses.EndBatch(isReduction: true);
         losses.Add(2);
-        losses.Conclude(isReduction: false);        // sent before the reduction
+        losses.EndBatch(isReduction: false);        // sent before the reduction
         Assert.False(losses.Remove(2, 3));
         Assert.False(losses.Remove(2, 3));
         Assert.True(losses.Remove(0, 1));
         Assert.False(losses.Remove(0, 1));
         losses.Add(8);
-        losses.Conclude(isReduction: true);
+        losses.EndBatch(isReduction: true);
         losses.Add(9);
-        losses.Conclude(isReduction: true);         // only the newest reduction can be taken back
+        losses.EndBatch(isReduction: true);         // only the newest reduction can be taken back
         Assert.True(losses.Remove(9, 9));
         for (ulong n = 0; n <= SpuriousLosses.Capacity; n++)
             losses.Add(n);
-        losses.Conclude(isReduction: true);
+        losses.EndBatch(isReduction: true);
         Assert.False(losses.Remove(0, 1000));
         losses.Add(7);
-        losses.Conclude(isReduction: true);
+        losses.EndBatch(isReduction: true);
         Assert.True(losses.Remove(0, 1000));
     }
 }

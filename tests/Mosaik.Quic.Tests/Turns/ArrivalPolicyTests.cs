@@ -11,7 +11,7 @@ public sealed class ArrivalPolicyTests
     [InlineData(160, 0, false)]
     [InlineData(1, 50, false)]
     public void A_drain_ends_after_many_datagrams_or_some_time(int datagrams, int elapsed, bool goesOn) =>
-        Assert.Equal(goesOn, ArrivalPolicy.DrainsOn(datagrams, TimeSpan.FromMicroseconds(elapsed)));
+        Assert.Equal(goesOn, ArrivalPolicy.ShouldKeepDraining(datagrams, TimeSpan.FromMicroseconds(elapsed)));
 
     [Theory]
     // A quick one costs nothing, and nothing is forgiven.
@@ -24,14 +24,14 @@ public sealed class ArrivalPolicyTests
     [InlineData(0, 3_000_000, 200_000)]
     public void Slow_readers_are_followed_by_a_rest(int owed, int run, int expected) => Assert.Equal(
         TimeSpan.FromMicroseconds(expected),
-        ArrivalPolicy.RestAfter(TimeSpan.FromMicroseconds(owed), TimeSpan.FromMicroseconds(run)));
+        ArrivalPolicy.CooldownAfter(TimeSpan.FromMicroseconds(owed), TimeSpan.FromMicroseconds(run)));
 
     [Fact]
     public void One_that_lost_the_processor_for_a_moment_is_forgiven_and_two_are_not()
     {
         var longest = TimeSpan.FromSeconds(1);
-        var once = ArrivalPolicy.RestAfter(TimeSpan.Zero, longest);
-        Assert.True(ArrivalPolicy.IsRested(once));
-        Assert.False(ArrivalPolicy.IsRested(ArrivalPolicy.RestAfter(once, longest)));
+        var once = ArrivalPolicy.CooldownAfter(TimeSpan.Zero, longest);
+        Assert.True(ArrivalPolicy.AllowsInlining(once));
+        Assert.False(ArrivalPolicy.AllowsInlining(ArrivalPolicy.CooldownAfter(once, longest)));
     }
 }

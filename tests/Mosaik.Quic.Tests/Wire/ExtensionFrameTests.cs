@@ -41,7 +41,7 @@ public sealed class ExtensionFrameTests
     [Fact]
     public void The_parameters_have_these_bytes()
     {
-        var parameters = new TransportParameters { InitialMaxPathId = 7, AddressDiscovery = AddressDiscoveryRole.Asks, MaxPeerAddresses = 200 };
+        var parameters = new TransportParameters { InitialMaxPathId = 7, AddressDiscovery = AddressDiscoveryRole.Requester, MaxPeerAddresses = 200 };
         Assert.Equal("3e0107" + "c00000009f81a1760101" + "c0003d7f9112040101c8", Convert.ToHexStringLower(parameters.Encode()));
         Assert.Equal(parameters, TransportParameters.TryParse(parameters.Encode(), out _));
     }

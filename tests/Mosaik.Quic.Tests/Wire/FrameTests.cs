@@ -242,7 +242,7 @@ public sealed class FrameTests
 
         static void AssertFits(int room)
         {
-            var length = FrameWriter.FittingData(room, 5, int.MaxValue);
+            var length = FrameWriter.MaxDataLength(room, 5, int.MaxValue);
             Assert.Equal(length < 0, room < 6);
             if (length < 0)
                 return;

@@ -122,7 +122,7 @@ internal sealed class DiscoveryPlan
     {
         AnnounceInterval = TimeSpan.FromSeconds(45),
         PurgeAfter = PlainPurge,
-        Gossip = new GossipOptions { IsPlain = true },
+        Gossip = new GossipOptions { EmulatesRust = true },
     };
 
     /// <summary>How long an entry counts on a Rust node.</summary>

@@ -158,7 +158,7 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
                     break;   // ranges grow at their new end
                 var isNews = End!.Core.PathOf(path)?.Loss[(PacketSpaceId)(int)level].Sent.IsOutstanding(number) == true;   // the caller checked End
                 _hasNews |= isNews;
-                _hasNewsOfCarrier |= isNews && End.Core.Carrier.Id == path;
+                _hasNewsOfCarrier |= isNews && End.Core.ActivePath.Id == path;
                 if (!End!.PeerOracles.Any(peer => Contains(peer.Of(level, path).Received, number)))   // the caller checked End
                     Fail("only received is acknowledged", $"packet {number} of {level} is acknowledged and was never received");
                 if (number == 0)
@@ -180,7 +180,7 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
         if (loss.ProbeTimeoutCount > timeouts)
             _probesAllowed = ProbesPerTimeout * Levels;
         timeouts = loss.ProbeTimeoutCount;
-        if (loss.Congestion.BytesInFlight > loss.Congestion.Window && (End.Core.Carrier.Id != path || _probesAllowed-- <= 0))
+        if (loss.Congestion.BytesInFlight > loss.Congestion.Window && (End.Core.ActivePath.Id != path || _probesAllowed-- <= 0))
             numbers.BeyondWindow.Add(packetNumber);
     }
 

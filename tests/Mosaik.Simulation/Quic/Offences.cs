@@ -50,22 +50,22 @@ internal static class Offences
         new("an impossible number of streams", QuicError.FrameEncodingError, static (ref writer, _, _) =>
             writer.TryWriteMaxStreams(bidirectional: true, FrameReader.MaxStreamCount + 1)),
         new("an acknowledgement of what was not sent", QuicError.ProtocolViolation, static (ref writer, _, receiver) =>
-            WriteAck(ref writer, receiver.Core.Carrier.Id, Space(receiver).NextPacketNumber + 10)),
+            WriteAck(ref writer, receiver.Core.ActivePath.Id, Space(receiver).NextPacketNumber + 10)),
         new("an acknowledgement of a number that was left out", QuicError.ProtocolViolation, static (ref writer, _, receiver) =>
-            WriteAck(ref writer, receiver.Core.Carrier.Id, Space(receiver).SkippedNumbers is [.., var last] ? last : Space(receiver).NextPacketNumber)),
+            WriteAck(ref writer, receiver.Core.ActivePath.Id, Space(receiver).SkippedNumbers is [.., var last] ? last : Space(receiver).NextPacketNumber)),
         new("one connection id with two numbers", QuicError.ProtocolViolation, static (ref writer, _, receiver) =>
             writer.TryWriteNewConnectionId(
-                receiver.Core.RemoteIds.CurrentSequence + 100, 0, receiver.Core.RemoteIds.Current, new byte[16], receiver.Core.Carrier.Id)),
+                receiver.Core.RemoteIds.CurrentSequence + 100, 0, receiver.Core.RemoteIds.Current, new byte[16], receiver.Core.ActivePath.Id)),
         new("more connection ids than allowed", QuicError.ConnectionIdLimitError, static (ref writer, _, receiver) =>
         {
             for (var i = (ulong)receiver.Core.RemoteIds.Count; i <= RemoteConnectionIds.MaxActive; i++)
             {
                 writer.TryWriteNewConnectionId(
-                    receiver.Core.RemoteIds.CurrentSequence + 95 + i, 0, ConnectionId.FromUInt64(0x0ffe4c9 + i), new byte[16], receiver.Core.Carrier.Id);
+                    receiver.Core.RemoteIds.CurrentSequence + 95 + i, 0, ConnectionId.FromUInt64(0x0ffe4c9 + i), new byte[16], receiver.Core.ActivePath.Id);
             }
         }),
         new("a connection id that never was", QuicError.ProtocolViolation, static (ref writer, _, receiver) =>
-            writer.TryWriteRetireConnectionId(1_000_000, receiver.Core.Carrier.Id)),
+            writer.TryWriteRetireConnectionId(1_000_000, receiver.Core.ActivePath.Id)),
         new("handshake data beyond the buffer", QuicError.CryptoBufferExceeded, static (ref writer, _, _) =>
         {
             if (writer.TryBeginCrypto(1_000_000, 1, out var data))
@@ -107,11 +107,11 @@ internal static class Offences
         var length = layout.HeaderLength + writer.Written + PacketProtection.TagLength;
         core.OneRttKeys.OnSealed();
         PacketProtection.Seal(
-            core.OneRttKeys.Write, packet.AsSpan(0, length), layout.PacketNumberOffset, layout.PacketNumberLength, number, core.Carrier.Id);
+            core.OneRttKeys.Write, packet.AsSpan(0, length), layout.PacketNumberOffset, layout.PacketNumberLength, number, core.ActivePath.Id);
         var sent = default(SentFrameList);
         sent.Add(new SentFrame(SentFrameKind.Ping));
         core.Recovery.OnPacketSent(sender.Node.LocalNow, PacketSpaceId.Application, length, ackEliciting: true, inFlight: true, ref sent);
-        sender.Oracle.PacketSent(sender.Node.LocalNow, EncryptionLevel.OneRtt, core.Carrier.Id, number, length, ackEliciting: true);
+        sender.Oracle.PacketSent(sender.Node.LocalNow, EncryptionLevel.OneRtt, core.ActivePath.Id, number, length, ackEliciting: true);
         receiver.Node.Receive(new Datagram(
             receiver.Core.Path.Remote, sender.Core.PathSlots.IsEmpty ? receiver.Node.Address : core.Path.Remote, packet[..length], Ecn.NotEct, IsFlipped: false));
     }

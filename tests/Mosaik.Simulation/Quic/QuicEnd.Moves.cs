@@ -19,7 +19,7 @@ internal sealed partial class QuicEnd
         world.Loop.Record(node.Index, "move", (ulong)_movesTo.Port);
         node.OnValidated(_movesTo);     // it chose the address itself
         oracle.AllowProbe();
-        core.TryMove(node.LocalNow, new PathAddress(_movesTo));
+        core.TryMigrate(node.LocalNow, new PathAddress(_movesTo));
         node.Poke();
     }
 

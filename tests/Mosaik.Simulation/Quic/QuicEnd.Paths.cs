@@ -10,12 +10,12 @@ internal sealed partial class QuicEnd
     /// <summary>After every turn: data does not wait on a silent path while another one answers.</summary>
     public void CheckCarrier()
     {
-        if (!core.IsOpen || !core.IsHandshakeConfirmed || core.UnansweredProbes <= PathManager.DoubtfulProbes)
+        if (!core.IsOpen || !core.IsHandshakeConfirmed || core.UnansweredProbes <= PathManager.SuspectProbeTimeouts)
             return;
         foreach (var slot in core.PathSlots)
         {
             Require(slot is not { IsAbandonedByPeer: false, Path: { IsHealthy: true, CanSend: true } }, Invariant,
-                $"path {core.Carrier.Id} is silent and carries the data, although path {slot.Id} works");
+                $"path {core.ActivePath.Id} is silent and carries the data, although path {slot.Id} works");
         }
     }
 
@@ -31,7 +31,7 @@ internal sealed partial class QuicEnd
                 end.Require(slot.Ids.Remote is { Current.IsEmpty: false, RetirementCount: 0 }, Invariant, $"it lacks connection ids for path {slot.Id}");
                 end.Require(slot.Path is not { IsHealthy: false }, Invariant, $"path {slot.Id} works and is not trusted");
             }
-            end.Require(end.Core.Carrier.Id == core.Carrier.Id, Invariant, $"it sends on path {end.Core.Carrier.Id}, the client on {core.Carrier.Id}");
+            end.Require(end.Core.ActivePath.Id == core.ActivePath.Id, Invariant, $"it sends on path {end.Core.ActivePath.Id}, the client on {core.ActivePath.Id}");
         }
         if (!conversation.Plan.IsFinal)
             return;

@@ -9,7 +9,7 @@ using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
 using Mosaik.Tests.Groups;
 using Mosaik.Tests.Groups.Keeping;
-using static Mosaik.Tests.Collections.Values.ChangedTypes;
+using static Mosaik.Tests.Codecs.ChangedTypes;
 using Host = Mosaik.Tests.Groups.Keeping.StoredWorld.Host;
 
 namespace Mosaik.Tests.Codecs;

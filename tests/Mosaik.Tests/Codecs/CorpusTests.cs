@@ -14,7 +14,7 @@ using System.Text.Json.Serialization;
 using Mosaik.Codecs.Protocol;
 using Mosaik.Groups.Driver;
 using Mosaik.Primitives;
-using static Mosaik.Tests.Collections.Values.CorpusTypes;
+using static Mosaik.Tests.Codecs.CorpusTypes;
 
 namespace Mosaik.Tests.Codecs;
 

@@ -5,7 +5,7 @@ using Mosaik.Codecs.Json;
 using Mosaik.Codecs.Protocol;
 using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
-using static Mosaik.Tests.Collections.Values.CorpusTypes;
+using static Mosaik.Tests.Codecs.CorpusTypes;
 
 namespace Mosaik.Tests.Codecs;
 

@@ -197,7 +197,7 @@ public sealed class AnnounceCoreTests
             Assert.Equal("join 2", Take());
         }
         At(_nowMs + 100);
-        _core.OnCircumstancesChanged(Now);
+        _core.RetryIfIsolated(Now);
         Assert.Equal("join 2", Take());
         Assert.InRange(_core.NextDue!.Value.TotalMilliseconds - _nowMs, 1600, 2400);
     }
@@ -264,8 +264,8 @@ public sealed class AnnounceCoreTests
         Online();
         _core.OnReached(Id(1001), Now);
         Assert.Equal("", Take()); // nothing was wrong
-        _core.OnMissed(Id(1001));
-        _core.OnMissed(Id(5)); // no bootstrap peer
+        _core.OnUnreachable(Id(1001));
+        _core.OnUnreachable(Id(5)); // no bootstrap peer
         _core.OnReached(Id(1001), Now);
         _core.OnReached(Id(5), Now);
         Assert.Equal("join 1", Take());
@@ -346,7 +346,7 @@ public sealed class AnnounceCoreTests
         Assert.Equal(2, _core.NeighborCount);
         _core.OnLagged([], _ => true, Now);
         Assert.Equal("join 2", Take());
-        Assert.True(_core.IsAlone);
+        Assert.True(_core.IsIsolated);
     }
 
     [Fact]
@@ -373,16 +373,16 @@ public sealed class AnnounceCoreTests
     {
         Online();
         At(1000);
-        _core.OnPlainPeerCame(Id(1), Now);
+        _core.OnRustPeerSynced(Id(1), Now);
         Assert.Equal("", Take());   // a neighbor already
-        _core.OnPlainPeerCame(Id(20), Now);
-        _core.OnPlainPeerCame(Id(21), Now);
+        _core.OnRustPeerSynced(Id(20), Now);
+        _core.OnRustPeerSynced(Id(21), Now);
         Assert.Equal("join 1", Take());
         At(2000);
         for (var neighbor = 2; neighbor <= Options.Gossip.ActiveViewCapacity; neighbor++)
             _core.OnNeighborUp(Id(neighbor), true, Now);
         Take();
-        _core.OnPlainPeerCame(Id(21), Now);
+        _core.OnRustPeerSynced(Id(21), Now);
         Assert.Equal("", Take());
     }
 
@@ -409,7 +409,7 @@ public sealed class AnnounceCoreTests
         Online();
         At(1000);
         _core.OnSubscribed(Now);
-        Assert.True(_core.IsAlone);
+        Assert.True(_core.IsIsolated);
         Assert.Equal("join 2", Take());
         _core.OnNeighborUp(Id(1), true, Now);
         Assert.Equal("announce, refresh 1", Take());

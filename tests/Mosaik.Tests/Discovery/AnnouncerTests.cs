@@ -337,7 +337,7 @@ public sealed class AnnouncerTests
         await world.DelayAsync(TimeSpan.FromMilliseconds(10));
         Assert.Equal([other.Local.Id], Assert.Single(gossip.Joins).Peers);
         gossip.Joins.Clear();
-        await world.DelayAsync(AnnounceCore.AttemptTime); // the other one does not answer
+        await world.DelayAsync(AnnounceCore.AttemptTimeout); // the other one does not answer
         await third.SyncWithAsync(node.Local.Address); // inbound
         await world.DelayAsync(TimeSpan.FromMilliseconds(10));
         Assert.Equal([third.Local.Id], Assert.Single(gossip.Joins).Peers);

@@ -183,7 +183,7 @@ public sealed class CatalogStoreTests
         store.Upsert(TestEntries.Make(1, Now + by, Now + by), Now); // right, and this node is wrong
         store.Insert(TestEntries.MakeUnsigned(2, Now, Now), Now);
         store.Depart(Id(3), new PeerVersion(Now, Now), Now, Now);
-        store.OnClockSet(by, Now + by);
+        store.OnClockJump(by, Now + by);
         store.Publish();
         Assert.Equal(by > 0, store.State.GetSigned(Id(1), Now + by + 290_000) is not null); // else it was stale at once
         Assert.NotNull(store.State.GetUnsigned(Id(2), Now + by + 290_000));

@@ -13,7 +13,7 @@ public sealed class DescriptionTests : IDisposable
     [Fact]
     public void A_text_is_passed_on_by_a_node_that_knows_nothing_of_it_and_is_replaced_and_taken_away() => _world.Run(async () =>
     {
-        var plain = await _world.StartAsync(DiscoveryWorld.Quiet with { Gossip = new() { IsPlain = true } });
+        var plain = await _world.StartAsync(DiscoveryWorld.Quiet with { Gossip = new() { EmulatesRust = true } });
         var joining = DiscoveryWorld.Quiet with { BootstrapPeers = [plain.Local.Address] };
         var (teller, reader) = (await _world.StartAsync(joining), await _world.StartAsync(joining));
         _world.Transports.Links.Isolate([teller.Local.Address.EndPoints.Single().Address], [reader.Local.Address.EndPoints.Single().Address]);

@@ -17,9 +17,9 @@ public sealed class DiscoveryPartsTests
     [Fact]
     public void The_DHT_is_asked_as_often_as_the_option_says_and_twelve_times_less_with_neighbors_or_in_vain()
     {
-        var pace = new PollPace(TimeSpan.FromSeconds(2), static () => 0);
-        Assert.Equal(TimeSpan.FromSeconds(24), pace.Next(isAlone: false, hasFound: false));
-        var pauses = Enumerable.Range(0, 30).Select(_ => pace.Next(isAlone: true, hasFound: false).TotalSeconds).ToArray();
+        var pace = new DhtPollBackoff(TimeSpan.FromSeconds(2), static () => 0);
+        Assert.Equal(TimeSpan.FromSeconds(24), pace.Next(isIsolated: false, hasFound: false));
+        var pauses = Enumerable.Range(0, 30).Select(_ => pace.Next(isIsolated: true, hasFound: false).TotalSeconds).ToArray();
         Assert.Equal([2, 4, 8, 16, 24], pauses.Distinct());
     }
 
@@ -29,30 +29,30 @@ public sealed class DiscoveryPartsTests
         var guard = new IdentityGuard(new DiscoveryOptions());
         var highWater = new PeerVersion(Now, Now);
         var found = new PeerVersion(Now + 1, Now + 1);
-        IdentityVerdict Judge(int second)
+        IdentityDecision Judge(int second)
         {
-            Assert.True(guard.TryBeginLook(found, Second(second)));
-            Assert.False(guard.TryBeginLook(found, Second(second))); // one at a time
-            return guard.OnLooked(null, highWater, Second(second));
+            Assert.True(guard.TryBeginProbe(found, Second(second)));
+            Assert.False(guard.TryBeginProbe(found, Second(second))); // one at a time
+            return guard.OnProbeFinished(null, highWater, Second(second));
         }
 
-        Assert.Equal(new IdentityVerdict(found, false, false), Judge(0));
-        Assert.False(guard.TryBeginLook(found, Second(4)));
+        Assert.Equal(new IdentityDecision(found, false, false), Judge(0));
+        Assert.False(guard.TryBeginProbe(found, Second(4)));
         Assert.Equal(default, Judge(14)); // once per interval
-        Assert.Equal(found, Judge(29).Overtake);
-        Assert.Equal(found, Judge(44).Overtake);
-        Assert.Equal(new IdentityVerdict(null, true, false), Judge(59));
+        Assert.Equal(found, Judge(29).Supersede);
+        Assert.Equal(found, Judge(44).Supersede);
+        Assert.Equal(new IdentityDecision(null, true, false), Judge(59));
         Assert.Equal(default, Judge(118));
         Assert.True(Judge(123).Report);
-        Assert.Null(guard.NextLook);
+        Assert.Null(guard.NextProbe);
     }
 
     [Fact]
     public void An_older_entry_of_an_earlier_run_is_no_matter()
     {
         var guard = new IdentityGuard(new DiscoveryOptions());
-        Assert.True(guard.TryBeginLook(new PeerVersion(Now - 1000, Now - 500), Second(0)));
-        Assert.Equal(default, guard.OnLooked(null, new PeerVersion(Now, Now), Second(2)));
+        Assert.True(guard.TryBeginProbe(new PeerVersion(Now - 1000, Now - 500), Second(0)));
+        Assert.Equal(default, guard.OnProbeFinished(null, new PeerVersion(Now, Now), Second(2)));
     }
 
     [Fact]
@@ -60,22 +60,22 @@ public sealed class DiscoveryPartsTests
     {
         var found = new PeerVersion(Now + 100, Now + 100);
         var first = new IdentityGuard(new DiscoveryOptions());
-        Assert.True(first.TryBeginLook(found, Second(0)));
-        Assert.Equal(new IdentityVerdict(found, true, false), first.OnLooked(new Twin("b", WasFirst: false), new(Now, Now + 5), Second(0)));
+        Assert.True(first.TryBeginProbe(found, Second(0)));
+        Assert.Equal(new IdentityDecision(found, true, false), first.OnProbeFinished(new DuplicateNode("b", WasFirst: false), new(Now, Now + 5), Second(0)));
 
         var second = new IdentityGuard(new DiscoveryOptions());
-        Assert.True(second.TryBeginLook(new PeerVersion(Now + 101, Now + 102), Second(0)));
-        Assert.Equal(new IdentityVerdict(null, true, false), second.OnLooked(new Twin("a", WasFirst: true), found, Second(0)));
-        Assert.Equal(Second(5), second.NextLook);
-        Assert.True(second.TryBeginLook(null, Second(5)));
-        Assert.Equal(default, second.OnLooked(new Twin("a", WasFirst: true), found, Second(5))); // said already
-        Assert.True(second.TryBeginLook(null, Second(60)));
-        Assert.True(second.OnLooked(new Twin("a", WasFirst: true), found, Second(60)).Report);
+        Assert.True(second.TryBeginProbe(new PeerVersion(Now + 101, Now + 102), Second(0)));
+        Assert.Equal(new IdentityDecision(null, true, false), second.OnProbeFinished(new DuplicateNode("a", WasFirst: true), found, Second(0)));
+        Assert.Equal(Second(5), second.NextProbe);
+        Assert.True(second.TryBeginProbe(null, Second(5)));
+        Assert.Equal(default, second.OnProbeFinished(new DuplicateNode("a", WasFirst: true), found, Second(5))); // said already
+        Assert.True(second.TryBeginProbe(null, Second(60)));
+        Assert.True(second.OnProbeFinished(new DuplicateNode("a", WasFirst: true), found, Second(60)).Report);
 
         // The first one is gone: its entry was the newer one until now.
-        Assert.True(second.TryBeginLook(null, Second(65)));
-        Assert.Equal(new IdentityVerdict(new PeerVersion(Now + 101, Now + 102), false, true), second.OnLooked(null, found, Second(65)));
-        Assert.Null(second.Twin);
+        Assert.True(second.TryBeginProbe(null, Second(65)));
+        Assert.Equal(new IdentityDecision(new PeerVersion(Now + 101, Now + 102), false, true), second.OnProbeFinished(null, found, Second(65)));
+        Assert.Null(second.DuplicateNode);
     }
 
     private static TimeSpan Second(int seconds) => TimeSpan.FromSeconds(seconds);
@@ -100,7 +100,7 @@ public sealed class DiscoveryPartsTests
         int Take(PeerId neighbor, TimeSpan now)
         {
             var taken = 0;
-            while (taken < 100_000 && budget.TryTake(neighbor, now))
+            while (taken < 100_000 && budget.TryAcquire(neighbor, now))
                 taken++;
             return taken;
         }
@@ -154,12 +154,12 @@ public sealed class DiscoveryPartsTests
     {
         var verifier = new SignatureVerifier(new SignatureCache(2));
         SignedPeerEntry[] entries = [.. Enumerable.Range(1, 3).Select(i => Verified(TestEntries.Make(i, Now, Now).Bytes.ToArray()))];
-        Assert.False(verifier.TryRecall(entries[0].Signature, entries[0].Bytes.Span, out _)); // the least recently used one
-        Assert.True(verifier.TryRecall(entries[1].Signature, entries[1].Bytes.ToArray(), out var recalled));
+        Assert.False(verifier.TryGetVerified(entries[0].Signature, entries[0].Bytes.Span, out _)); // the least recently used one
+        Assert.True(verifier.TryGetVerified(entries[1].Signature, entries[1].Bytes.ToArray(), out var recalled));
         Assert.Same(entries[1], recalled);
         var other = entries[2].Bytes.ToArray();
         other[0] ^= 1;
-        Assert.False(verifier.TryRecall(entries[2].Signature, other, out _));
+        Assert.False(verifier.TryGetVerified(entries[2].Signature, other, out _));
         Assert.Same(entries[2], Verified(entries[2].Bytes.ToArray()));
 
         SignedPeerEntry Verified(byte[] bytes)

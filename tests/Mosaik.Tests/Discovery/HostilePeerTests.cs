@@ -249,7 +249,7 @@ public sealed class HostilePeerTests
         {
             var buffer = new ArrayBufferWriter<byte>();
             CatalogSnapshot.Codec.Instance.Encode(
-                CatalogSnapshot.Fitting(entries, own, (size * 20) + 15, new SeededRandom(seed)), buffer);
+                CatalogSnapshot.CreateWithinLimit(entries, own, (size * 20) + 15, new SeededRandom(seed)), buffer);
             Assert.InRange(buffer.WrittenCount, size * 20, (size * 20) + 15);
             return Decode(buffer.WrittenSpan.ToArray());
         }
@@ -258,7 +258,7 @@ public sealed class HostilePeerTests
         Assert.Contains(own, first);
         Assert.Equal(first.OrderBy(e => e.Id), first);
         Assert.NotEqual(first, Cut(2));
-        Assert.Equal(50, CatalogSnapshot.Fitting(entries, own, 1 << 20, new SeededRandom(1)).Count);
+        Assert.Equal(50, CatalogSnapshot.CreateWithinLimit(entries, own, 1 << 20, new SeededRandom(1)).Count);
     }
 
     [Fact]

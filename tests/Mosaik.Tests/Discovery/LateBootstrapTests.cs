@@ -39,7 +39,7 @@ public sealed class LateBootstrapTests
         {
             (var core, var sync) = Begin(seed);
             core.OnNeighborUp(Entries[0].Id, Later);
-            synced += core.IsLeftToOthers(sync.SyncId) ? 0 : 1;
+            synced += core.IsDeferred(sync.SyncId) ? 0 : 1;
         }
         Assert.InRange(synced, 3, 20); // each with a chance of 32 in 320
     }
@@ -54,7 +54,7 @@ public sealed class LateBootstrapTests
             (var core, var sync) = Begin(seed);
             core.OnNeighborUp(Entries[0].Id, Later);
             core.Effects.Clear();
-            core.OnSyncFinished(sync, SyncOutcome.LeftToOthers, Later);
+            core.OnSyncFinished(sync, SyncOutcome.Deferred, Later);
             if (isAnnounced)
                 core.Offer([TestEntries.Make(900, Epoch, Epoch + 5_000, Network)], EntrySource.Gossip, Later);
             core.HandleTimeout(new DiscoveryTime(Epoch + 5_499, TimeSpan.FromMilliseconds(5_499)));
@@ -62,7 +62,7 @@ public sealed class LateBootstrapTests
             core.HandleTimeout(new DiscoveryTime(Epoch + 5_500, TimeSpan.FromMilliseconds(5_500)));
             SyncStart[] again = [.. core.Effects.Syncs.Where(start => start.Peer == Late)];
             Assert.Equal(isAnnounced ? 0 : 1, again.Length);
-            Assert.All(again, start => Assert.False(core.IsLeftToOthers(start.SyncId)));
+            Assert.All(again, start => Assert.False(core.IsDeferred(start.SyncId)));
         }
     }
 
@@ -72,12 +72,12 @@ public sealed class LateBootstrapTests
         for (ulong seed = 0; seed < 20; seed++)
         {
             (var core, var sync) = Begin(seed);
-            Assert.False(core.IsLeftToOthers(sync.SyncId));
+            Assert.False(core.IsDeferred(sync.SyncId));
             core.OnNeighborUp(Entries[0].Id, Later);
             var asked = core.RequestSync(Entries[1].Id)!.Value; // there is room
-            Assert.False(core.IsLeftToOthers(asked.SyncId));
-            core.OnOwnPublished(new PeerVersion(Epoch, Epoch + 1), isOversized: true, Later);
-            Assert.False(core.IsLeftToOthers(sync.SyncId)); // gossip does not tell of us
+            Assert.False(core.IsDeferred(asked.SyncId));
+            core.OnLocalEntryPublished(new PeerVersion(Epoch, Epoch + 1), isOversized: true, Later);
+            Assert.False(core.IsDeferred(sync.SyncId)); // gossip does not tell of us
         }
     }
 
@@ -93,7 +93,7 @@ public sealed class LateBootstrapTests
             core.OnConnectionLost(Late, Later);
             core.HandleTimeout(new DiscoveryTime(Epoch + 11_000, TimeSpan.FromSeconds(11)));
             var again = Assert.Single(core.Effects.Syncs, start => start.Peer == Late);
-            Assert.False(core.IsLeftToOthers(again.SyncId));
+            Assert.False(core.IsDeferred(again.SyncId));
         }
     }
 }

@@ -81,7 +81,7 @@ public sealed class LocalEntryTests
     public void Fix_6_answers_and_departures_use_up_versions_that_are_not_stored()
     {
         var local = Make();
-        var answer = local.SignForAnswer(Now);
+        var answer = local.SignForPingResponse(Now);
         Assert.True(answer.Version.IsNewerThan(local.LastSigned.Version));
         Assert.Equal(answer.Version, local.HighWater);
         local.Change(e => e.AddTags(default, "a"));
@@ -97,7 +97,7 @@ public sealed class LocalEntryTests
     {
         var local = Make();
         local.Change(e => e.AddTags(default, "a"));
-        Assert.Single(local.SignForAnswer(Now).Entry.Tags);
+        Assert.Single(local.SignForPingResponse(Now).Entry.Tags);
         Assert.True(local.Sign(Now).Version == local.HighWater);
     }
 
@@ -106,11 +106,11 @@ public sealed class LocalEntryTests
     {
         var local = Make("a");
         var foreign = new PeerVersion(Now + 5000, Now + 90_000);
-        var signed = local.Overtake(foreign, Now + 10);
+        var signed = local.Supersede(foreign, Now + 10);
         Assert.Equal(new PeerVersion(Now + 5001, Now + 10), signed.Version); // the time of now, which others can accept
         Assert.Equal(signed.Version, local.HighWater);
         Assert.Single(signed.Entry.Tags);
-        Assert.Same(signed, local.Overtake(foreign, Now + 10)); // already behind us
+        Assert.Same(signed, local.Supersede(foreign, Now + 10)); // already behind us
         Assert.Equal(new PeerVersion(Now + 5001, Now + 12), local.Restamp(Now + 11).Version);
     }
 
@@ -162,7 +162,7 @@ public sealed class LocalEntryTests
             {
                 local.Change(e => e.AddTags(default, $"{worker}/{i}"));
                 if (i % 5 == 0)
-                    local.SignForAnswer(Now);
+                    local.SignForPingResponse(Now);
                 if (i % 7 == 0)
                     local.Sign(Now);
             }

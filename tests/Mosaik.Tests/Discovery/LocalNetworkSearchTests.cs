@@ -74,7 +74,7 @@ public sealed class LocalNetworkSearchTests
 
     private static Task<Network> StartAsync(DiscoveryWorld world, MemoryLan lan, string? network = null) => world.StartAsync(
         network: network is { } name ? NetworkId.From(name) : default(NetworkId?),
-        more: n => new LocalNetworkSearch(n.Local, n.Discovery.Driver, lan.Random(), NullLogger.Instance, lan.Connect()));
+        more: n => new MdnsSearch(n.Local, n.Discovery.Driver, lan.Random(), NullLogger.Instance, lan.Connect()));
 
     /// <summary>Carries every message to everybody, its sender included, as a switch and loopback do.</summary>
     private sealed class MemoryLan(ulong seed)

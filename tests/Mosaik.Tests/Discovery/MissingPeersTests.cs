@@ -29,13 +29,13 @@ public sealed class MissingPeersTests
         var id = TestEntries.Key(1).PeerId;
         Assert.True(TryAdd(missing, 1, 0, out _));
         Assert.False(TryAdd(missing, 1, 1, out _));
-        Assert.False(missing.TryFind(id, new PeerVersion(Now, Now), isFirstHand: true, At(100)));
-        Assert.False(missing.TryFind(TestEntries.Key(2).PeerId, new PeerVersion(Now, Now + 1), isFirstHand: true, At(100)));
-        Assert.False(missing.TryFind(id, new PeerVersion(Now, Now + 1), isFirstHand: false, At(4.9))); // from before it was missed
-        Assert.True(missing.TryFind(id, new PeerVersion(Now, Now + 1), isFirstHand: false, At(5)));
+        Assert.False(missing.TryMarkReturned(id, new PeerVersion(Now, Now), isDirect: true, At(100)));
+        Assert.False(missing.TryMarkReturned(TestEntries.Key(2).PeerId, new PeerVersion(Now, Now + 1), isDirect: true, At(100)));
+        Assert.False(missing.TryMarkReturned(id, new PeerVersion(Now, Now + 1), isDirect: false, At(4.9))); // from before it was missed
+        Assert.True(missing.TryMarkReturned(id, new PeerVersion(Now, Now + 1), isDirect: false, At(5)));
         Assert.False(missing.Contains(id));
         TryAdd(missing, 1, 10, out _);
-        Assert.True(missing.TryFind(id, new PeerVersion(Now, Now + 1), isFirstHand: true, At(10)));
+        Assert.True(missing.TryMarkReturned(id, new PeerVersion(Now, Now + 1), isDirect: true, At(10)));
     }
 
     [Fact]
@@ -57,14 +57,14 @@ public sealed class MissingPeersTests
     [Fact]
     public void A_clock_that_is_set_is_noticed_and_one_that_runs_fast_is_not()
     {
-        var watch = new WallClockWatch();
-        Assert.Equal(TimeSpan.Zero, watch.Look(new DiscoveryTime(Now, At(0))));
+        var watch = new WallClockJumpDetector();
+        Assert.Equal(TimeSpan.Zero, watch.Detect(new DiscoveryTime(Now, At(0))));
         for (var i = 1; i <= 1000; i++)
-            Assert.Equal(TimeSpan.Zero, watch.Look(new DiscoveryTime(Now + (i * 15_750), At(i * 15)))); // 5 % too fast
-        Assert.Equal(-15_750 * Second, watch.Look(new DiscoveryTime(Now, At(15_000))));
-        Assert.Equal(TimeSpan.Zero, watch.Look(new DiscoveryTime(Now + 5_000, At(15_000))));
-        Assert.Equal(At(5.001), watch.Look(new DiscoveryTime(Now + 10_001, At(15_000))));
-        Assert.Equal(TimeSpan.Zero, watch.Look(new DiscoveryTime(Now + 10_002, At(15_000))));
+            Assert.Equal(TimeSpan.Zero, watch.Detect(new DiscoveryTime(Now + (i * 15_750), At(i * 15)))); // 5 % too fast
+        Assert.Equal(-15_750 * Second, watch.Detect(new DiscoveryTime(Now, At(15_000))));
+        Assert.Equal(TimeSpan.Zero, watch.Detect(new DiscoveryTime(Now + 5_000, At(15_000))));
+        Assert.Equal(At(5.001), watch.Detect(new DiscoveryTime(Now + 10_001, At(15_000))));
+        Assert.Equal(TimeSpan.Zero, watch.Detect(new DiscoveryTime(Now + 10_002, At(15_000))));
     }
 
     [Theory]
@@ -151,7 +151,7 @@ public sealed class MissingPeersTests
             foreach (var start in core.Effects.Syncs.ToArray())
             {
                 attempts++;
-                Assert.Contains(core.Effects.Recalled, address => address.Id == key.PeerId);
+                Assert.Contains(core.Effects.RestoredAddresses, address => address.Id == key.PeerId);
                 core.OnSyncFinished(start, SyncOutcome.Failed, Time(t));
             }
             core.Effects.Clear();

@@ -6,7 +6,7 @@ namespace Mosaik.Tests.Discovery;
 /// <summary>docs/protocol/discovery.md#with-rust-nodes</summary>
 public sealed class PlainPeerPingsTests
 {
-    private readonly PlainPeerPings _pings = new();
+    private readonly RustPeerPings _pings = new();
 
     [Fact]
     public void A_plain_peer_is_pinged_for_a_minute_after_each_new_address()
@@ -22,8 +22,8 @@ public sealed class PlainPeerPingsTests
     public void Many_take_turns()
     {
         _pings.Begin(TimeSpan.Zero);
-        var pinged = Run(0, 16, peers: 3 * PlainPeerPings.MaxPerRound);
-        Assert.Equal((3 * PlainPeerPings.MaxPerRound, pinged.Count), (pinged.Count, pinged.Distinct().Count()));
+        var pinged = Run(0, 16, peers: 3 * RustPeerPings.MaxPerRound);
+        Assert.Equal((3 * RustPeerPings.MaxPerRound, pinged.Count), (pinged.Count, pinged.Distinct().Count()));
     }
 
     private List<PeerId> Run(int fromSecond, int toSecond, int peers)

@@ -13,7 +13,7 @@ public sealed class SyncTableTests
     public SyncTableTests()
     {
         // The first newcomer was long ago: those of the tests are not waited for.
-        Observe(-1, SyncReason.Learnt, -100);
+        Observe(-1, SyncReason.Learned, -100);
         _table.Forget(Id(-1));
         Assert.Empty(Due(-100));
     }
@@ -45,17 +45,17 @@ public sealed class SyncTableTests
     [Fact]
     public void A_peer_seen_for_the_first_time_is_synced_once()
     {
-        Observe(1, SyncReason.Learnt);
+        Observe(1, SyncReason.Learned);
         var start = Assert.Single(Due(0));
         Assert.True(start.IsNew);
-        Observe(1, SyncReason.Learnt);
+        Observe(1, SyncReason.Learned);
         Assert.Empty(Due(1));
         Finish(start, SyncOutcome.Succeeded, 1);
-        Observe(1, SyncReason.Learnt, 2);
+        Observe(1, SyncReason.Learned, 2);
         Assert.Empty(Due(100));
         Assert.Null(_table.NextDue(TimeSpan.FromSeconds(100)));
         _table.Forget(Id(1));
-        Observe(1, SyncReason.Learnt, 101);
+        Observe(1, SyncReason.Learned, 101);
         Assert.Single(Due(101));
     }
 
@@ -76,7 +76,7 @@ public sealed class SyncTableTests
     public void Peers_learnt_second_hand_are_paced_and_named_ones_are_not()
     {
         for (var i = 0; i < 60; i++)
-            Observe(i, SyncReason.Learnt);
+            Observe(i, SyncReason.Learned);
         for (var i = 100; i < 130; i++)
             Observe(i, SyncReason.Bootstrap);
         int started = 0, named = 0;
@@ -91,7 +91,7 @@ public sealed class SyncTableTests
                     named += start.Peer >= Id(100) && start.Peer < Id(130) ? 1 : 0;
                     started++;
                     order.Add(start.Peer);
-                    _table.OnNews(start.SyncId);
+                    _table.OnNewPeersFound(start.SyncId);
                     Finish(start, SyncOutcome.Succeeded, seconds);
                 }
             }
@@ -114,7 +114,7 @@ public sealed class SyncTableTests
     [Fact]
     public void An_inbound_sync_takes_the_peer_out_of_the_queue()
     {
-        Observe(1, SyncReason.Learnt);
+        Observe(1, SyncReason.Learned);
         _table.OnInbound(Id(1), TimeSpan.Zero);
         Assert.Empty(Due(0));
     }
@@ -122,7 +122,7 @@ public sealed class SyncTableTests
     [Fact]
     public void Failures_back_off_from_one_second_to_sixty_while_the_peer_is_fresh()
     {
-        Observe(1, SyncReason.Learnt);
+        Observe(1, SyncReason.Learned);
         double now = 0;
         foreach (var mean in new double[] { 1, 2, 4, 8, 16, 32, 60, 60 })
         {
@@ -136,18 +136,18 @@ public sealed class SyncTableTests
         var last = Assert.Single(Due(now));
         Finish(last, SyncOutcome.Failed, now);
         Assert.Empty(Due(now + 100, fresh: false)); // gone from the catalog: given up
-        Observe(1, SyncReason.Learnt, now + 100);
+        Observe(1, SyncReason.Learned, now + 100);
         Assert.Single(Due(now + 100));
     }
 
     [Fact]
     public void An_observation_brings_a_failed_peer_back_after_a_second()
     {
-        Observe(1, SyncReason.Learnt);
+        Observe(1, SyncReason.Learned);
         Finish(Assert.Single(Due(0)), SyncOutcome.Failed, 0);
-        Observe(1, SyncReason.Learnt, 0.5);
+        Observe(1, SyncReason.Learned, 0.5);
         Assert.Empty(Due(0.5));
-        Observe(1, SyncReason.Learnt, 1);
+        Observe(1, SyncReason.Learned, 1);
         Assert.Single(Due(1));
     }
 
@@ -191,7 +191,7 @@ public sealed class SyncTableTests
     public void A_configured_peer_is_synced_with_anew_when_a_connection_was_lost()
     {
         Observe(1, SyncReason.Bootstrap);
-        Observe(2, SyncReason.Learnt);
+        Observe(2, SyncReason.Learned);
         foreach (var start in Due(0))
             Finish(start, SyncOutcome.Succeeded, 0);
         Lose(2, 10);
@@ -220,9 +220,9 @@ public sealed class SyncTableTests
     [Fact]
     public void A_peer_that_is_missed_is_looked_for_until_it_is_found()
     {
-        Observe(1, SyncReason.Learnt);
+        Observe(1, SyncReason.Learned);
         Finish(Assert.Single(Due(0)), SyncOutcome.Succeeded, 0);
-        _table.LookFor(Id(1), TimeSpan.FromSeconds(10));
+        _table.StartReconnecting(Id(1), TimeSpan.FromSeconds(10));
         double now = 10;
         foreach (var mean in new double[] { 2, 4, 8, 16, 32, 60, 60 })
         {
@@ -234,7 +234,7 @@ public sealed class SyncTableTests
         Finish(Assert.Single(Due(now, fresh: false)), SyncOutcome.Succeeded, now); // it has answered, and its entry was refused
         Assert.Empty(Due(now + 29));
         Finish(Assert.Single(Due(now + 30)), SyncOutcome.Succeeded, now + 30);
-        _table.EndLookingFor(Id(1));
+        _table.StopReconnecting(Id(1));
         Assert.Empty(Due(now + 1000));
     }
 
@@ -243,19 +243,19 @@ public sealed class SyncTableTests
     {
         for (var i = 1; i <= 10; i++)
         {
-            Observe(i, SyncReason.Learnt);
+            Observe(i, SyncReason.Learned);
             Finish(Assert.Single(Due(0)), SyncOutcome.Succeeded, 0);
         }
         for (var i = 1; i <= 10; i++)
-            _table.LookFor(Id(i), TimeSpan.FromSeconds(10));
+            _table.StartReconnecting(Id(i), TimeSpan.FromSeconds(10));
         Observe(11, SyncReason.Dialled, 10);
         var starts = Due(10);
-        Assert.Equal(SyncTable.MaxSeeking + 1, starts.Count);
+        Assert.Equal(SyncTable.MaxReconnecting + 1, starts.Count);
         Assert.Equal(Id(11), starts[0].Peer);
         Finish(starts[1], SyncOutcome.Failed, 11);
         Assert.Single(Due(11));
         for (var i = 1; i <= 10; i++)
-            _table.EndLookingFor(Id(i));
+            _table.StopReconnecting(Id(i));
         foreach (var start in starts)
             Finish(start, SyncOutcome.Failed, 12);
         Assert.Empty(Due(12)); // who was in line has left it
@@ -302,11 +302,11 @@ public sealed class SyncTableTests
     [Fact]
     public void A_background_sync_is_joined_and_an_explicit_one_replaces_it()
     {
-        Observe(1, SyncReason.Learnt);
+        Observe(1, SyncReason.Learned);
         var background = Assert.Single(Due(0));
         Assert.Equal(background with { IsNew = false }, _table.Request(Id(1)));
         var wanted = _table.Request(Id(2))!.Value;
-        Observe(2, SyncReason.Learnt);
+        Observe(2, SyncReason.Learned);
         Assert.Empty(Due(0)); // the running one counts as the background sync
         Assert.Equal(2, _table.RunningBackground);
         Finish(wanted, SyncOutcome.Succeeded, 1);
@@ -368,14 +368,14 @@ public sealed class SyncTableTests
             _table.OnInbound(Id(i), TimeSpan.Zero);
         Assert.Equal(SyncTable.MaxRefreshing, Due(200).Count);
         Observe(100, SyncReason.Dialled, 200);
-        Observe(101, SyncReason.Learnt, 200);
+        Observe(101, SyncReason.Learned, 200);
         Assert.Equal([Id(100), Id(101)], Due(200).Select(static s => s.Peer));
     }
 
     [Fact]
     public void A_refresh_on_demand_follows_a_sync_that_is_running()
     {
-        Observe(1, SyncReason.Learnt);
+        Observe(1, SyncReason.Learned);
         var first = Assert.Single(Due(0));
         _table.Refresh(Id(1), TimeSpan.Zero);
         _table.Refresh(Id(1), TimeSpan.Zero);
@@ -396,13 +396,13 @@ public sealed class SyncTableTests
     {
         _table.CatalogSize = 32;
         for (var i = 0; i < 20; i++)
-            Observe(i, SyncReason.Learnt);
+            Observe(i, SyncReason.Learned);
         _table.CatalogSize = 320; // ten tokens
         var starts = Due(0);
         Assert.Equal(SyncTable.MaxLearning, starts.Count); // 16 tokens begin two
         foreach (var start in starts)
         {
-            _table.OnNews(start.SyncId);
+            _table.OnNewPeersFound(start.SyncId);
             Finish(start, SyncOutcome.Succeeded, 0);
         }
         Assert.Empty(Due(2.4)); // 4 are owed, and one is needed: 2.5 s
@@ -414,7 +414,7 @@ public sealed class SyncTableTests
     public void After_three_that_brought_nobody_the_others_are_passed_over_until_somebody_is_heard_of()
     {
         for (var i = 0; i < 10; i++)
-            Observe(i, SyncReason.Learnt);
+            Observe(i, SyncReason.Learned);
         var started = 0;
         while (Due(0) is { Count: > 0 } starts)
         {
@@ -422,13 +422,13 @@ public sealed class SyncTableTests
             foreach (var start in starts)
                 Finish(start, SyncOutcome.Succeeded, 0);
         }
-        Assert.InRange(started, LearntPeers.FruitlessUntilSettled, LearntPeers.FruitlessUntilSettled + SyncTable.MaxLearning);
+        Assert.InRange(started, LearnedPeerQueue.EmptySyncsBeforeDrain, LearnedPeerQueue.EmptySyncsBeforeDrain + SyncTable.MaxLearning);
         Assert.Empty(Due(1000));
-        Observe(10, SyncReason.Learnt, 1000);
-        Observe(11, SyncReason.Learnt, 1000);
-        Observe(12, SyncReason.Learnt, 1000);
+        Observe(10, SyncReason.Learned, 1000);
+        Observe(11, SyncReason.Learned, 1000);
+        Observe(12, SyncReason.Learned, 1000);
         var first = Due(1000)[0];
-        _table.OnNews(first.SyncId); // there is more to hear of: the rest keeps its place
+        _table.OnNewPeersFound(first.SyncId); // there is more to hear of: the rest keeps its place
         Finish(first, SyncOutcome.Succeeded, 1000);
         Assert.Single(Due(1000));
         _table.SetRefreshInterval(TimeSpan.FromSeconds(100), TimeSpan.FromSeconds(1000)); // nobody announces us any more
@@ -440,7 +440,7 @@ public sealed class SyncTableTests
     {
         var table = new SyncTable(new SeededRandom(1), refreshAfter: null) { CatalogSize = 11 };
         for (var i = 0; i < 10; i++)
-            table.Observe(Id(i), SyncReason.Learnt, TimeSpan.Zero, Persist);
+            table.Observe(Id(i), SyncReason.Learned, TimeSpan.Zero, Persist);
         Assert.Empty(Take(table, 0));
         while (Take(table, 0.4) is { Count: > 0 } starts)
         {
@@ -459,14 +459,14 @@ public sealed class SyncTableTests
     {
         _table.CatalogSize = 1000;
         for (var i = 0; i < 1000; i++)
-            Observe(i, SyncReason.Learnt);
+            Observe(i, SyncReason.Learned);
         var started = 0;
         for (double now = 0; now < 2000; now += 16)
         {
             foreach (var start in Due(now))
             {
                 started++;
-                _table.OnNews(start.SyncId);
+                _table.OnNewPeersFound(start.SyncId);
                 Finish(start, SyncOutcome.Succeeded, now);
             }
         }
@@ -481,7 +481,7 @@ public sealed class SyncTableTests
     {
         _table.CatalogSize = 1_000_000;
         for (var i = 0; i < 10; i++)
-            Observe(i, SyncReason.Learnt);
+            Observe(i, SyncReason.Learned);
         Assert.True(_table.Knows(Id(0)));
         _table.Forget(Id(0));
         Assert.False(_table.Knows(Id(0)));
@@ -509,7 +509,7 @@ public sealed class SyncTableTests
         {
             var table = new SyncTable(new SeededRandom(seed), refreshAfter: null) { CatalogSize = 1 };
             for (var i = 0; i < 10; i++)
-                table.Observe(Id(i), SyncReason.Learnt, TimeSpan.FromSeconds(5), Persist);
+                table.Observe(Id(i), SyncReason.Learned, TimeSpan.FromSeconds(5), Persist);
             table.CatalogSize = catalogSize;
             Assert.Empty(Take(table, 5));
             var due = table.NextDue(TimeSpan.FromSeconds(5))!.Value.TotalSeconds - 5;
@@ -528,7 +528,7 @@ public sealed class SyncTableTests
         for (var i = 1; i <= 3; i++)
             Observe(i, SyncReason.Neighbor);
         Assert.Empty(Due(0));
-        Observe(1, SyncReason.Learnt, 0.1); // its entry came by gossip, as of anybody else
+        Observe(1, SyncReason.Learned, 0.1); // its entry came by gossip, as of anybody else
         Observe(2, SyncReason.Neighbor, 0.1); // once more
         Observe(3, SyncReason.Dialled, 0.1);
         Assert.Equal(Id(3), Assert.Single(Due(0.1)).Peer);

@@ -23,7 +23,7 @@ public sealed class TwinTests
             var first = await world.StartAsync(options with { Tags = ["first"] }, key: Key, configure: o => o with { LoggerFactory = firstLog });
             await world.DelayAsync(5 * Second);
             var second = await world.StartAsync(options with { Tags = ["second"] }, key: Key, configure: o => o with { LoggerFactory = secondLog });
-            await world.UntilAsync(() => second.Discovery.Driver.Twins.MustYield, 3 * Second, "the second one knows");
+            await world.UntilAsync(() => second.Discovery.Driver.Duplicates.MustYield, 3 * Second, "the second one knows");
             await world.UntilAsync(() => firstLog.Lines.Exists(static l => l.Id == 2010), 3 * Second, "the first one knows");
             await world.DelayAsync(50 * Second);
 
@@ -32,14 +32,14 @@ public sealed class TwinTests
             where = Assert.Single(secondLog.Lines, static l => l.Id == 2023).Text;
             Assert.Contains($"nother process at {Assert.Single(first.Local.Address.EndPoints)} uses this node's identity", where, StringComparison.Ordinal);
             Assert.DoesNotContain(firstLog.Lines.Concat(secondLog.Lines), static l => l.Id == 2009); // no earlier run
-            Assert.False(first.Discovery.Driver.Twins.MustYield);
+            Assert.False(first.Discovery.Driver.Duplicates.MustYield);
             Assert.Equal([(Tag)"first"], witness.Discovery.Catalog.Get(Key.PeerId)!.Tags);
             await world.DelayAsync(20 * Second);
             Assert.Equal(2, firstLog.Lines.Count(static l => l.Id == 2010));
             Assert.Equal(2, secondLog.Lines.Count(static l => l.Id == 2023));
 
             await first.DisposeAsync();
-            await world.UntilAsync(() => !second.Discovery.Driver.Twins.MustYield, 8 * Second, "the place is free");
+            await world.UntilAsync(() => !second.Discovery.Driver.Duplicates.MustYield, 8 * Second, "the place is free");
             await world.UntilAsync(() => witness.Discovery.Catalog.Get(Key.PeerId)?.Tags.Contains("second") == true, 8 * Second, "it is seen");
         });
     }
@@ -89,7 +89,7 @@ public sealed class TwinTests
             var second = await world.StartAsync(options with { Tags = ["second"] }, key: Key, configure: o => o with { LoggerFactory = log });
             await world.UntilAsync(() => witness.Discovery.Catalog.Get(Key.PeerId)?.Tags.Contains("second") == true, Second, "it is seen");
             await world.DelayAsync(60 * Second);
-            Assert.False(second.Discovery.Driver.Twins.MustYield);
+            Assert.False(second.Discovery.Driver.Duplicates.MustYield);
             Assert.DoesNotContain(log.Lines, static l => l.Id is 2010 or 2023);
         });
     }

@@ -41,7 +41,7 @@ public sealed class WayInTests
         var random = new SimulationRandom(1);
         for (var i = 0; i < 1000; i++)
         {
-            double[] redials = [.. WayIn.DrawRedials(random).Select(static t => t.TotalSeconds)];
+            double[] redials = [.. BootstrapRedials.CreateSchedule(random).Select(static t => t.TotalSeconds)];
             Assert.Equal(redials.Order(), redials);
             double[] all = [.. OfTheHandshake.Concat(redials).Order()];
             Assert.Equal(DatagramsBeforeAnyAnswer, all.Length);

@@ -4,7 +4,7 @@ using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Primitives;
 using Mosaik.Tests.Groups.Keeping;
 using PolyType;
-using static Mosaik.Tests.Collections.Values.ChangedTypes;
+using static Mosaik.Tests.Codecs.ChangedTypes;
 using Host = Mosaik.Tests.Groups.Keeping.StoredWorld.Host;
 
 namespace Mosaik.Tests.Groups;

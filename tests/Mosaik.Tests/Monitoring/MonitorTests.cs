@@ -135,7 +135,7 @@ public sealed class MonitorTests : IDisposable
         var refused = await Assert.ThrowsAsync<LinkException>(async () => await nodes[0].Monitor.AskAsync(shy.Local.Id));
         Assert.Equal(LinkPhase.Open, refused.Phase);
 
-        var link = await nodes[0].Local.OpenLinkAsync(WireProtocol.Figures, nodes[1].Local.Address, nodes[0].Local.Termination, default);
+        var link = await nodes[0].Local.OpenLinkAsync(WireProtocol.Status, nodes[1].Local.Address, nodes[0].Local.Termination, default);
         await using var closing = link;
         await link.SendRawAsync(new byte[32]);
         var ended = await Assert.ThrowsAsync<LinkException>(async () => await link.ReceiveAsync());

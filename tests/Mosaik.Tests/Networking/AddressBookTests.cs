@@ -53,11 +53,11 @@ public sealed class AddressBookTests
     public void Recalled_addresses_live_for_five_minutes()
     {
         _catalog[Alice] = [Ip(1)];
-        _book.Recall(Alice, [Ip(1)], At(1)); // still held
+        _book.RetainSigned(Alice, [Ip(1)], At(1)); // still held
         Assert.Single(_book.Resolve(Alice, At(10_000)));
         _catalog.Clear();
         Assert.Empty(_book.Resolve(Alice, At(10_000)));
-        _book.Recall(Alice, [Ip(1)], At(20_000));
+        _book.RetainSigned(Alice, [Ip(1)], At(20_000));
         Assert.Single(_book.Resolve(Alice, At(20_299)));
         Assert.Empty(_book.Resolve(Alice, At(20_300)));
     }
@@ -94,7 +94,7 @@ public sealed class AddressBookTests
         _catalog[Alice] = [Ip(1), Ip(2)];
         Assert.Equal([Ip(1), Ip(2)], _book.Resolve(Alice, TimeSpan.FromDays(10)));
         _catalog[Alice] = [Ip(2), Ip(3)]; // an update without the first one
-        _book.Recall(Alice, [Ip(1)], At(1000));
+        _book.RetainSigned(Alice, [Ip(1)], At(1000));
         Assert.Equal([Ip(2), Ip(3), Ip(1)], _book.Resolve(Alice, At(1299)));
         Assert.Equal([Ip(2), Ip(3)], _book.Resolve(Alice, At(1300)));
         _catalog[Alice] = [new TransportAddress.Ip(IPAddress.Any, 5), Ip(3)];

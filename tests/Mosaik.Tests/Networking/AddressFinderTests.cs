@@ -20,13 +20,13 @@ public sealed class AddressFinderTests
             async () =>
             {
                 using var stop = new CancellationTokenSource();
-                var running = finder.RunAsync(all => found.Add(OutsideView.Of(all, [], null)?.Address), stop.Token);
+                var running = finder.RunAsync(all => found.Add(NatObservation.Of(all, [], null)?.Address), stop.Token);
                 await ExpectAsync([atHome]);
                 answers = [elsewhere];
-                finder.OnMoved();
+                finder.OnNetworkChanged();
                 await ExpectAsync([atHome, elsewhere]);
                 answers = [];
-                finder.OnMoved();
+                finder.OnNetworkChanged();
                 await ExpectAsync([atHome, elsewhere, null]); // the old one would mislead
                 stop.Cancel();
                 await running;
@@ -51,10 +51,10 @@ public sealed class AddressFinderTests
     [InlineData("203.0.113.1:5, 192.168.1.1:5 by 203.0.113.1", "203.0.113.1:5 Steady")] // by a hairpin
     public void What_others_see_tells_of_the_router(string answers, string? expected)
     {
-        var view = OutsideView.Of(
+        var view = NatObservation.Of(
             [.. answers.Split(", ").Select(static a => a.Split(" by ")).Select(static a => (IPEndPoint.Parse(a[0]), a.Length > 1 ? IPAddress.Parse(a[1]) : null))],
             [IPEndPoint.Parse("192.168.1.2:5")],
             IPEndPoint.Parse("203.0.113.1:9"));
-        Assert.Equal(expected, view is null ? null : $"{view.Address} {view.Steadiness}");
+        Assert.Equal(expected, view is null ? null : $"{view.Address} {view.Behavior}");
     }
 }

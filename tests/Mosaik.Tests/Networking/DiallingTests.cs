@@ -18,15 +18,15 @@ public sealed class DiallingTests
         var dials = new List<double>();
         for (var at = 0.0; at < 60; at += 0.5)
         {
-            for (; budget.PauseOf(Alice, At(at)) == TimeSpan.Zero; dials.Add(at))
+            for (; budget.GetPeerDelay(Alice, At(at)) == TimeSpan.Zero; dials.Add(at))
                 budget.Reserve(Alice, At(at));
         }
 
         Assert.Equal([.. Enumerable.Repeat(0.0, 15), .. Enumerable.Range(1, 14).Select(i => 4.0 * i)], dials);
-        Assert.Equal(At(1), budget.PauseOf(Alice, At(59)));
-        Assert.Equal(TimeSpan.Zero, budget.PauseOf(Peer(1), At(59)));
+        Assert.Equal(At(1), budget.GetPeerDelay(Alice, At(59)));
+        Assert.Equal(TimeSpan.Zero, budget.GetPeerDelay(Peer(1), At(59)));
         budget.OnSuccess(Alice);
-        Assert.Equal(TimeSpan.Zero, budget.PauseOf(Alice, At(59)));
+        Assert.Equal(TimeSpan.Zero, budget.GetPeerDelay(Alice, At(59)));
     }
 
     [Fact]
@@ -37,7 +37,7 @@ public sealed class DiallingTests
         for (var at = 0.0; at < 120; at++)
         {
             budget.OnSeen(Alice, At(at)); // and never answers
-            for (; budget.PauseOf(Alice, At(at)) == TimeSpan.Zero; dials.Add(at))
+            for (; budget.GetPeerDelay(Alice, At(at)) == TimeSpan.Zero; dials.Add(at))
                 budget.Reserve(Alice, At(at));
         }
 
@@ -52,7 +52,7 @@ public sealed class DiallingTests
         var begun = new List<double>();
         world.Run(async () =>
         {
-            var turns = new DialTurns(world.Scheduler.TimeProvider, world.Scheduler);
+            var turns = new DialThrottle(world.Scheduler.TimeProvider, world.Scheduler);
             using var end = new CancellationTokenSource(At(10), world.Scheduler.TimeProvider);
             var dials = Enumerable.Range(0, 40).Select(_ => DialAsync(turns, end.Token)).ToArray();
             await Task.Delay(At(9.5), world.Scheduler.TimeProvider);
@@ -63,7 +63,7 @@ public sealed class DiallingTests
         // At 8 s it is too late for a turn of their own.
         Assert.Equal([.. Enumerable.Repeat(0.0, 15), 4, .. Enumerable.Repeat(9.5, 15)], begun);
 
-        async Task DialAsync(DialTurns turns, CancellationToken end)
+        async Task DialAsync(DialThrottle turns, CancellationToken end)
         {
             await turns.WaitAsync(Alice, end);
             begun.Add(world.Scheduler.Now.TotalSeconds);
@@ -85,9 +85,9 @@ public sealed class DiallingTests
     public void Dialling_anew_leaves_enough_for_other_dials()
     {
         var budget = new DialBudget();
-        Assert.Equal(19, Enumerable.Range(0, 20).Count(i => budget.TryReserveAgain(Alice, At(i))));
-        Assert.Equal(TimeSpan.Zero, budget.PauseOf(Alice, At(20)));
-        Assert.Equal(100, Enumerable.Range(0, 200).Count(i => budget.TryReserveAgain(Peer(i), At(60))));
+        Assert.Equal(19, Enumerable.Range(0, 20).Count(i => budget.TryReserveAdditional(Alice, At(i))));
+        Assert.Equal(TimeSpan.Zero, budget.GetPeerDelay(Alice, At(20)));
+        Assert.Equal(100, Enumerable.Range(0, 200).Count(i => budget.TryReserveAdditional(Peer(i), At(60))));
         Assert.Equal(TimeSpan.Zero, budget.Reserve(Peer(1000), At(60)));
     }
 

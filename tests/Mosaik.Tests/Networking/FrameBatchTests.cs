@@ -50,7 +50,7 @@ public sealed class FrameBatchTests
     private SharedFrame FrameOf(params ReadOnlySpan<byte> payload)
     {
         var frame = _frames.Rent();
-        payload.CopyTo(frame.Room);
+        payload.CopyTo(frame.FreeSpan);
         frame.Seal(payload.Length);
         return frame;
     }

@@ -66,7 +66,7 @@ public sealed class FrameTests
         Assert.Equal(!allowed, status == FrameStatus.TooLarge);
         Assert.Equal(claim == 0 && allowed, status == FrameStatus.Complete);
         buffer.GetMemory();
-        Assert.InRange(buffer.Capacity, 4, FrameBuffer.KeptCapacity); // the claim has taken no memory
+        Assert.InRange(buffer.Capacity, 4, FrameBuffer.MaxRetainedCapacity); // the claim has taken no memory
     }
 
     [Fact]
@@ -84,7 +84,7 @@ public sealed class FrameTests
             buffer.Advance(memory.Length);
             received += memory.Length;
             Assert.Equal(FrameStatus.Incomplete, buffer.TryRead(Claim, out _));
-            Assert.True(buffer.Capacity <= Math.Max(FrameBuffer.KeptCapacity, 2 * received));
+            Assert.True(buffer.Capacity <= Math.Max(FrameBuffer.MaxRetainedCapacity, 2 * received));
         }
     }
 
@@ -98,7 +98,7 @@ public sealed class FrameTests
         Assert.Equal(FrameStatus.Complete, buffer.TryRead(1_000_000, out _));
         Assert.True(buffer.Capacity >= 1_000_000);
         buffer.GetMemory();
-        Assert.InRange(buffer.Capacity, 1, 2 * FrameBuffer.KeptCapacity);
+        Assert.InRange(buffer.Capacity, 1, 2 * FrameBuffer.MaxRetainedCapacity);
     }
 
     [Fact]
@@ -213,7 +213,7 @@ public sealed class FrameTests
                     outcomes[0]++;
                 }
 
-                Assert.True(buffer.Capacity <= FrameBuffer.KeptCapacity);
+                Assert.True(buffer.Capacity <= FrameBuffer.MaxRetainedCapacity);
             }
 
             outcomes[status == FrameStatus.TooLarge ? 1 : 2]++;

@@ -120,7 +120,7 @@ public sealed class InsistentDialTests
                 begun.Add(world.Scheduler.Now.TotalSeconds);
                 return await NeverAsync(world, () => ended.Add(world.Scheduler.Now.TotalSeconds), stop);
             });
-            using var moves = world.Scheduler.TimeProvider.CreateTimer(_ => dial.OnMoved(), null, Seconds(3), Timeout.InfiniteTimeSpan);
+            using var moves = world.Scheduler.TimeProvider.CreateTimer(_ => dial.OnAddressChanged(), null, Seconds(3), Timeout.InfiniteTimeSpan);
             await Assert.ThrowsAnyAsync<OperationCanceledException>(
                 async () => await dial.RunAsync([], static () => true, patience.Token));
         }, Seconds(60));
@@ -130,7 +130,7 @@ public sealed class InsistentDialTests
 
     private static TimeSpan Seconds(double seconds) => TimeSpan.FromSeconds(seconds);
 
-    private static InsistentDial Dial(LinkWorld world, Func<CancellationToken, ValueTask<ITransportConnection>> connect) =>
+    private static HedgedDial Dial(LinkWorld world, Func<CancellationToken, ValueTask<ITransportConnection>> connect) =>
         new(connect, world.Scheduler.TimeProvider, world.Scheduler);
 
     private static async ValueTask<ITransportConnection> NeverAsync(LinkWorld world, Action ended, CancellationToken stop)

@@ -46,7 +46,7 @@ public sealed class KeyTests : IDisposable
         Assert.Equal(a.Local.Id, (await FiguresAsync(b, a)).Peer);
 
         // This protocol closes as soon as it has a connection.
-        var asking = await b.Local.Guarded.ConnectAsync(a.Local.Id, a.Local.Address.Addresses, WireProtocol.Address.Alpn);
+        var asking = await b.Local.AuthenticatedTransport.ConnectAsync(a.Local.Id, a.Local.Address.Addresses, WireProtocol.Address.Alpn);
         Assert.Equal(b.Local.Address.EndPoints.Single().ToString(), (await asking.WaitClosedAsync()).Reason);
         Assert.DoesNotContain(log.Lines, static line => line.Level >= LogLevel.Warning || line.Text.Contains(Key, StringComparison.Ordinal));
     });
@@ -119,7 +119,7 @@ public sealed class KeyTests : IDisposable
         var stream = await connection.AcceptStreamAsync(TransportStreamDirection.Bidirectional);
         var offer = new byte[NetworkKey.OfferLength];
         Assert.Equal(offer.Length, await stream.ReadAsync(offer));
-        await stream.WriteAsync(offer.AsMemory(NetworkKey.MarkLength, NetworkKey.ProofLength), completeWrites: true);
+        await stream.WriteAsync(offer.AsMemory(NetworkKey.MarkerLength, NetworkKey.ProofLength), completeWrites: true);
 
         Assert.Equal(CloseCode.WrongKey, (await connection.WaitClosedAsync()).RemoteCode);
         await Assert.ThrowsAsync<TransportException>(async () => await connection.AcceptStreamAsync(TransportStreamDirection.Bidirectional));
@@ -132,15 +132,15 @@ public sealed class KeyTests : IDisposable
         var key = new NetworkKey(Key, null);
         var (a, b, c) = (SecretKey.FromText("a").PeerId, SecretKey.FromText("b").PeerId, SecretKey.FromText("c").PeerId);
         var (exported, another) = (new byte[NetworkKey.ExportedLength], Enumerable.Repeat((byte)1, NetworkKey.ExportedLength).ToArray());
-        var binding = NetworkKey.Binding(exported, a, b);
-        var offer = key.Offer(binding);
-        var answer = key.Answer(binding, offer);
+        var binding = NetworkKey.CreateBinding(exported, a, b);
+        var offer = key.CreateOffer(binding);
+        var answer = key.CreateAnswer(binding, offer);
 
         Assert.NotNull(answer);
-        Assert.True(key.Accepts(binding, answer));
+        Assert.True(key.VerifyAnswer(binding, answer));
         Assert.All(
-            [NetworkKey.Binding(another, a, b), NetworkKey.Binding(exported, c, b), NetworkKey.Binding(exported, a, c), NetworkKey.Binding(exported, b, a)],
-            wrong => Assert.False(key.Answer(wrong, offer) is not null || key.Accepts(wrong, answer)));
+            [NetworkKey.CreateBinding(another, a, b), NetworkKey.CreateBinding(exported, c, b), NetworkKey.CreateBinding(exported, a, c), NetworkKey.CreateBinding(exported, b, a)],
+            wrong => Assert.False(key.CreateAnswer(wrong, offer) is not null || key.VerifyAnswer(wrong, answer)));
     }
 
     [Fact]
@@ -149,14 +149,14 @@ public sealed class KeyTests : IDisposable
         var (a, b) = (await StartAsync(Key), await StartAsync(Key));
         await using var idler = Bare();
         var idle = new List<ITransportConnection>();
-        while (idle.Count < KeyedTransport.MaxUnproven + 64)
+        while (idle.Count < KeyedTransport.MaxUnauthenticated + 64)
         {
             idle.AddRange(await Task.WhenAll(Enumerable.Range(0, 32).Select(
                 _ => idler.ConnectAsync(a.Local.Id, a.Local.Address.Addresses, WireProtocol.Ping.Alpn).AsTask())));
         }
 
         await _world.DelayAsync(TimeSpan.FromSeconds(1));
-        Assert.Equal(KeyedTransport.MaxUnproven, idle.Count(static c => c.CloseInfo is null));
+        Assert.Equal(KeyedTransport.MaxUnauthenticated, idle.Count(static c => c.CloseInfo is null));
         await b.SyncWithAsync(a.Local.Address);
         await _world.DelayAsync(TimeSpan.FromSeconds(11));
         Assert.DoesNotContain(idle, static c => c.CloseInfo is null);

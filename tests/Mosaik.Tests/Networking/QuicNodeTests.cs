@@ -33,7 +33,7 @@ public sealed class QuicNodeTests
     [InlineData("[::]:2", "10.0.0.1:2 [fd00::1]:2"), InlineData("0.0.0.0:1", "10.0.0.1:1")]
     public void A_node_tells_only_addresses_where_it_listens(string bound, string told) => Assert.Equal(
         told.Split(' ').Select(static e => IPEndPoint.Parse(e)),
-        QuicTransport.Listening([.. bound.Split(' ').Select(static e => IPEndPoint.Parse(e))], [IPAddress.Parse("10.0.0.1"), IPAddress.Parse("fd00::1")]));
+        QuicTransport.ExpandWildcards([.. bound.Split(' ').Select(static e => IPEndPoint.Parse(e))], [IPAddress.Parse("10.0.0.1"), IPAddress.Parse("fd00::1")]));
 
     [Fact]
     public async Task A_network_interface_that_is_not_there_is_told()

@@ -76,7 +76,7 @@ public sealed class RouterTests : IDisposable
     public void More_waiting_connections_of_one_peer_are_refused_at_once() => _world.Run(async () =>
     {
         Start(WireProtocol.Ping);
-        for (var i = 0; i < 2 + ConnectionSlots.WaitingPerPeer; i++)
+        for (var i = 0; i < 2 + ConnectionSlots.MaxWaitersPerPeer; i++)
             await DialAsync(WireProtocol.Ping.Alpn);
         var refused = await DialAsync(WireProtocol.Ping.Alpn);
         var before = _world.Scheduler.Now;
@@ -172,7 +172,7 @@ public sealed class RouterTests : IDisposable
         await Assert.ThrowsAsync<TransportException>(() => DialAsync(WireProtocol.Ping.Alpn));
         _world.Termination.Cancel();
         await _router.DisposeAsync();
-        Assert.Equal(0, _router.Serving);
+        Assert.Equal(0, _router.ActiveConnections);
         Assert.Equal(_opened, _closed);
         foreach (var connection in connections)
             Assert.Equal(CloseCode.Cancelled, (await connection.WaitClosedAsync()).RemoteCode);

@@ -4,7 +4,7 @@ using Mosaik.Networking;
 using Mosaik.Networking.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Protocols;
-using static Mosaik.Tests.Collections.Values.ChangedTypes;
+using static Mosaik.Tests.Codecs.ChangedTypes;
 using static Mosaik.Tests.Protocols.ProtocolWorld;
 
 namespace Mosaik.Tests.Protocols;
@@ -62,7 +62,7 @@ public sealed class LinkLayoutTests
     public void A_client_without_layouts_sends_plain_frames_under_the_name_of_the_protocol() => Run(async w =>
     {
         await using var listener = w.Server.Protocols.Listen(Echo, EchoAsync);
-        await using var link = await w.Client.Local.OpenLinkAsync(WireProtocol.Own(Name, 32), w.Server.Local.Address, default, default);
+        await using var link = await w.Client.Local.OpenLinkAsync(WireProtocol.Custom(Name, 32), w.Server.Local.Address, default, default);
         byte[] ann = [3, .. "Ann"u8, 1, 0xE8, 7, 14];
 
         await link.SendRawAsync(ann);
@@ -144,7 +144,7 @@ public sealed class LinkLayoutTests
         async () => await w.Client.Protocols.DialAsync(new ProtocolDefinition<TRequest, TResponse>(Name), w.Server.Local.Id));
 
     private static ValueTask<Mosaik.Networking.Driver.Link> OpenCheckedAsync(ProtocolWorld w) =>
-        w.Client.Local.OpenLinkAsync(WireProtocol.Own(CheckedName, 4096), w.Server.Local.Address, default, default);
+        w.Client.Local.OpenLinkAsync(WireProtocol.Custom(CheckedName, 4096), w.Server.Local.Address, default, default);
 
     /// <summary>Postcard without a layout, as Rust nodes and earlier versions have it.</summary>
     internal sealed class Undescribed<T> : IDatumCodec<T>

@@ -33,8 +33,8 @@ public sealed class StoredReadinessTests : IDisposable
         {
             Failure = new StorageException("/secret/path", problem, new IOException("/secret/path")),
         };
-        var verdict = ReadinessRule.Evaluate(facts, new Surroundings(Reach.Complete, TimeSpan.Zero));
-        Assert.Equal(needsRestart ? PartState.NeedsRestart : PartState.NotReady, verdict.State);
+        var verdict = ReadinessRule.Evaluate(facts, new ReadinessContext(PeerCoverage.Complete, TimeSpan.Zero));
+        Assert.Equal(needsRestart ? ComponentState.NeedsRestart : ComponentState.NotReady, verdict.State);
         Assert.DoesNotContain("secret", verdict.Reason, StringComparison.Ordinal);
     }
 
@@ -96,8 +96,8 @@ public sealed class StoredReadinessTests : IDisposable
             AbsentVotersAreRunning = absentVotersAreRunning,
             LeaderlessFor = TimeSpan.FromSeconds(leaderlessSeconds),
         };
-        var verdict = ReadinessRule.Evaluate(facts, new Surroundings(Reach.Complete, facts.Age) { HasQuorum = true });
-        Assert.Equal(isReady ? PartState.AwaitingReplicas : PartState.NotReady, verdict.State);
+        var verdict = ReadinessRule.Evaluate(facts, new ReadinessContext(PeerCoverage.Complete, facts.Age) { HasQuorum = true });
+        Assert.Equal(isReady ? ComponentState.AwaitingReplicas : ComponentState.NotReady, verdict.State);
     }
 
     [Theory]
@@ -105,8 +105,8 @@ public sealed class StoredReadinessTests : IDisposable
     public void A_killed_member_in_the_catalog_delays_a_rollback_by_a_bounded_time(int seconds, bool hasQuorum, bool isReady)
     {
         var facts = new GroupFacts(WithoutVoters, TimeSpan.FromSeconds(seconds)) { RequiresQuorum = true, IsClosedOnPeer = true, HasUnreachedMembers = true };
-        var verdict = ReadinessRule.Evaluate(facts, new Surroundings(Reach.Complete, facts.Age) { HasQuorum = hasQuorum });
-        Assert.Equal(isReady ? PartState.AwaitingReplicas : PartState.NotReady, verdict.State);
+        var verdict = ReadinessRule.Evaluate(facts, new ReadinessContext(PeerCoverage.Complete, facts.Age) { HasQuorum = hasQuorum });
+        Assert.Equal(isReady ? ComponentState.AwaitingReplicas : ComponentState.NotReady, verdict.State);
     }
 
     [Theory]
@@ -114,11 +114,11 @@ public sealed class StoredReadinessTests : IDisposable
     public void A_replica_that_awaits_closed_voters_stays_ready_while_they_restart(bool wasAwaitingVoters)
     {
         var facts = new GroupFacts(WithoutVoters, TimeSpan.FromMinutes(1)) { RequiresQuorum = true };
-        var node = new Surroundings(Reach.Complete, facts.Age);
+        var node = new ReadinessContext(PeerCoverage.Complete, facts.Age);
         var previous = ReadinessRule.Evaluate(facts with { IsClosedOnPeer = wasAwaitingVoters, IsNew = !wasAwaitingVoters }, node);
-        Assert.Equal(PartState.AwaitingReplicas, previous.State);
+        Assert.Equal(ComponentState.AwaitingReplicas, previous.State);
         var verdict = ReadinessRule.Evaluate(facts with { Previous = previous }, node);
-        Assert.Equal(wasAwaitingVoters ? PartState.AwaitingReplicas : PartState.NotReady, verdict.State);
+        Assert.Equal(wasAwaitingVoters ? ComponentState.AwaitingReplicas : ComponentState.NotReady, verdict.State);
     }
 
     [Fact]

@@ -20,7 +20,7 @@ public sealed class BacklogCopyTests
                 for (var left = round < 20 ? random.Next(maxBurst) : 0; left > 0; left--)
                 {
                     var (frame, length) = (frames.RentCached(), random.Next(maxPayload));
-                    random.NextBytes(frame.Room[..length]);
+                    random.NextBytes(frame.FreeSpan[..length]);
                     frame.Seal(length);
                     published.AddRange(frame.Bytes.Span);
                     backlog.Push(frame);
@@ -31,10 +31,10 @@ public sealed class BacklogCopyTests
                 count += taken;
                 written.AddRange(backlog.Batch.Join().Span);
                 backlog.Batch.Release();
-                backlog.HandedOver();
+                backlog.OnBatchWritten();
             }
 
-            Assert.Equal(backlog.Given, count);
+            Assert.Equal(backlog.TotalEnqueued, count);
             Assert.True(published.SequenceEqual(written), $"seed {seed}");
         }
     }
@@ -43,7 +43,7 @@ public sealed class BacklogCopyTests
     {
         public void Wake() => throw new NotSupportedException();
 
-        public void WriteLent() => throw new NotSupportedException();
+        public void WriteInline() => throw new NotSupportedException();
 
         public void DropLagging() => throw new NotSupportedException();
     }

@@ -11,10 +11,10 @@ public sealed class BroadcastCoreTests
     [Fact]
     public void Messages_are_written_as_the_protocol_page_says()
     {
-        var speaker = new SpeakerCore(session: 0x1122334455667788);
-        byte[] first = [.. new byte[SpeechHeader.DatumLength], 0xAA], second = [.. new byte[SpeechHeader.DatumLength], 0xBB];
-        speaker.Say(first, TimeSpan.Zero);
-        speaker.Say(second, TimeSpan.FromSeconds(40));
+        var speaker = new BroadcastSenderCore(session: 0x1122334455667788);
+        byte[] first = [.. new byte[BroadcastHeader.DatumLength], 0xAA], second = [.. new byte[BroadcastHeader.DatumLength], 0xBB];
+        speaker.Append(first, TimeSpan.Zero);
+        speaker.Append(second, TimeSpan.FromSeconds(40));
         Assert.Equal("000200000000000000BB", Convert.ToHexString(second));
         Assert.Equal(
             ["010100000000000000" + "28A00000" + "8877665544332211", "020200000000000000" + "E8030000" + "BB"],
@@ -32,12 +32,12 @@ public sealed class BroadcastCoreTests
             for (var at = 0; at < bytes.Length; at++)
                 bytes[at] = (byte)random.Next(-2, 5);
             ReadOnlySpan<byte> rest = bytes;
-            if (!SpeechHeader.TryRead(ref rest, out var header))
+            if (!BroadcastHeader.TryRead(ref rest, out var header))
                 continue;
             read++;
             Assert.Equal(bytes, header.Encode(rest));
-            if (listener.OnMessage(Speaker, header, isOld: false) == Hearing.Datum)
-                Assert.Equal(Hearing.Nothing, listener.OnMessage(Speaker, header, isOld: false));
+            if (listener.OnMessage(Speaker, header, predatesListener: false) == ListenerOutput.Datum)
+                Assert.Equal(ListenerOutput.Nothing, listener.OnMessage(Speaker, header, predatesListener: false));
         }
 
         Assert.InRange(read, 10_000, 90_000);
@@ -46,11 +46,11 @@ public sealed class BroadcastCoreTests
     [Fact]
     public void A_speaker_repeats_no_more_than_a_mebibyte()
     {
-        var speaker = new SpeakerCore(1);
+        var speaker = new BroadcastSenderCore(1);
         for (var i = 0; i < 10; i++)
-            speaker.Say(new byte[300_000], TimeSpan.Zero);
+            speaker.Append(new byte[300_000], TimeSpan.Zero);
         Assert.Equal(1 + 3, speaker.Open(TimeSpan.Zero).Count);
-        speaker.Say(new byte[2_000_000], TimeSpan.Zero);
+        speaker.Append(new byte[2_000_000], TimeSpan.Zero);
         Assert.Single(speaker.Open(TimeSpan.Zero));
     }
 
@@ -58,31 +58,31 @@ public sealed class BroadcastCoreTests
     public void A_speaker_that_has_started_again_counts_from_one(ulong session, bool isHeard)
     {
         var listener = new ListenerCore();
-        listener.OnMessage(Speaker, new SpeechHeader(SpeechKind.Opening, 5, default, 1), isOld: true);
+        listener.OnMessage(Speaker, new BroadcastHeader(BroadcastFrameKind.Opening, 5, default, 1), predatesListener: true);
         listener.OnEnded(Speaker);
-        listener.OnMessage(Speaker, new SpeechHeader(SpeechKind.Opening, 0, default, session), isOld: false);
-        Assert.Equal(isHeard ? Hearing.Datum : Hearing.Nothing, listener.OnMessage(Speaker, new SpeechHeader(SpeechKind.Repetition, 1), isOld: false));
+        listener.OnMessage(Speaker, new BroadcastHeader(BroadcastFrameKind.Opening, 0, default, session), predatesListener: false);
+        Assert.Equal(isHeard ? ListenerOutput.Datum : ListenerOutput.Nothing, listener.OnMessage(Speaker, new BroadcastHeader(BroadcastFrameKind.Replay, 1), predatesListener: false));
     }
 
     [Theory, InlineData(5, false), InlineData(6, true)]
     public void A_farewell_tells_whether_the_last_words_were_missed(ulong last, bool isGap)
     {
         var listener = new ListenerCore();
-        listener.OnMessage(Speaker, new SpeechHeader(SpeechKind.Opening, 5), isOld: true);
-        Assert.Equal(isGap ? Hearing.Gap : Hearing.Nothing, listener.OnMessage(Speaker, new SpeechHeader(SpeechKind.Farewell, last), isOld: false));
+        listener.OnMessage(Speaker, new BroadcastHeader(BroadcastFrameKind.Opening, 5), predatesListener: true);
+        Assert.Equal(isGap ? ListenerOutput.Gap : ListenerOutput.Nothing, listener.OnMessage(Speaker, new BroadcastHeader(BroadcastFrameKind.Departure, last), predatesListener: false));
     }
 
     [Theory]
-    [InlineData(ListenerCore.MaxAbsent - 1, false), InlineData(ListenerCore.MaxAbsent, true)]
+    [InlineData(ListenerCore.MaxDisconnected - 1, false), InlineData(ListenerCore.MaxDisconnected, true)]
     public void Of_speakers_that_were_lost_the_earliest_is_forgotten_which_errs_towards_a_gap(int others, bool isGap)
     {
-        var (listener, opening) = (new ListenerCore(), new SpeechHeader(SpeechKind.Opening, 5));
+        var (listener, opening) = (new ListenerCore(), new BroadcastHeader(BroadcastFrameKind.Opening, 5));
         foreach (var peer in Enumerable.Range(0, others).Select(static i => SecretKey.FromText($"{i}").PeerId).Prepend(Speaker))
         {
-            listener.OnMessage(peer, opening, isOld: true);
-            Assert.Equal(Hearing.Gap, listener.OnEnded(peer));
+            listener.OnMessage(peer, opening, predatesListener: true);
+            Assert.Equal(ListenerOutput.Gap, listener.OnEnded(peer));
         }
 
-        Assert.Equal(isGap ? Hearing.Gap : Hearing.Nothing, listener.OnMessage(Speaker, opening, isOld: false));
+        Assert.Equal(isGap ? ListenerOutput.Gap : ListenerOutput.Nothing, listener.OnMessage(Speaker, opening, predatesListener: false));
     }
 }

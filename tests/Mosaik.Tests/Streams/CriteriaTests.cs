@@ -159,7 +159,7 @@ public sealed class CriteriaTests
         var a = table.Add(Prepare<Counted>(Criteria.Default.WhereEqual("Value", 1)));
         var b = table.Add(Prepare<Counted>(Criteria.Default.WhereEqual("Value", 1)));
         var c = table.Add(Prepare<Counted>(Criteria.Default.WhereEqual("Value", 2)));
-        Assert.Equal(Backlog.Everything, table.Add(null));
+        Assert.Equal(Backlog.NoFilter, table.Add(null));
         Assert.Equal(a, b);
         Assert.NotEqual(a, c);
         var datum = new Counted();
@@ -168,7 +168,7 @@ public sealed class CriteriaTests
         table.Remove(a);
         Assert.True(table.Evaluate(datum)[a]);
         table.Remove(b);
-        table.Remove(Backlog.Everything);
+        table.Remove(Backlog.NoFilter);
         Assert.False(table.Evaluate(datum)[a]);
         Assert.Equal(a, table.Add(Prepare<Counted>(Criteria.Default.WhereEqual("Value", 3)))); // its place is used again
         Assert.False(table.Evaluate(datum)[a]); // by its own criteria

@@ -19,7 +19,7 @@ public sealed class FanOutCoreTests
     public void Without_subscriptions_there_is_room_and_nobody_is_meant()
     {
         var core = new FanOutCore(1, NoByteLimit, LagPolicy.Disconnect, Never);
-        Assert.True(core.HasRoom);
+        Assert.True(core.HasCapacity);
         Assert.Equal(0, Publish(core, "x").Matched);
     }
 
@@ -29,11 +29,11 @@ public sealed class FanOutCoreTests
         var core = new FanOutCore(1, NoByteLimit, LagPolicy.Disconnect, Never);
         var subscription = core.Add(new Owner());
         Publish(core, "a");
-        Assert.False(core.HasRoom);
+        Assert.False(core.HasCapacity);
         Assert.Equal("a", Take(core, subscription));
-        Assert.False(core.HasRoom); // taken, but not accepted by the transport
-        core.HandedOver(subscription, TimeSpan.Zero);
-        Assert.True(core.HasRoom);
+        Assert.False(core.HasCapacity); // taken, but not accepted by the transport
+        core.OnBatchWritten(subscription, TimeSpan.Zero);
+        Assert.True(core.HasCapacity);
     }
 
     [Fact]
@@ -43,10 +43,10 @@ public sealed class FanOutCoreTests
         var (fast, slow) = (core.Add(new Owner()), core.Add(new Owner()));
         for (var i = 0; i < 4; i++)
         {
-            Assert.True(core.HasRoom);
+            Assert.True(core.HasCapacity);
             Publish(core, $"{i}");
             Take(core, fast);
-            core.HandedOver(fast, TimeSpan.Zero);
+            core.OnBatchWritten(fast, TimeSpan.Zero);
         }
 
         Assert.Equal(4, slow.Count);
@@ -61,15 +61,15 @@ public sealed class FanOutCoreTests
         core.Add(everything);
         for (var i = 0; i < 4; i++)
         {
-            Assert.True(core.HasRoom);
+            Assert.True(core.HasCapacity);
             Publish(core, $"{i}", false);
         }
 
-        Assert.False(core.HasRoom);
-        core.NoteBlocked(TimeSpan.Zero);
+        Assert.False(core.HasCapacity);
+        core.OnSenderBlocked(TimeSpan.Zero);
         Check(core, TimeSpan.FromSeconds(5));
         Assert.Equal((true, false), (everything.Dropped, little.Dropped));
-        Assert.True(core.HasRoom);
+        Assert.True(core.HasCapacity);
     }
 
     [Fact]
@@ -81,12 +81,12 @@ public sealed class FanOutCoreTests
         var slow = core.Add(slowOwner);
         for (var i = 0; !slowOwner.Dropped; i++)
         {
-            Assert.True(core.HasRoom);
+            Assert.True(core.HasCapacity);
             Publish(core, "x", [.. workers.Select((_, n) => n == i % 4)]);
             foreach (var backlog in i < 2000 ? [.. workers, slow] : workers)
             {
                 Take(core, backlog);
-                core.HandedOver(backlog, TimeSpan.Zero);
+                core.OnBatchWritten(backlog, TimeSpan.Zero);
             }
         }
 
@@ -104,7 +104,7 @@ public sealed class FanOutCoreTests
             Assert.False(slowOwner.Dropped);
             Publish(core, $"{i}");
             Take(core, fast);
-            core.HandedOver(fast, TimeSpan.Zero);
+            core.OnBatchWritten(fast, TimeSpan.Zero);
         }
 
         Assert.True(slowOwner.Dropped);
@@ -122,7 +122,7 @@ public sealed class FanOutCoreTests
         {
             Assert.Equal(2, Publish(core, text).Matched); // it was meant for whoever misses it
             Take(core, fast);
-            core.HandedOver(fast, TimeSpan.Zero);
+            core.OnBatchWritten(fast, TimeSpan.Zero);
         }
 
         Assert.Equal(2, slow.Dropped);
@@ -136,9 +136,9 @@ public sealed class FanOutCoreTests
         var owner = new Owner();
         core.Add(owner);
         Publish(core, "12345"); // 5 + 4 bytes
-        Assert.True(core.HasRoom);
+        Assert.True(core.HasCapacity);
         Publish(core, "12345");
-        Assert.False(core.HasRoom);
+        Assert.False(core.HasCapacity);
         Publish(core, "12345");
         Assert.False(owner.Dropped);
         Publish(core, "12345");
@@ -155,10 +155,10 @@ public sealed class FanOutCoreTests
         for (var i = 0; i < 2; i++)
         {
             Publish(core, large);
-            Assert.False(core.HasRoom);
+            Assert.False(core.HasCapacity);
             Take(core, fast);
-            core.HandedOver(fast, TimeSpan.Zero);
-            Assert.True(core.HasRoom);
+            core.OnBatchWritten(fast, TimeSpan.Zero);
+            Assert.True(core.HasCapacity);
         }
 
         Assert.False(slowOwner.Dropped);
@@ -174,13 +174,13 @@ public sealed class FanOutCoreTests
         var owner = new Owner();
         core.Add(owner);
         Publish(core, "a");
-        core.NoteBlocked(TimeSpan.FromSeconds(1));
+        core.OnSenderBlocked(TimeSpan.FromSeconds(1));
         Assert.Equal(TimeSpan.FromSeconds(6), core.StallDeadline);
         Check(core, TimeSpan.FromSeconds(5.9));
         Assert.False(owner.Dropped);
         Check(core, TimeSpan.FromSeconds(6));
         Assert.True(owner.Dropped);
-        Assert.True(core.HasRoom);
+        Assert.True(core.HasCapacity);
     }
 
     [Fact]
@@ -189,7 +189,7 @@ public sealed class FanOutCoreTests
         var core = new FanOutCore(1, NoByteLimit, LagPolicy.Skip, TimeSpan.FromSeconds(5));
         var stalled = core.Add(new Owner());
         Publish(core, "a");
-        core.NoteBlocked(TimeSpan.Zero);
+        core.OnSenderBlocked(TimeSpan.Zero);
         Check(core, TimeSpan.FromSeconds(5));
         var newcomer = core.Add(new Owner());
         Publish(core, "b");
@@ -203,8 +203,8 @@ public sealed class FanOutCoreTests
         var core = new FanOutCore(1, NoByteLimit, LagPolicy.Disconnect, TimeSpan.MaxValue);
         core.Add(new Owner());
         Publish(core, "a");
-        core.NoteBlocked(TimeSpan.FromSeconds(1));
-        Assert.False(core.HasRoom);
+        core.OnSenderBlocked(TimeSpan.FromSeconds(1));
+        Assert.False(core.HasCapacity);
         Assert.Null(core.StallDeadline);
     }
 
@@ -214,9 +214,9 @@ public sealed class FanOutCoreTests
         var core = new FanOutCore(1, NoByteLimit, LagPolicy.Disconnect, TimeSpan.FromSeconds(5));
         var subscription = core.Add(new Owner());
         Publish(core, "a");
-        core.NoteBlocked(TimeSpan.FromSeconds(1));
+        core.OnSenderBlocked(TimeSpan.FromSeconds(1));
         Take(core, subscription);
-        core.HandedOver(subscription, TimeSpan.Zero);
+        core.OnBatchWritten(subscription, TimeSpan.Zero);
         Assert.Null(core.StallDeadline);
     }
 
@@ -228,13 +228,13 @@ public sealed class FanOutCoreTests
         var owner = new Owner();
         var subscription = core.Add(owner);
         Publish(core, "a");
-        core.NoteBlocked(TimeSpan.FromSeconds(1));
-        core.NoteTaken(subscription, TimeSpan.FromSeconds(4));
+        core.OnSenderBlocked(TimeSpan.FromSeconds(1));
+        core.OnConsumerProgress(subscription, TimeSpan.FromSeconds(4));
         Assert.Equal(TimeSpan.FromSeconds(9), core.StallDeadline);
         Check(core, TimeSpan.FromSeconds(8.9));
-        Assert.False(owner.Dropped || core.HasRoom);
+        Assert.False(owner.Dropped || core.HasCapacity);
         Check(core, TimeSpan.FromSeconds(9));
-        Assert.True(core.HasRoom);
+        Assert.True(core.HasCapacity);
     }
 
     [Fact]
@@ -243,13 +243,13 @@ public sealed class FanOutCoreTests
         var core = new FanOutCore(1, NoByteLimit, LagPolicy.Skip, TimeSpan.FromSeconds(5));
         var subscription = core.Add(new Owner());
         Publish(core, "a");
-        core.NoteBlocked(TimeSpan.Zero);
+        core.OnSenderBlocked(TimeSpan.Zero);
         Check(core, TimeSpan.FromSeconds(5));
-        Assert.True(core.HasRoom);
+        Assert.True(core.HasCapacity);
         Publish(core, "b");
         Assert.Equal(1, subscription.Dropped);
         Assert.Equal("a", Take(core, subscription));
-        core.HandedOver(subscription, TimeSpan.Zero);
+        core.OnBatchWritten(subscription, TimeSpan.Zero);
         Publish(core, "c");
         Assert.Equal("c", Take(core, subscription));
     }
@@ -261,17 +261,17 @@ public sealed class FanOutCoreTests
         var (little, stalled) = (core.Add(new Owner(), filter: 0), core.Add(new Owner()));
         Publish(core, "a", true);
         Take(core, little);
-        core.HandedOver(little, TimeSpan.Zero);
-        core.NoteBlocked(TimeSpan.Zero);
+        core.OnBatchWritten(little, TimeSpan.Zero);
+        core.OnSenderBlocked(TimeSpan.Zero);
         Check(core, TimeSpan.FromSeconds(5));
         Publish(core, "b", true);
         Assert.Equal("b", Take(core, little));
-        core.HandedOver(little, TimeSpan.FromSeconds(5));
-        Assert.True(core.HasRoom);
+        core.OnBatchWritten(little, TimeSpan.FromSeconds(5));
+        Assert.True(core.HasCapacity);
         Assert.Equal("a", Take(core, stalled));
-        core.HandedOver(stalled, TimeSpan.FromSeconds(6));
+        core.OnBatchWritten(stalled, TimeSpan.FromSeconds(6));
         Publish(core, "c", false);
-        Assert.False(core.HasRoom);
+        Assert.False(core.HasCapacity);
     }
 
     [Fact]
@@ -281,16 +281,16 @@ public sealed class FanOutCoreTests
         var (fast, slow) = (core.Add(new Owner()), core.Add(new Owner()));
         for (var i = 0; i < 2; i++)
         {
-            Assert.True(core.HasRoom);
+            Assert.True(core.HasCapacity);
             Publish(core, $"{i}");
             Take(core, fast);
-            core.HandedOver(fast, TimeSpan.Zero);
+            core.OnBatchWritten(fast, TimeSpan.Zero);
         }
 
-        Assert.False(core.HasRoom);
+        Assert.False(core.HasCapacity);
         Assert.Equal("01", Take(core, slow));
-        core.HandedOver(slow, TimeSpan.Zero);
-        Assert.True(core.HasRoom);
+        core.OnBatchWritten(slow, TimeSpan.Zero);
+        Assert.True(core.HasCapacity);
     }
 
     [Fact]
@@ -302,16 +302,16 @@ public sealed class FanOutCoreTests
         var slowBacklog = core.Add(slow);
         var fastBacklog = core.Add(fast);
         Publish(core, "a");
-        core.NoteBlocked(TimeSpan.Zero);
+        core.OnSenderBlocked(TimeSpan.Zero);
         Take(core, fastBacklog);
-        core.HandedOver(fastBacklog, TimeSpan.FromSeconds(1));
+        core.OnBatchWritten(fastBacklog, TimeSpan.FromSeconds(1));
         Take(core, slowBacklog);
-        core.HandedOver(slowBacklog, TimeSpan.FromSeconds(4));
+        core.OnBatchWritten(slowBacklog, TimeSpan.FromSeconds(4));
         Assert.Equal(TimeSpan.FromSeconds(5), core.StallDeadline);
         Check(core, TimeSpan.FromSeconds(5));
         Assert.True(dead.Dropped);
         Assert.False(slow.Dropped || fast.Dropped);
-        Assert.True(core.HasRoom);
+        Assert.True(core.HasCapacity);
         Assert.Null(core.StallDeadline);
     }
 
@@ -358,7 +358,7 @@ public sealed class FanOutCoreTests
                 else
                 {
                     received[who] += Take(core, subscriptions[who]);
-                    core.HandedOver(subscriptions[who], TimeSpan.Zero);
+                    core.OnBatchWritten(subscriptions[who], TimeSpan.Zero);
                 }
             }
 
@@ -382,10 +382,10 @@ public sealed class FanOutCoreTests
         var core = new FanOutCore(1, NoByteLimit, LagPolicy.Disconnect, TimeSpan.FromSeconds(5));
         core.Add(new Owner());
         Publish(core, "a");
-        core.NoteBlocked(TimeSpan.Zero);
+        core.OnSenderBlocked(TimeSpan.Zero);
         var newcomer = new Owner();
         core.Add(newcomer);
-        Assert.True(core.HasRoom);
+        Assert.True(core.HasCapacity);
         Assert.Null(core.StallDeadline);
         Check(core, TimeSpan.FromSeconds(6));
         Assert.False(newcomer.Dropped);
@@ -406,13 +406,13 @@ public sealed class FanOutCoreTests
             {
                 if (step < 6)
                 {
-                    if (core.HasRoom)
+                    if (core.HasCapacity)
                         Publish(core, new string('x', size));
                 }
                 else
                 {
                     Take(core, subscriptions[who]);
-                    core.HandedOver(subscriptions[who], TimeSpan.Zero);
+                    core.OnBatchWritten(subscriptions[who], TimeSpan.Zero);
                 }
 
                 if (subscriptions.Any(s => s.Count > 2 * BufferSize || s.Bytes > 2 * MaxBytes + 30 + SharedFrame.HeaderLength))
@@ -470,7 +470,7 @@ public sealed class FanOutCoreTests
 
         public void Wake() => Wakes++;
 
-        public void WriteLent() => Assert.Fail("no sender stands in");
+        public void WriteInline() => Assert.Fail("no sender stands in");
 
         public void DropLagging() => Dropped = true;
     }

@@ -27,7 +27,7 @@ public sealed class FanOutLendingTests
         Assert.Equal(1, _owner.Calls);
         Assert.Equal(1, Lend(Later));
         Assert.Equal(1, _backlog.Count); // not accepted by the transport yet
-        Assert.False(_core.HandedOver(_backlog, Later));
+        Assert.False(_core.OnBatchWritten(_backlog, Later));
         Publish();
         Assert.Equal(2, _owner.Calls); // the place is free again, so somebody is called
     }
@@ -39,9 +39,9 @@ public sealed class FanOutLendingTests
         Assert.Equal(1, Lend(Later));
         Publish();
         Assert.Equal(1, _owner.Calls);
-        Assert.Equal(Backlog.Lent, Take());
+        Assert.Equal(Backlog.InlineWritePending, Take());
         Assert.Equal(0, Lend(Later * 2));
-        Assert.True(_core.HandedOver(_backlog, Later)); // the sender wakes the writer
+        Assert.True(_core.OnBatchWritten(_backlog, Later)); // the sender wakes the writer
         Assert.Equal(1, Take());
     }
 
@@ -53,7 +53,7 @@ public sealed class FanOutLendingTests
             Assert.InRange(++inARow, 1, 20);
         Assert.InRange(inARow, 5, 20);
         Assert.Equal(1, Take());
-        _core.HandedOver(_backlog, Later);
+        _core.OnBatchWritten(_backlog, Later);
         Assert.Equal(0, Take());
         var now = Later * 2;
         for (var i = 0; i < 1000; i++, now += TimeSpan.FromMicroseconds(20))
@@ -94,7 +94,7 @@ public sealed class FanOutLendingTests
         Publish();
         Assert.Equal(1, Lend(Later));
         Assert.False(_backlog.TryRetire());
-        _core.HandedOver(_backlog, Later);
+        _core.OnBatchWritten(_backlog, Later);
         Assert.True(_backlog.TryRetire());
         Publish();
         Assert.Equal(0, Lend(Later * 2));
@@ -106,10 +106,10 @@ public sealed class FanOutLendingTests
         Publish();
         if (Lend(now) == 0)
             return false;
-        return !_core.HandedOver(_backlog, now);
+        return !_core.OnBatchWritten(_backlog, now);
     }
 
-    private int Lend(TimeSpan now) => Release(_backlog.TryLend(now) ? _backlog.Batch.Count : 0);
+    private int Lend(TimeSpan now) => Release(_backlog.TryBeginInlineWrite(now) ? _backlog.Batch.Count : 0);
 
     private int Take() => Release(_backlog.Take(int.MaxValue));
 
@@ -128,7 +128,7 @@ public sealed class FanOutLendingTests
         PublishEffects effects = default;
         Assert.Equal(1, _core.Publish(frame, ref effects));
         if (standsInAt is { } now)
-            effects.StandIn(now);
+            effects.PreferInlineWrite(now);
         effects.Run();
         frame.Release();
     }
@@ -141,7 +141,7 @@ public sealed class FanOutLendingTests
 
         public void Wake() => Calls++;
 
-        public void WriteLent() => LentWrites++;
+        public void WriteInline() => LentWrites++;
 
         public void DropLagging() => Assert.Fail("nobody lags");
     }

@@ -9,7 +9,7 @@ public sealed class FramesUnderWayTests
     public void What_is_left_are_the_frames_that_end_behind_the_acknowledged_bytes() =>
         Gen.Select(Gen.Int[4, 7], Gen.Int[0, 3], Gen.Int[0, 25]).Array[0, 60].ForAll(static steps =>
         {
-            var frames = new FramesUnderWay();
+            var frames = new InFlightFrames();
             var model = new List<(long End, int Length)>();
             long written = 0, acknowledged = -3; // the start of the stream comes before the frames
             foreach (var (length, count, more) in steps)

@@ -94,7 +94,7 @@ public sealed class OwnNodeTests : IDisposable
     {
         var scheduler = new SimulationScheduler();
         var random = new SimulationRandom(5);
-        var pipe = new OwnPipe(scheduler);
+        var pipe = new InProcessPipe(scheduler);
         var sent = new byte[3_000_000];
         random.Fill(sent);
         scheduler.Run(
@@ -123,7 +123,7 @@ public sealed class OwnNodeTests : IDisposable
                 await Task.Delay(TimeSpan.FromMilliseconds(random.NextBelow(2)), scheduler.TimeProvider);
             }
 
-            pipe.End();
+            pipe.Close();
         }
     }
 

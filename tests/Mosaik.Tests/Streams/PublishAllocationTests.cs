@@ -36,7 +36,7 @@ public sealed class PublishAllocationTests
                 while (backlog.Take(64 * 1024) > 0)
                 {
                     backlog.Batch.Release();
-                    core.HandedOver(backlog, TimeSpan.Zero);
+                    core.OnBatchWritten(backlog, TimeSpan.Zero);
                 }
             }
         }
@@ -91,7 +91,7 @@ public sealed class PublishAllocationTests
         {
         }
 
-        public void WriteLent()
+        public void WriteInline()
         {
         }
 

@@ -20,14 +20,14 @@ public sealed class ReevaluationCoreTests
     [Fact]
     public void A_mark_is_due_at_once_and_once()
     {
-        _core.Judged("a", Seconds(5), askedForRtt: false, expiresAt: null);
+        _core.OnEvaluated("a", Seconds(5), dependsOnRtt: false, expiresAt: null);
         Assert.Null(_core.NextDue);
         _core.Mark("a");
         _core.Mark("a");
         Assert.Equal(["a"], Due(5));
         Assert.Empty(Due(5));
         _core.Mark("a");
-        _core.Judged("a", Seconds(6), false, null); // settled by another cause
+        _core.OnEvaluated("a", Seconds(6), false, null); // settled by another cause
         Assert.Empty(Due(6));
         _core.Mark("a");
         Assert.Equal(["a"], Due(6));
@@ -36,8 +36,8 @@ public sealed class ReevaluationCoreTests
     [Fact]
     public void A_changed_round_trip_time_is_due_once_per_second_for_whom_it_matters()
     {
-        _core.Judged("a", Seconds(5), askedForRtt: true, expiresAt: null);
-        _core.Judged("b", Seconds(5), askedForRtt: false, expiresAt: null);
+        _core.OnEvaluated("a", Seconds(5), dependsOnRtt: true, expiresAt: null);
+        _core.OnEvaluated("b", Seconds(5), dependsOnRtt: false, expiresAt: null);
         _core.OnRttChanged("a");
         _core.OnRttChanged("a");
         _core.OnRttChanged("b");
@@ -45,7 +45,7 @@ public sealed class ReevaluationCoreTests
         Assert.Empty(Due(5.9));
         Assert.Equal(["a"], Due(6));
         Assert.Null(_core.NextDue);
-        _core.Judged("a", Seconds(100), true, null);
+        _core.OnEvaluated("a", Seconds(100), true, null);
         _core.OnRttChanged("a");
         Assert.Equal(Seconds(101), _core.NextDue);
     }
@@ -53,17 +53,17 @@ public sealed class ReevaluationCoreTests
     [Fact]
     public void A_ticket_is_due_when_it_ends_and_a_new_one_takes_its_place()
     {
-        _core.Judged("a", Seconds(0), false, Seconds(60));
-        _core.Judged("b", Seconds(0), true, Seconds(30));
+        _core.OnEvaluated("a", Seconds(0), false, Seconds(60));
+        _core.OnEvaluated("b", Seconds(0), true, Seconds(30));
         _core.OnRttChanged("b"); // comes first
         Assert.Equal(Seconds(1), _core.NextDue);
         Assert.Equal(["b"], Due(1));
-        _core.Judged("b", Seconds(1), true, Seconds(30));
-        _core.Judged("a", Seconds(2), false, Seconds(90));
+        _core.OnEvaluated("b", Seconds(1), true, Seconds(30));
+        _core.OnEvaluated("a", Seconds(2), false, Seconds(90));
         Assert.Equal(["b"], Due(60));
         Assert.Equal(["a"], Due(90));
-        _core.Judged("a", Seconds(90), false, Seconds(95));
-        _core.Forget("a");
+        _core.OnEvaluated("a", Seconds(90), false, Seconds(95));
+        _core.Remove("a");
         Assert.Null(_core.NextDue);
         Assert.Empty(Due(100));
     }
@@ -72,9 +72,9 @@ public sealed class ReevaluationCoreTests
     public void All_can_be_marked()
     {
         foreach (var key in (string[])["a", "b", "c"])
-            _core.Judged(key, Seconds(0), false, null);
+            _core.OnEvaluated(key, Seconds(0), false, null);
         _core.MarkAll();
-        _core.Forget("b");
+        _core.Remove("b");
         Assert.Equal(["a", "c"], Due(0).Order());
     }
 

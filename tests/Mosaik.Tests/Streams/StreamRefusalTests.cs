@@ -105,7 +105,7 @@ public sealed class StreamRefusalTests : IDisposable
         await other.IntroduceAsync(node);
 
         // Who is subscribed is not being checked any more.
-        for (var i = 0; i <= StreamsAcceptor.MaxChecks / 2; i++)
+        for (var i = 0; i <= StreamsAcceptor.MaxConcurrentHandshakes / 2; i++)
         {
             await raw.SubscribeAsync(node, Stream);
             await other.SubscribeAsync(node, Stream);
@@ -113,7 +113,7 @@ public sealed class StreamRefusalTests : IDisposable
 
         var third = new RawStreamPeer(_world, "third");
         await third.IntroduceAsync(node);
-        await Task.WhenAll(Enumerable.Range(0, StreamsAcceptor.MaxChecks).Select(
+        await Task.WhenAll(Enumerable.Range(0, StreamsAcceptor.MaxConcurrentHandshakes).Select(
             i => (i % 3 == 0 ? raw : i % 3 == 1 ? other : third).OpenAsync(node))); // and say nothing
         await _world.DelayAsync(3);
         var fourth = new RawStreamPeer(_world, "fourth");

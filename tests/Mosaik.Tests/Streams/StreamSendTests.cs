@@ -273,18 +273,18 @@ public sealed class StreamSendTests : IDisposable
     [Fact]
     public void Waits_for_the_same_datum_share_one_entry_and_end_when_it_is_handed_over()
     {
-        var line = new FlushLine(TaskScheduler.Default);
+        var line = new FlushWaiters(TaskScheduler.Default);
         var third = line.WaitFor(3);
         for (var i = 0; i < 1000; i++)
             Assert.Same(third, line.WaitFor(3));
         var fifth = line.WaitFor(5);
         Assert.Equal(2, line.Count);
-        line.OnHandedOver(2);
+        line.OnWritten(2);
         Assert.False(third.IsCompleted);
-        line.OnHandedOver(4);
+        line.OnWritten(4);
         Assert.True(third.IsCompleted);
         Assert.False(fifth.IsCompleted);
-        line.End();
+        line.CompleteAll();
         Assert.True(fifth.IsCompleted);
         Assert.NotSame(fifth, line.WaitFor(5)); // a wait that has ended is not joined
     }

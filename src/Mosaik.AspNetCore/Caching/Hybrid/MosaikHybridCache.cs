@@ -64,7 +64,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         // An unauthorized node could read and forge values that the application expects only in its own memory and in its L2 cache.
         var isPrivate = services.GetKeyedService<NodeStarter>(MosaikBuilder.RootSection)?.Options is { } own
             ? !NodeStarter.AcceptsUnknownPeers(own)
-            : node.Local.Guarded is KeyedTransport;
+            : node.Local.AuthenticatedTransport is KeyedTransport;
         _values = new SharedValues(!isPrivate ? null : node.Collections.Cache<ulong, byte[]>(
             $"hybrid-cache-values/{name}", new CacheOptions { Format = DatumFormat.Postcard, MaxBytes = SharedValues.MaxBytes, AffectsReadiness = false }));
         var channel = node.Streams.Broadcast<string>($"hybrid-cache/1/{name}", new BroadcastOptions { Format = DatumFormat.Postcard });

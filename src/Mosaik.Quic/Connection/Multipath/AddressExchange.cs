@@ -15,60 +15,60 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
     /// <summary>The maximum number of stored peer addresses; more are ignored.</summary>
     public const byte MaxPeerAddresses = 32;
 
-    private const int MaxOwnAddresses = 8;
+    private const int MaxAdvertised = 8;
 
-    /// <summary>The address limit of iroh 0.97, whose servers have connection ids for only <see cref="ProbedByEarlyIroh"/> probes.</summary>
-    private const int LimitOfEarlyIroh = 12;
+    /// <summary>The address limit of iroh 0.97, whose servers have connection ids for only <see cref="OldIrohMaxProbes"/> probes.</summary>
+    private const int OldIrohLimit = 12;
 
-    private const int ProbedByEarlyIroh = 3;
+    private const int OldIrohMaxProbes = 3;
 
-    private readonly List<Told> _told = [];
-    private readonly List<(ulong Number, IPEndPoint Address)> _ofPeer = [];
-    private IReadOnlyList<IPEndPoint> _own = [];
+    private readonly List<Advertisement> _advertised = [];
+    private readonly List<(ulong Number, IPEndPoint Address)> _peerAddresses = [];
+    private IReadOnlyList<IPEndPoint> _localAddresses = [];
     private ulong _nextNumber;
     private ulong _round;
 
     /// <summary>On a client, the addresses that the server has advertised.</summary>
-    public IEnumerable<IPEndPoint> OfPeer => _ofPeer.Select(static entry => entry.Address);
+    public IEnumerable<IPEndPoint> PeerAddresses => _peerAddresses.Select(static entry => entry.Address);
 
     /// <summary>Whether frames wait to be written.</summary>
-    public bool HasPendingFrames => _told.Exists(static told => told.MustSend);
+    public bool HasPendingFrames => _advertised.Exists(static item => item.MustSend);
 
-    private int Limit => Math.Min(peerLimit, isClient && peerLimit <= LimitOfEarlyIroh ? ProbedByEarlyIroh : MaxOwnAddresses);
+    private int Limit => Math.Min(peerLimit, isClient && peerLimit <= OldIrohLimit ? OldIrohMaxProbes : MaxAdvertised);
 
     /// <summary>Replaces the local addresses. Returns true if any address was removed.</summary>
-    public bool SetOwn(IReadOnlyList<IPEndPoint> addresses)
+    public bool SetLocalAddresses(IReadOnlyList<IPEndPoint> addresses)
     {
-        var hasLost = _own.Except(addresses).Any();
-        _own = addresses;
+        var anyRemoved = _localAddresses.Except(addresses).Any();
+        _localAddresses = addresses;
         if (!isClient)
             Announce();
-        return hasLost;
+        return anyRemoved;
     }
 
     /// <summary>Whether <paramref name="address"/> is another port of our public address (the first local address).</summary>
-    public bool IsAtOurRouter(IPEndPoint address) => _own is [var first, _, ..] && first.Address.Equals(address.Address) && first.Port != address.Port;
+    public bool IsBehindSameNat(IPEndPoint address) => _localAddresses is [var first, _, ..] && first.Address.Equals(address.Address) && first.Port != address.Port;
 
     /// <summary>Starts a client's next REACH_OUT round and discards the previous round.</summary>
     public void BeginRound()
     {
         _round++;
-        _told.Clear();
-        foreach (var address in _own.Take(Limit))
-            _told.Add(new Told(_nextNumber++, address, SentFrameKind.ReachOut));
+        _advertised.Clear();
+        foreach (var address in _localAddresses.Take(Limit))
+            _advertised.Add(new Advertisement(_nextNumber++, address, SentFrameKind.ReachOut));
     }
 
     /// <summary>Handles ADD_ADDRESS. Returns true if the address is new and was stored.</summary>
     public bool OnAdded(ulong number, IPEndPoint address)
     {
-        if (_ofPeer.Contains((number, address)))
+        if (_peerAddresses.Contains((number, address)))
             return false;
         OnRemoved(number);
-        return TryKeep(number, address);
+        return TryStore(number, address);
     }
 
     /// <summary>Handles REMOVE_ADDRESS.</summary>
-    public void OnRemoved(ulong number) => _ofPeer.RemoveAll(entry => entry.Number == number);
+    public void OnRemoved(ulong number) => _peerAddresses.RemoveAll(entry => entry.Number == number);
 
     /// <summary>Handles REACH_OUT. Returns true if the address should be probed; duplicates and old rounds are ignored.</summary>
     public bool OnReachOut(ulong round, IPEndPoint address)
@@ -76,42 +76,42 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
         if (round > _round)
         {
             _round = round;
-            _ofPeer.Clear();
+            _peerAddresses.Clear();
         }
-        return round == _round && !_ofPeer.Contains((round, address)) && TryKeep(round, address);
+        return round == _round && !_peerAddresses.Contains((round, address)) && TryStore(round, address);
     }
 
     /// <summary>Writes the pending frames that fit.</summary>
     public void WriteFrames(ref FrameWriter writer, ref SentFrameList frames)
     {
-        foreach (var told in _told)
+        foreach (var item in _advertised)
         {
-            if (!told.MustSend)
+            if (!item.MustSend)
                 continue;
-            var isWritten = told.Kind switch
+            var isWritten = item.Kind switch
             {
-                SentFrameKind.ReachOut => writer.TryWriteAddress(ExtensionFrames.ReachOut, _round, told.Address),
-                SentFrameKind.AddAddress => writer.TryWriteAddress(ExtensionFrames.AddAddress, told.Number, told.Address),
-                _ => writer.TryWriteExtension(ExtensionFrames.RemoveAddress, told.Number),
+                SentFrameKind.ReachOut => writer.TryWriteAddress(ExtensionFrames.ReachOut, _round, item.Address),
+                SentFrameKind.AddAddress => writer.TryWriteAddress(ExtensionFrames.AddAddress, item.Number, item.Address),
+                _ => writer.TryWriteExtension(ExtensionFrames.RemoveAddress, item.Number),
             };
             if (!isWritten)
                 return;
-            told.MustSend = false;
-            frames.Add(new SentFrame(told.Kind, told.Number));
+            item.MustSend = false;
+            frames.Add(new SentFrame(item.Kind, item.Number));
         }
     }
 
     /// <summary>Frees the slot of a removed address, so that another can be advertised.</summary>
     public void OnRemovalAcknowledged(ulong number)
     {
-        _told.RemoveAll(told => told.Number == number);
+        _advertised.RemoveAll(item => item.Number == number);
         Announce();
     }
 
     /// <summary>Retransmits a lost frame unless it is outdated.</summary>
     public void OnLost(SentFrameKind kind, ulong number)
     {
-        if (_told.Find(told => told.Number == number && told.Kind == kind) is { } lost)
+        if (_advertised.Find(item => item.Number == number && item.Kind == kind) is { } lost)
             lost.MustSend = true;
     }
 
@@ -120,40 +120,40 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
     /// </summary>
     private void Announce()
     {
-        IPEndPoint[] wanted = [.. _own.Take(Limit)];
-        foreach (var told in _told.Where(told => told.Kind == SentFrameKind.AddAddress && !wanted.Contains(told.Address)))
-            (told.Kind, told.MustSend) = (SentFrameKind.RemoveAddress, true);
+        IPEndPoint[] wanted = [.. _localAddresses.Take(Limit)];
+        foreach (var item in _advertised.Where(item => item.Kind == SentFrameKind.AddAddress && !wanted.Contains(item.Address)))
+            (item.Kind, item.MustSend) = (SentFrameKind.RemoveAddress, true);
         foreach (var address in wanted)
         {
-            if (_told.Count < peerLimit && !_told.Exists(told => told.Kind == SentFrameKind.AddAddress && told.Address.Equals(address)))
-                _told.Add(new Told(_nextNumber++, address, SentFrameKind.AddAddress));
+            if (_advertised.Count < peerLimit && !_advertised.Exists(item => item.Kind == SentFrameKind.AddAddress && item.Address.Equals(address)))
+                _advertised.Add(new Advertisement(_nextNumber++, address, SentFrameKind.AddAddress));
         }
     }
 
-    private bool TryKeep(ulong number, IPEndPoint address)
+    private bool TryStore(ulong number, IPEndPoint address)
     {
-        if (_ofPeer.Count == MaxPeerAddresses || !MayBePeer(address))
+        if (_peerAddresses.Count == MaxPeerAddresses || !IsValidCandidate(address))
             return false;
-        _ofPeer.Add((number, address));
+        _peerAddresses.Add((number, address));
         return true;
     }
 
     /// <summary>
     /// Accepts only unicast addresses, and loopback only if we listen on it, so that a peer cannot direct our packets at local services.
     /// </summary>
-    private bool MayBePeer(IPEndPoint at)
+    private bool IsValidCandidate(IPEndPoint target)
     {
         const byte FirstMulticast = 224;
-        var bytes = at.Address.GetAddressBytes();
-        if (at.Port == 0 || at.Address.Equals(IPAddress.IPv6Any) || at.Address.IsIPv6Multicast || at.Address.IsIPv6LinkLocal
+        var bytes = target.Address.GetAddressBytes();
+        if (target.Port == 0 || target.Address.Equals(IPAddress.IPv6Any) || target.Address.IsIPv6Multicast || target.Address.IsIPv6LinkLocal
             || bytes is [0 or >= FirstMulticast, _, _, _])
         {
             return false;
         }
-        return !IPAddress.IsLoopback(at.Address) || _own.Any(static own => IPAddress.IsLoopback(own.Address));
+        return !IPAddress.IsLoopback(target.Address) || _localAddresses.Any(static own => IPAddress.IsLoopback(own.Address));
     }
 
-    private sealed class Told(ulong number, IPEndPoint address, SentFrameKind kind)
+    private sealed class Advertisement(ulong number, IPEndPoint address, SentFrameKind kind)
     {
         public ulong Number => number;
 

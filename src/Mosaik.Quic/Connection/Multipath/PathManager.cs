@@ -15,7 +15,7 @@ namespace Mosaik.Quic.Connection.Multipath;
 /// client opens paths (to addresses that answered a probe) and chooses which to keep; otherwise each side could abandon the path that the
 /// other kept. It keeps one direct path, plus the relayed path as a backup. The server abandons only a direct path that has long been
 /// silent, because iroh stays on a path while it receives there, even if everything it sends is lost.</para> <para>Frame and timer handlers
-/// only record state. <see cref="Settle"/> acts on that state before anything is sent.</para>
+/// only record state. <see cref="Update"/> acts on that state before anything is sent.</para>
 /// </remarks>
 /// <param name="isClient">Whether this side is the client.</param>
 /// <param name="table">The path ids.</param>
@@ -28,20 +28,20 @@ internal sealed class PathManager(
     Func<PathSlot, PathAddress, NumberedPath> newPath, ConnectionEvents events)
 {
     /// <summary>The number of consecutive probe timeouts that make a path suspect. A single timeout is ordinary loss.</summary>
-    public const int DoubtfulProbes = 2;
+    public const int SuspectProbeTimeouts = 2;
 
     /// <summary>A client abandons a path that has been suspect for this long, if another path is healthy.</summary>
-    public static readonly TimeSpan LongestDoubt = TimeSpan.FromSeconds(15);
+    public static readonly TimeSpan SuspectTimeout = TimeSpan.FromSeconds(15);
 
     /// <summary>A server abandons a suspect direct path that has received nothing for this long.</summary>
-    public static readonly TimeSpan LongestSilence = TimeSpan.FromSeconds(10);
+    public static readonly TimeSpan SilenceTimeout = TimeSpan.FromSeconds(10);
 
-    private PathAddress? _answered;     // answered a probe, so a path may be opened to it
+    private PathAddress? _reachableAddress;     // answered a probe, so a path may be opened to it
 
     public PathTable Table => table;
 
     /// <summary>Whether a migration requested by the application is in progress.</summary>
-    public bool IsMoving => search.MoveTo is not null;
+    public bool IsMigrating => search.MigrationTarget is not null;
 
     /// <summary>Whether frames are waiting to be sent on the active path.</summary>
     public bool HasPendingFrames => table.HasPendingFrames || search.Addresses.HasPendingFrames;
@@ -53,7 +53,7 @@ internal sealed class PathManager(
         {
             var next = Earlier(search.NextRound, search.Probes.NextTimeout);
             foreach (var slot in table.Slots)
-                next = Earlier(next, slot.ForgetAt);
+                next = Earlier(next, slot.RemoveAt);
             return next;
         }
     }
@@ -80,8 +80,8 @@ internal sealed class PathManager(
     /// <summary>Records that an authenticated packet arrived on <paramref name="path"/>.</summary>
     public void OnPacket(TimeSpan now, NumberedPath path)
     {
-        path.QuietSince = path.HeardAt = now;
-        if (!path.IsProved && table.Find(path.Id) is { IsUnused: true } slot)
+        path.IdleSince = path.LastReceivedAt = now;
+        if (!path.IsValidated && table.Find(path.Id) is { IsUnused: true } slot)
             Open(slot, path);
     }
 
@@ -100,7 +100,7 @@ internal sealed class PathManager(
                 slot.OnStatus(frame.SequenceNumber, frame.Type == FrameType.PathBackup);
                 return null;
             case FrameType.AddAddress when search.Addresses.OnAdded(frame.SequenceNumber, frame.Address):
-                search.OnNews();
+                search.ResetBackoff();
                 return null;
             case FrameType.RemoveAddress:
                 search.Addresses.OnRemoved(frame.SequenceNumber);
@@ -117,7 +117,7 @@ internal sealed class PathManager(
     /// <summary>Handles a PATH_RESPONSE received on any path.</summary>
     public void OnResponse(TimeSpan now, ulong data)
     {
-        if (search.Probes.Answered(data) is not { } address)
+        if (search.Probes.MatchResponse(data) is not { } address)
         {
             foreach (var slot in table.Slots)
                 slot.Path?.Addresses.OnResponse(now, data);
@@ -126,9 +126,9 @@ internal sealed class PathManager(
         {
             search.Probes.Stop(address);
         }
-        else if (_answered is null || address == search.MoveTo)
+        else if (_reachableAddress is null || address == search.MigrationTarget)
         {
-            _answered = address;
+            _reachableAddress = address;
         }
     }
 
@@ -136,8 +136,8 @@ internal sealed class PathManager(
     /// Returns a challenge to send with a PATH_RESPONSE if this client lacks a direct path, because a NAT may map the server to a port that
     /// it did not advertise.
     /// </summary>
-    public ulong? ChallengeInAnswer(TimeSpan now, in PathAddress to) =>
-        isClient && !isRelayed(to.Remote) && !HasHealthy(direct: true) ? search.Probes.AskInAnswer(now, to) : null;
+    public ulong? GetReverseChallenge(TimeSpan now, in PathAddress to) =>
+        isClient && !isRelayed(to.Remote) && !HasHealthy(direct: true) ? search.Probes.GetReverseChallenge(now, to) : null;
 
     /// <summary>Takes a probe that is due.</summary>
     public bool TryTakeProbe(TimeSpan now, out PathAddress to, out ulong data) => search.Probes.TryTake(now, out to, out data);
@@ -145,46 +145,46 @@ internal sealed class PathManager(
     /// <summary>Replaces the local addresses. If any was removed, all direct paths become suspect and are probed.</summary>
     public void SetOwnAddresses(TimeSpan now, IReadOnlyList<IPEndPoint> addresses)
     {
-        search.OnNews();
-        if (!search.Addresses.SetOwn(addresses))
+        search.ResetBackoff();
+        if (!search.Addresses.SetLocalAddresses(addresses))
             return;
         foreach (var slot in table.Slots)
         {
             if (slot.Path is not { Loss.IsHandshakeConfirmed: true } path || IsRelayed(path))
                 continue;
-            path.Doubt(now);
+            path.MarkSuspect(now);
             path.Loss.ProbeNow(now);
         }
     }
 
     /// <summary>Starts a migration requested by the application.</summary>
-    public void BeginMove(TimeSpan now, in PathAddress to) => search.BeginMove(now, to);
+    public void BeginMigration(TimeSpan now, in PathAddress to) => search.BeginMigration(now, to);
 
-    public void GiveUpMove() => search.EndMove();
+    public void CancelMigration() => search.EndMigration();
 
     /// <summary>Applies the policy to the recorded state and returns the path that should be active.</summary>
-    public NumberedPath Settle(TimeSpan now, NumberedPath carrier)
+    public NumberedPath Update(TimeSpan now, NumberedPath active)
     {
         search.Probes.Expire(now);
-        if (_answered is { } answered)
-            OnAnswered(now, answered);
+        if (_reachableAddress is { } answered)
+            OnProbeAnswered(now, answered);
         foreach (var slot in table.Slots)
-            Review(now, slot);
-        var chosen = Choose(carrier);
+            UpdateSlot(now, slot);
+        var chosen = SelectActive(active);
         var hasDirect = HasHealthy(direct: true);
         foreach (var slot in table.Slots)
         {
-            if (slot.Path is { IsProved: true } path)
+            if (slot.Path is { IsValidated: true } path)
                 slot.SetBackup(!path.IsHealthy || (hasDirect && IsRelayed(path)));
         }
         if (isClient)
-            search.Look(now, lacksDirectPath: !hasDirect);
-        if (search.MoveTo is { } to && (chosen.Addresses.Current.Address == to || !(search.Probes.IsAsking(to) || At(to) is { Path.IsProved: false })))
+            search.StartRoundIfDue(now, lacksDirectPath: !hasDirect);
+        if (search.MigrationTarget is { } to && (chosen.Addresses.Current.Address == to || !(search.Probes.IsProbing(to) || FindSlot(to) is { Path.IsValidated: false })))
         {
-            search.EndMove();
-            events.Raise(ConnectionEventKind.MoveEnded);
+            search.EndMigration();
+            events.Raise(ConnectionEventKind.MigrationEnded);
         }
-        table.ForgetEnded(now, chosen.Loss.ThreeProbeTimeouts);
+        table.RemoveClosed(now, chosen.Loss.ThreeProbeTimeouts);
         return chosen;
     }
 
@@ -224,20 +224,20 @@ internal sealed class PathManager(
     }
 
     /// <summary>Handles an address that is reachable in both directions. Probing continues until a path to it is opened.</summary>
-    private void OnAnswered(TimeSpan now, PathAddress address)
+    private void OnProbeAnswered(TimeSpan now, PathAddress address)
     {
-        _answered = null;
-        var isWish = address == search.MoveTo;
-        if (At(address) is { Path: { } known } there)
+        _reachableAddress = null;
+        var isRequested = address == search.MigrationTarget;
+        if (FindSlot(address) is { Path: { } known } existing)
         {
             known.Loss.ProbeNow(now);
-            if (isWish && known.IsProved)
-                KeepOnly(there);
+            if (isRequested && known.IsValidated)
+                KeepOnly(existing);
         }
-        else if ((isWish || !(HasHealthy(direct: true) || IsOpening())) && table.NextUnused is { } slot)
+        else if ((isRequested || !(HasHealthy(direct: true) || IsOpening())) && table.NextUnused is { } slot)
         {
             var path = newPath(slot, address);
-            path.QuietSince = now;
+            path.IdleSince = now;
             path.Addresses.Current.BeginValidation(now, path.Loss.ProbeTimeout);
             Open(slot, path);
         }
@@ -248,21 +248,21 @@ internal sealed class PathManager(
         search.Probes.Stop(address);
     }
 
-    private void Review(TimeSpan now, PathSlot slot)
+    private void UpdateSlot(TimeSpan now, PathSlot slot)
     {
         // Keep the last path: the peer may be about to open another. If it does not, the idle timeout closes the connection.
-        if (slot is { IsAbandonedByPeer: true, IsAbandoned: false } && (slot.Path is null || HasOther(slot)))
-            slot.Abandon(PathSlot.NotWanted);
+        if (slot is { IsAbandonedByPeer: true, IsAbandoned: false } && (slot.Path is null || HasOtherPath(slot)))
+            slot.Abandon(PathSlot.NotNeeded);
         if (slot.Path is not { } path)
             return;
-        if (path.Loss.ProbeTimeoutCount >= DoubtfulProbes && path.DoubtedSince is null)
-            path.Doubt(now);
+        if (path.Loss.ProbeTimeoutCount >= SuspectProbeTimeouts && path.SuspectSince is null)
+            path.MarkSuspect(now);
         var address = path.Addresses.Current;
-        if (!path.IsProved && address.IsValidated && !(isClient && (address.IsValidating || address.ValidationFailed)))
-            OnProved(slot, path);
-        else if (isClient && (path.IsProved ? now - path.DoubtedSince >= LongestDoubt && HasHealthy() : address.ValidationFailed && HasOther(slot)))
+        if (!path.IsValidated && address.IsValidated && !(isClient && (address.IsValidating || address.ValidationFailed)))
+            OnValidated(slot, path);
+        else if (isClient && (path.IsValidated ? now - path.SuspectSince >= SuspectTimeout && HasHealthy() : address.ValidationFailed && HasOtherPath(slot)))
             slot.Abandon(PathSlot.Unstable);
-        else if (!isClient && path is { IsProved: true, IsHealthy: false } && now - path.HeardAt >= LongestSilence && !IsRelayed(path) && HasOther(slot))
+        else if (!isClient && path is { IsValidated: true, IsHealthy: false } && now - path.LastReceivedAt >= SilenceTimeout && !IsRelayed(path) && HasOtherPath(slot))
             AbandonSilent(now, slot);
     }
 
@@ -277,16 +277,16 @@ internal sealed class PathManager(
             slot.Path?.Loss.ProbeNow(now);
     }
 
-    private void OnProved(PathSlot slot, NumberedPath path)
+    private void OnValidated(PathSlot slot, NumberedPath path)
     {
-        var isNeeded = path.Addresses.Current.Address == search.MoveTo || !HasHealthy(direct: !IsRelayed(path));
-        path.IsProved = true;
+        var isNeeded = path.Addresses.Current.Address == search.MigrationTarget || !HasHealthy(direct: !IsRelayed(path));
+        path.IsValidated = true;
         if (!IsRelayed(path))
-            search.Probes.StopAllBut(search.MoveTo);
+            search.Probes.StopAllBut(search.MigrationTarget);
         if (isClient && isNeeded)
             KeepOnly(slot);
         else if (isClient)
-            slot.Abandon(PathSlot.NotWanted);
+            slot.Abandon(PathSlot.NotNeeded);
     }
 
     /// <summary>Abandons all other paths, except the relayed backup of a direct path and the target of a requested migration.</summary>
@@ -295,13 +295,13 @@ internal sealed class PathManager(
         var isDirect = !IsRelayed(kept.Path!);  // the slot is open
         foreach (var slot in table.Slots)
         {
-            if (slot != kept && slot.Path is { } path && !(isDirect && IsRelayed(path)) && path.Addresses.Current.Address != search.MoveTo)
-                slot.Abandon(PathSlot.NotWanted);
+            if (slot != kept && slot.Path is { } path && !(isDirect && IsRelayed(path)) && path.Addresses.Current.Address != search.MigrationTarget)
+                slot.Abandon(PathSlot.NotNeeded);
         }
     }
 
     /// <summary>Returns the best path. The active path wins ties.</summary>
-    private NumberedPath Choose(NumberedPath carrier)
+    private NumberedPath SelectActive(NumberedPath active)
     {
         PathSlot? best = null;
         var bestRank = -1;
@@ -309,22 +309,22 @@ internal sealed class PathManager(
         {
             if (slot.Path is not { CanSend: true } path)
                 continue;
-            var preference = (slot.IsBackupOfPeer ? 0 : 4) + (IsRelayed(path) ? 0 : 2);
-            var rank = (slot.IsAbandonedByPeer ? 0 : 32) + (path.IsHealthy ? 16 : 0) + (path.IsProved ? 8 : 0)
-                + preference + (path == carrier ? 1 : 0);
+            var preference = (slot.IsPeerBackup ? 0 : 4) + (IsRelayed(path) ? 0 : 2);
+            var rank = (slot.IsAbandonedByPeer ? 0 : 32) + (path.IsHealthy ? 16 : 0) + (path.IsValidated ? 8 : 0)
+                + preference + (path == active ? 1 : 0);
             if (rank > bestRank)
                 (best, bestRank) = (slot, rank);
         }
         var chosen = best!.Path!;   // the last path that can send is never abandoned
         // Retransmit the old path's in-flight data only if that path is failing; otherwise the data will still arrive.
-        if (chosen != carrier && table.Find(carrier.Id) is { Path: not null } left && (!carrier.IsHealthy || (left.IsBackupOfPeer && !IsRelayed(carrier))))
-            carrier.Loss.RepeatAll();
+        if (chosen != active && table.Find(active.Id) is { Path: not null } previous && (!active.IsHealthy || (previous.IsPeerBackup && !IsRelayed(active))))
+            active.Loss.RetransmitAll();
         return chosen;
     }
 
     private bool IsRelayed(NumberedPath path) => isRelayed(path.Addresses.Current.Address.Remote);
 
-    private PathSlot? At(in PathAddress address)
+    private PathSlot? FindSlot(in PathAddress address)
     {
         foreach (var slot in table.Slots)
         {
@@ -344,11 +344,11 @@ internal sealed class PathManager(
         return false;
     }
 
-    private bool HasOther(PathSlot one)
+    private bool HasOtherPath(PathSlot excluded)
     {
         foreach (var slot in table.Slots)
         {
-            if (slot != one && slot.Path is { CanSend: true })
+            if (slot != excluded && slot.Path is { CanSend: true })
                 return true;
         }
         return false;
@@ -358,7 +358,7 @@ internal sealed class PathManager(
     {
         foreach (var slot in table.Slots)
         {
-            if (slot.Path is { IsProved: false })
+            if (slot.Path is { IsValidated: false })
                 return true;
         }
         return false;

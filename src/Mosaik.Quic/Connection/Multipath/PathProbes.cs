@@ -21,35 +21,35 @@ internal sealed class PathProbes(RandomSource random)
     /// <summary>Challenges per second; excess challenges are skipped.</summary>
     public const int MaxPerSecond = 200;
 
-    private static readonly TimeSpan FirstPause = TimeSpan.FromMilliseconds(33);
-    private static readonly TimeSpan LongestPause = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan InitialInterval = TimeSpan.FromMilliseconds(33);
+    private static readonly TimeSpan MaxInterval = TimeSpan.FromSeconds(2);
 
     private readonly List<Probe> _probes = [];
     private RateWindow _rate = new(MaxPerSecond, TimeSpan.FromSeconds(1));
 
     /// <summary>When the next challenge is due or the next address expires.</summary>
-    public TimeSpan? NextTimeout => _probes.Count == 0 ? null : _probes.Min(static probe => probe.Next);
+    public TimeSpan? NextTimeout => _probes.Count == 0 ? null : _probes.Min(static probe => probe.DueAt);
 
-    public bool IsAsking(in PathAddress to) => Find(to) is not null;
+    public bool IsProbing(in PathAddress to) => Find(to) is not null;
 
-    /// <summary>Starts or restarts probing an address at time <paramref name="from"/>.</summary>
-    public void Ask(TimeSpan from, in PathAddress to)
+    /// <summary>Starts or restarts probing an address at time <paramref name="startAt"/>.</summary>
+    public void Start(TimeSpan startAt, in PathAddress to)
     {
         if ((Find(to) ?? TryAdd(to)) is { } probe)
-            (probe.Tries, probe.Next) = (0, from);
+            (probe.Tries, probe.DueAt) = (0, startAt);
     }
 
     /// <summary>
     /// Returns the challenge data for a packet's source address, which may not have been advertised. Such a challenge is sent only in reply
     /// to a packet, never on a timer, because source addresses can be spoofed.
     /// </summary>
-    public ulong? AskInAnswer(TimeSpan now, in PathAddress to)
+    public ulong? GetReverseChallenge(TimeSpan now, in PathAddress to)
     {
         if (Find(to) is { } known)
             return known.Data;
         if (TryAdd(to) is not { } probe)
             return null;
-        (probe.Tries, probe.Next) = (MaxTries, now + LongestPause);
+        (probe.Tries, probe.DueAt) = (MaxTries, now + MaxInterval);
         return probe.Data;
     }
 
@@ -59,10 +59,10 @@ internal sealed class PathProbes(RandomSource random)
         for (var i = 0; i < _probes.Count; i++)
         {
             var probe = _probes[i];
-            if (now < probe.Next || probe.Tries == MaxTries)
+            if (now < probe.DueAt || probe.Tries == MaxTries)
                 continue;
-            var pause = FirstPause * (1 << probe.Tries++);
-            probe.Next = now + (pause < LongestPause ? pause : LongestPause);
+            var interval = InitialInterval * (1 << probe.Tries++);
+            probe.DueAt = now + (interval < MaxInterval ? interval : MaxInterval);
             if (!_rate.TryTake(now))
                 continue;
             (to, data) = (probe.To, probe.Data);
@@ -77,13 +77,13 @@ internal sealed class PathProbes(RandomSource random)
     {
         for (var i = _probes.Count - 1; i >= 0; i--)
         {
-            if (_probes[i].Tries == MaxTries && now >= _probes[i].Next)
+            if (_probes[i].Tries == MaxTries && now >= _probes[i].DueAt)
                 _probes.RemoveAt(i);
         }
     }
 
     /// <summary>Returns the address whose challenge a PATH_RESPONSE matches, if any.</summary>
-    public PathAddress? Answered(ulong data) => _probes.Find(probe => probe.Data == data)?.To;
+    public PathAddress? MatchResponse(ulong data) => _probes.Find(probe => probe.Data == data)?.To;
 
     public void Stop(in PathAddress to)
     {
@@ -119,6 +119,6 @@ internal sealed class PathProbes(RandomSource random)
 
         public int Tries { get; set; }
 
-        public TimeSpan Next { get; set; }
+        public TimeSpan DueAt { get; set; }
     }
 }

@@ -7,7 +7,7 @@ namespace Mosaik.Quic.Connection.Multipath;
 internal sealed class PathSlot(uint id, ConnectionIds ids)
 {
     /// <summary>The PATH_ABANDON code for a path that is no longer needed.</summary>
-    public const ulong NotWanted = 0x3e;
+    public const ulong NotNeeded = 0x3e;
 
     /// <summary>The PATH_ABANDON code for an unresponsive path.</summary>
     public const ulong Unstable = 0x3e76;
@@ -30,7 +30,7 @@ internal sealed class PathSlot(uint id, ConnectionIds ids)
     public NumberedPath? Path { get; set; }
 
     /// <summary>Whether the peer prefers to receive data on another path.</summary>
-    public bool IsBackupOfPeer { get; private set; }
+    public bool IsPeerBackup { get; private set; }
 
     /// <summary>Whether this side has abandoned the path.</summary>
     public bool IsAbandoned => _abandonCode is not null;
@@ -41,10 +41,10 @@ internal sealed class PathSlot(uint id, ConnectionIds ids)
     public bool IsUnused => Path is null && !IsAbandoned && !IsAbandonedByPeer;
 
     /// <summary>Whether both sides have abandoned the path and our PATH_ABANDON is acknowledged.</summary>
-    public bool IsOver => _isAbandonAcknowledged && IsAbandonedByPeer;
+    public bool IsClosed => _isAbandonAcknowledged && IsAbandonedByPeer;
 
-    /// <summary>When the slot can be removed because no packets remain in flight; null until <see cref="IsOver"/>.</summary>
-    public TimeSpan? ForgetAt { get; set; }
+    /// <summary>When the slot can be removed because no packets remain in flight; null until <see cref="IsClosed"/>.</summary>
+    public TimeSpan? RemoveAt { get; set; }
 
     public bool HasPendingFrames => IsAbandoned ? _mustSendAbandon : _mustSendStatus || ids.HasPendingFrames;
 
@@ -62,7 +62,7 @@ internal sealed class PathSlot(uint id, ConnectionIds ids)
     {
         if (number <= _peerStatusNumber)
             return;
-        (_peerStatusNumber, IsBackupOfPeer) = (number, isBackup);
+        (_peerStatusNumber, IsPeerBackup) = (number, isBackup);
         // The peer may have detected a failure that we would otherwise notice only at the next keep-alive.
         Path?.IsPingDue |= isBackup;
     }
@@ -71,7 +71,7 @@ internal sealed class PathSlot(uint id, ConnectionIds ids)
     public void Abandon(ulong code)
     {
         (_abandonCode, _mustSendAbandon) = (code, true);
-        Path?.Loss.RepeatAll();
+        Path?.Loss.RetransmitAll();
         Release();
         Path = null;
     }

@@ -19,7 +19,7 @@ internal sealed class PathTable
 
     private readonly List<PathSlot> _slots = new((int)MaxPaths);    // ascending
     private readonly ConnectionIds _firstIds;
-    private uint _ownMax = MaxPaths - 1;
+    private uint _localMax = MaxPaths - 1;
     private uint _peerMax;
     private bool _mustSendMax;
 
@@ -29,7 +29,7 @@ internal sealed class PathTable
         _firstIds = first.Ids;
         _peerMax = peerMax;
         _slots.Add(new PathSlot(0, first.Ids) { Path = first });
-        for (var id = 1u; id <= _ownMax; id++)
+        for (var id = 1u; id <= _localMax; id++)
             _slots.Add(new PathSlot(id, _firstIds.ForPath(id)));
         IssueIds();
     }
@@ -44,7 +44,7 @@ internal sealed class PathTable
     public PathSlot? NextUnused => _slots.Find(static slot => slot.IsUnused && slot.Ids.Local.Count > 0 && !slot.Ids.Remote.Current.IsEmpty);
 
     /// <summary>Whether the peer may use this path id in a frame.</summary>
-    public bool IsAllowed(uint id) => id <= _ownMax;
+    public bool IsAllowed(uint id) => id <= _localMax;
 
     /// <summary>Returns the slot of a path id; null if it was removed or is not allowed yet.</summary>
     public PathSlot? Find(ulong id)
@@ -75,20 +75,20 @@ internal sealed class PathTable
         IssueIds();
     }
 
-    /// <summary>Replaces the ids of paths that have been closed for <paramref name="patience"/>.</summary>
-    public void ForgetEnded(TimeSpan now, TimeSpan patience)
+    /// <summary>Replaces the ids of paths that have been closed for <paramref name="drainTime"/>.</summary>
+    public void RemoveClosed(TimeSpan now, TimeSpan drainTime)
     {
         for (var i = _slots.Count - 1; i >= 0; i--)
         {
             var slot = _slots[i];
             // Wait first, because a late packet with a retired connection id would trigger a stateless reset.
-            if (!slot.IsOver || now < (slot.ForgetAt ??= now + patience))
+            if (!slot.IsClosed || now < (slot.RemoveAt ??= now + drainTime))
                 continue;
             slot.Ids.RetireAll();
             _slots.RemoveAt(i);
-            if (_ownMax == uint.MaxValue)
+            if (_localMax == uint.MaxValue)
                 continue;
-            _slots.Add(new PathSlot(++_ownMax, _firstIds.ForPath(_ownMax)));
+            _slots.Add(new PathSlot(++_localMax, _firstIds.ForPath(_localMax)));
             _mustSendMax = true;
             IssueIds();
         }
@@ -99,17 +99,17 @@ internal sealed class PathTable
     {
         if (_mustSendMax)
         {
-            if (!writer.TryWriteExtension(ExtensionFrames.MaxPathId, _ownMax))
+            if (!writer.TryWriteExtension(ExtensionFrames.MaxPathId, _localMax))
                 return;
             _mustSendMax = false;
-            frames.Add(new SentFrame(SentFrameKind.MaxPathId, _ownMax));
+            frames.Add(new SentFrame(SentFrameKind.MaxPathId, _localMax));
         }
         foreach (var slot in Slots)
             slot.WriteFrames(ref writer, ref frames);
     }
 
     /// <summary>Retransmits MAX_PATH_ID unless a newer value has superseded it.</summary>
-    public void OnMaxPathIdLost(ulong id) => _mustSendMax |= id == _ownMax;
+    public void OnMaxPathIdLost(ulong id) => _mustSendMax |= id == _localMax;
 
     private void IssueIds()
     {

@@ -30,7 +30,7 @@ internal sealed class QlogFiles(string directory, ILogger logger)
     {
         if (_files == MaxFiles)
         {
-            Log.QlogIsFull(logger, MaxFiles);
+            Log.QlogLimitReached(logger, MaxFiles);
             _files++;
         }
         if (_files > MaxFiles)

@@ -10,9 +10,9 @@ namespace Mosaik.Quic.Driver.Sockets;
 /// <param name="layout">The platform's socket address layout.</param>
 internal sealed class EndPointCache(SocketAddressLayout layout)
 {
-    private const int Places = 256;
+    private const int SlotCount = 256;
 
-    private readonly IPEndPoint?[] _received = new IPEndPoint?[Places];
+    private readonly IPEndPoint?[] _received = new IPEndPoint?[SlotCount];
     private IPAddress? _local;
 
     /// <summary>Converts a native socket address. IPv4-mapped addresses become IPv4.</summary>
@@ -42,23 +42,23 @@ internal sealed class EndPointCache(SocketAddressLayout layout)
 
     private IPEndPoint Get(ReadOnlySpan<byte> address, uint scope, ushort port)
     {
-        ref var place = ref _received[PlaceOf(address, port)];
+        ref var slot = ref _received[SlotIndex(address, port)];
         Span<byte> bytes = stackalloc byte[16];
-        if (place is not null && place.Port == port && place.Address.TryWriteBytes(bytes, out var written)
+        if (slot is not null && slot.Port == port && slot.Address.TryWriteBytes(bytes, out var written)
             && address.SequenceEqual(bytes[..written])
-            && (written == 4 || place.Address.ScopeId == scope))
-            return place;
-        place = new IPEndPoint(
+            && (written == 4 || slot.Address.ScopeId == scope))
+            return slot;
+        slot = new IPEndPoint(
             address.Length == 16 ? new IPAddress(address, scope) : new IPAddress(address), port);
-        return place;
+        return slot;
     }
 
-    private static int PlaceOf(ReadOnlySpan<byte> address, ushort port)
+    private static int SlotIndex(ReadOnlySpan<byte> address, ushort port)
     {
         // FNV-1a is sufficient, because a collision only causes a cache miss.
         var hash = 2166136261u ^ port;
         foreach (var b in address)
             hash = (hash ^ b) * 16777619u;
-        return (int)((hash ^ (hash >> 16)) % Places);
+        return (int)((hash ^ (hash >> 16)) % SlotCount);
     }
 }

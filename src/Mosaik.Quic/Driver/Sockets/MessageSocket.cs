@@ -12,7 +12,7 @@ namespace Mosaik.Quic.Driver.Sockets;
 /// <param name="addresses">The platform's socket address layout.</param>
 internal abstract unsafe class MessageSocket(Socket socket, SocketAddressLayout addresses) : SystemSocket(socket)
 {
-    private readonly EndPointCache _received = new(addresses);
+    private readonly EndPointCache _endPointCache = new(addresses);
     private readonly byte[] _name = GC.AllocateArray<byte>(SocketAddressLayout.MaxLength, pinned: true);
     private readonly byte[] _control = GC.AllocateArray<byte>(ControlLayout.BufferLength, pinned: true);
     private IPAddress? _remote;
@@ -33,7 +33,7 @@ internal abstract unsafe class MessageSocket(Socket socket, SocketAddressLayout 
     protected void* Control => ControlLength == 0 ? null : (void*)Marshal.UnsafeAddrOfPinnedArrayElement(_control, 0);
 
     /// <inheritdoc/>
-    public sealed override void Address(IPEndPoint remote, IPAddress? source, Ecn ecn)
+    public sealed override void SetDestination(IPEndPoint remote, IPAddress? source, Ecn ecn)
     {
         // Cache the address and port, because the caller may mutate the IPEndPoint.
         if (remote.Port != _port || !remote.Address.Equals(_remote))
@@ -60,12 +60,12 @@ internal abstract unsafe class MessageSocket(Socket socket, SocketAddressLayout 
     protected abstract int WriteControl(Span<byte> buffer, AddressFamily family, IPAddress? source, Ecn ecn);
 
     /// <summary>Sets a received buffer's length, addresses and ECN mark. A negative length marks the buffer as invalid.</summary>
-    protected void Describe(ReceivedDatagrams datagrams, int length, ReadOnlySpan<byte> sender, in DatagramInfo info)
+    protected void SetMetadata(ReceivedDatagrams datagrams, int length, ReadOnlySpan<byte> sender, in DatagramInfo info)
     {
         datagrams.Length = length;
         if (length == 0)
             return;
-        if (!_received.TryGetEndPoint(sender, out var remote))
+        if (!_endPointCache.TryGetEndPoint(sender, out var remote))
         {
             datagrams.Length = -1;
             return;
@@ -73,7 +73,7 @@ internal abstract unsafe class MessageSocket(Socket socket, SocketAddressLayout 
 
         datagrams.Remote = remote;
         datagrams.Ecn = info.Ecn;
-        datagrams.LocalAddress = _received.GetLocalAddress(info.LocalAddress);
+        datagrams.LocalAddress = _endPointCache.GetLocalAddress(info.LocalAddress);
         datagrams.SegmentSize = info.SegmentSize is > 0 and var size && size < length ? size : length;
     }
 

@@ -10,13 +10,13 @@ namespace Mosaik.Quic.Driver.Sockets;
 internal sealed class PortableSocket : SystemSocket
 {
     /// <summary>Bounds the shutdown delay on platforms where closing does not wake the receive thread.</summary>
-    private static readonly TimeSpan WaitingTime = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan PollTimeout = TimeSpan.FromMilliseconds(100);
 
     private readonly (int Level, int Name, int Value)[] _options;
     private readonly SocketAddress _sender;
     private readonly byte[] _lastSenderName = new byte[SocketAddressLayout.MaxLength];
     private IPEndPoint? _lastSender;
-    private SocketAddress _receiver;
+    private SocketAddress _destination;
     private IPAddress? _remote;
     private int _port;
 
@@ -27,7 +27,7 @@ internal sealed class PortableSocket : SystemSocket
         : base(socket)
     {
         _sender = new SocketAddress(socket.AddressFamily);
-        _receiver = _sender;
+        _destination = _sender;
         _options = options;
     }
 
@@ -39,19 +39,19 @@ internal sealed class PortableSocket : SystemSocket
     {
         var count = 0;
         while (count < buffers.Length
-            && Socket.Poll(mayWait && count == 0 ? WaitingTime : TimeSpan.Zero, SelectMode.SelectRead)
+            && Socket.Poll(mayWait && count == 0 ? PollTimeout : TimeSpan.Zero, SelectMode.SelectRead)
             && TryReceive(buffers[count]))
             count++;
         return count;
     }
 
     /// <inheritdoc/>
-    public override void Address(IPEndPoint remote, IPAddress? source, Ecn ecn)
+    public override void SetDestination(IPEndPoint remote, IPAddress? source, Ecn ecn)
     {
         if (remote.Port == _port && remote.Address.Equals(_remote))
             return;
         (_remote, _port) = (remote.Address, remote.Port);
-        _receiver = Socket.AddressFamily == AddressFamily.InterNetworkV6 && remote.AddressFamily == AddressFamily.InterNetwork
+        _destination = Socket.AddressFamily == AddressFamily.InterNetworkV6 && remote.AddressFamily == AddressFamily.InterNetwork
             ? new IPEndPoint(remote.Address.MapToIPv6(), remote.Port).Serialize()
             : remote.Serialize();
     }
@@ -61,7 +61,7 @@ internal sealed class PortableSocket : SystemSocket
     {
         try
         {
-            Socket.SendTo(payload, SocketFlags.None, _receiver);
+            Socket.SendTo(payload, SocketFlags.None, _destination);
             return SocketError.Success;
         }
         catch (SocketException e)
@@ -75,7 +75,7 @@ internal sealed class PortableSocket : SystemSocket
     }
 
     /// <summary>Errors that concern one datagram or one peer, not the socket.</summary>
-    private static bool IsPassing(SocketError error) => error is SocketError.ConnectionReset
+    private static bool IsTransient(SocketError error) => error is SocketError.ConnectionReset
         or SocketError.ConnectionRefused or SocketError.MessageSize or SocketError.NetworkReset
         or SocketError.HostUnreachable or SocketError.NetworkUnreachable or SocketError.Interrupted
         or SocketError.NoBufferSpaceAvailable or SocketError.WouldBlock;
@@ -86,19 +86,19 @@ internal sealed class PortableSocket : SystemSocket
         {
             datagrams.Length = Socket.ReceiveFrom(datagrams.Buffer, SocketFlags.None, _sender);
         }
-        catch (SocketException e) when (IsPassing(e.SocketErrorCode))
+        catch (SocketException e) when (IsTransient(e.SocketErrorCode))
         {
             return false;
         }
 
         datagrams.SegmentSize = datagrams.Length;
         if (datagrams.Length > 0)
-            datagrams.Remote = Sender();
+            datagrams.Remote = GetSender();
         return true;
     }
 
     /// <summary>Returns the sender of the last datagram, reusing the previous object if the sender is unchanged.</summary>
-    private IPEndPoint Sender()
+    private IPEndPoint GetSender()
     {
         var name = _sender.Buffer.Span[.._sender.Size];
         if (_lastSender is not null && name.SequenceEqual(_lastSenderName.AsSpan(0, name.Length)))

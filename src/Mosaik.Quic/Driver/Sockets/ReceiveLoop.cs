@@ -6,8 +6,8 @@ namespace Mosaik.Quic.Driver.Sockets;
 /// <summary>Receives from a socket with blocking calls on a dedicated thread.</summary>
 /// <remarks>
 /// Each call blocks for the first datagram and also returns any others that are queued, so they are processed as a batch without an extra
-/// call. At high packet rates the thread polls instead of blocking (<see cref="ArrivalPace"/>). A reader's continuation may run inline on
-/// this thread (<see cref="ReceiveRole"/>). An error that stops the loop before the socket is closed is reported to the receiver.
+/// call. At high packet rates the thread polls instead of blocking (<see cref="AdaptivePolling"/>). A reader's continuation may run inline on
+/// this thread (<see cref="ReceiveSupervisor"/>). An error that stops the loop before the socket is closed is reported to the receiver.
 /// </remarks>
 internal sealed class ReceiveLoop : IDisposable
 {
@@ -23,7 +23,7 @@ internal sealed class ReceiveLoop : IDisposable
     private readonly DatagramPool _pool = new(PoolCapacity);
     private readonly ReceivedDatagrams[] _buffers = new ReceivedDatagrams[BuffersPerCall];
     private readonly ReceivedDatagrams[] _batch = new ReceivedDatagrams[BuffersPerCall];
-    private readonly ReceiveRole _role;
+    private readonly ReceiveSupervisor _supervisor;
     private int _rented;
     private volatile bool _isClosing;
 
@@ -35,12 +35,12 @@ internal sealed class ReceiveLoop : IDisposable
     public ReceiveLoop(SystemSocket socket, IDatagramReceiver receiver, string name, TimeSpan busyPolling)
     {
         (_socket, _receiver, _busyPolling) = (socket, receiver, busyPolling);
-        _role = new ReceiveRole(StartThread, $"{name} watch", ArrivalPolicy.WatchInterval);
-        _role.Start();
+        _supervisor = new ReceiveSupervisor(StartThread, $"{name} watch", ArrivalPolicy.WatchInterval);
+        _supervisor.Start();
 
-        Thread StartThread(long term)
+        Thread StartThread(long generation)
         {
-            var thread = new Thread(() => Run(term)) { IsBackground = true, Name = name };
+            var thread = new Thread(() => Run(generation)) { IsBackground = true, Name = name };
             thread.UnsafeStart(); // do not capture the caller's execution context
             return thread;
         }
@@ -53,28 +53,28 @@ internal sealed class ReceiveLoop : IDisposable
     public void Dispose()
     {
         _pool.Dispose();
-        _role.Dispose();
+        _supervisor.Dispose();
     }
 
-    private void Run(long term)
+    private void Run(long generation)
     {
         var clock = TimeProvider.System;
         var isOpen = true;
         // This thread replaces one that is stuck in a reader and has not called OnDrained yet.
-        if (term > 0)
+        if (generation > 0)
             _receiver.OnDrained();
-        var pace = new ArrivalPace(_busyPolling);
+        var polling = new AdaptivePolling(_busyPolling);
         var last = clock.GetTimestamp();
         while (isOpen && !_isClosing)
         {
             var (datagrams, isFull) = (0, false);
-            while (isOpen && datagrams == 0 && clock.GetElapsedTime(last) < pace.Patience)
+            while (isOpen && datagrams == 0 && clock.GetElapsedTime(last) < polling.PollTime)
                 isOpen = TryReceive(mayWait: false, out datagrams, out isFull);
             if (isOpen && datagrams == 0)
                 isOpen = TryReceive(mayWait: true, out datagrams, out isFull);
             var start = clock.GetTimestamp();
             // If a call did not fill all buffers, the socket is empty.
-            while (isOpen && isFull && ArrivalPolicy.DrainsOn(datagrams, clock.GetElapsedTime(start)))
+            while (isOpen && isFull && ArrivalPolicy.ShouldKeepDraining(datagrams, clock.GetElapsedTime(start)))
             {
                 isOpen = TryReceive(mayWait: false, out var more, out isFull);
                 datagrams += more;
@@ -82,15 +82,15 @@ internal sealed class ReceiveLoop : IDisposable
 
             if (datagrams > 0)
             {
-                pace.OnArrived(datagrams, clock.GetElapsedTime(last, start));
+                polling.OnArrived(datagrams, clock.GetElapsedTime(last, start));
                 last = start;
             }
 
             // Run the reader before sending. This lowers its latency, and lets the ACK share a packet with the reader's response.
-            var isMine = PoolTurn.EndCollecting() is not { } continuation || _role.Run(term, continuation);
+            var isStillReceiver = PoolTurn.EndCollecting() is not { } continuation || _supervisor.Run(generation, continuation);
             if (datagrams > 0)
                 _receiver.OnDrained();
-            if (!isMine)
+            if (!isStillReceiver)
                 return; // the replacement thread owns the buffers now
         }
 
@@ -117,12 +117,12 @@ internal sealed class ReceiveLoop : IDisposable
         }
 
         isFull = received == _rented;
-        var count = Sort(received, ref datagrams);
+        var count = CollectBatch(received, ref datagrams);
         if (count == 0)
             return datagrams == 0 || !_isClosing; // closing the socket can look like an empty datagram
-        if (_role.MayRun)
+        if (_supervisor.CanRunInline)
             PoolTurn.BeginCollecting();
-        _receiver.OnReceivedTogether(_batch.AsSpan(0, count));
+        _receiver.OnReceivedBatch(_batch.AsSpan(0, count));
         return true;
     }
 
@@ -142,7 +142,7 @@ internal sealed class ReceiveLoop : IDisposable
     }
 
     /// <summary>Moves the buffers with data to the batch and keeps the others for the next call.</summary>
-    private int Sort(int received, ref int datagrams)
+    private int CollectBatch(int received, ref int datagrams)
     {
         var (count, kept) = (0, 0);
         for (var i = 0; i < _rented; i++)

@@ -22,8 +22,8 @@ internal abstract class SegmentedSender
     /// </summary>
     public const int RefusalLimit = 64;
 
-    private int _segmentSizeInForce;
-    private bool _hasPassed;
+    private int _currentSegmentSize;
+    private bool _hasSucceeded;
     private int _refusals;
 
     protected SegmentedSender(bool segmentation) => MaxSegments = segmentation ? SegmentLimit : 1;
@@ -63,50 +63,50 @@ internal abstract class SegmentedSender
     protected abstract bool SetSegmentSize(int size);
 
     /// <summary>Called when <paramref name="error"/> has disabled segmentation.</summary>
-    protected abstract void OnSegmentationLost(SocketError error);
+    protected abstract void OnSegmentationDisabled(SocketError error);
 
     private DatagramSendResult SendPart(ReadOnlySpan<byte> part, int segmentSize, out int sent)
     {
         if (part.Length <= segmentSize)
-            return Finish(SendSingle(part), part.Length, out sent);
+            return ToResult(SendSingle(part), part.Length, out sent);
 
-        if (_segmentSizeInForce != segmentSize && !ChangeSegmentSize(segmentSize))
+        if (_currentSegmentSize != segmentSize && !ChangeSegmentSize(segmentSize))
         {
-            LoseSegmentation(SocketError.ProtocolOption);
+            DisableSegmentation(SocketError.ProtocolOption);
             return SendOneByOne(part, segmentSize, out sent);
         }
 
         var error = SendRaw(part);
         if (!IsSegmentationError(error))
         {
-            _hasPassed |= error == SocketError.Success;
-            return Finish(error, part.Length, out sent);
+            _hasSucceeded |= error == SocketError.Success;
+            return ToResult(error, part.Length, out sent);
         }
-        if (!_hasPassed && ++_refusals == RefusalLimit)
-            LoseSegmentation(error);
+        if (!_hasSucceeded && ++_refusals == RefusalLimit)
+            DisableSegmentation(error);
         return SendOneByOne(part, segmentSize, out sent);
     }
 
     private SocketError SendSingle(ReadOnlySpan<byte> datagram)
     {
-        if (_segmentSizeInForce != 0 && datagram.Length > _segmentSizeInForce)
+        if (_currentSegmentSize != 0 && datagram.Length > _currentSegmentSize)
             ChangeSegmentSize(0);
         var error = SendRaw(datagram);
-        var mayBlameSize = IsSegmentationError(error) || error == SocketError.MessageSize;
-        return mayBlameSize && _segmentSizeInForce != 0 && ChangeSegmentSize(0) ? SendRaw(datagram) : error;
+        var mayBeSizeError = IsSegmentationError(error) || error == SocketError.MessageSize;
+        return mayBeSizeError && _currentSegmentSize != 0 && ChangeSegmentSize(0) ? SendRaw(datagram) : error;
     }
 
     private DatagramSendResult SendOneByOne(ReadOnlySpan<byte> part, int segmentSize, out int sent)
     {
         sent = 0;
         // If clearing the size fails, SendSingle retries before each datagram that the kernel would split.
-        if (_segmentSizeInForce != 0)
+        if (_currentSegmentSize != 0)
             ChangeSegmentSize(0);
         var result = DatagramSendResult.Sent;
         while (sent < part.Length && result == DatagramSendResult.Sent)
         {
             var length = Math.Min(segmentSize, part.Length - sent);
-            result = Finish(SendSingle(part.Slice(sent, length)), length, out var done);
+            result = ToResult(SendSingle(part.Slice(sent, length)), length, out var done);
             SegmentationFallbacks++;
             sent += done;
         }
@@ -117,14 +117,14 @@ internal abstract class SegmentedSender
     {
         if (!SetSegmentSize(size))
             return false;
-        _segmentSizeInForce = size;
+        _currentSegmentSize = size;
         return true;
     }
 
-    private void LoseSegmentation(SocketError error)
+    private void DisableSegmentation(SocketError error)
     {
         MaxSegments = 1;
-        OnSegmentationLost(error);
+        OnSegmentationDisabled(error);
     }
 
     /// <summary>The base class library reports EIO as the generic <see cref="SocketError.SocketError"/>.</summary>
@@ -132,7 +132,7 @@ internal abstract class SegmentedSender
         error is SocketError.SocketError or SocketError.InvalidArgument or SocketError.OperationNotSupported
             or SocketError.ProtocolOption;
 
-    private static DatagramSendResult Finish(SocketError error, int length, out int sent)
+    private static DatagramSendResult ToResult(SocketError error, int length, out int sent)
     {
         var result = error switch
         {

@@ -18,10 +18,10 @@ internal sealed record SocketAddressLayout(ushort Ipv4Head, ushort Ipv6Head, ush
     public const int MaxLength = 28;
 
     private const int Ipv4Length = 16;
-    private const int PortAt = 2;
-    private const int Ipv4AddressAt = 4;
-    private const int Ipv6AddressAt = 8;
-    private const int ScopeAt = 24;
+    private const int PortOffset = 2;
+    private const int Ipv4AddressOffset = 4;
+    private const int Ipv6AddressOffset = 8;
+    private const int ScopeOffset = 24;
 
     private static ReadOnlySpan<byte> MappedPrefix => [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff];
 
@@ -30,25 +30,25 @@ internal sealed record SocketAddressLayout(ushort Ipv4Head, ushort Ipv6Head, ush
     {
         (scope, port) = (0, 0);
         address = default;
-        if (bytes.Length < Ipv4AddressAt + 4)
+        if (bytes.Length < Ipv4AddressOffset + 4)
             return false;
         var family = MemoryMarshal.Read<ushort>(bytes) & FamilyMask;
         if (family == (Ipv4Head & FamilyMask))
         {
-            address = bytes.Slice(Ipv4AddressAt, 4);
+            address = bytes.Slice(Ipv4AddressOffset, 4);
         }
         else if (family == (Ipv6Head & FamilyMask) && bytes.Length >= MaxLength)
         {
-            address = Unmap(bytes.Slice(Ipv6AddressAt, 16));
+            address = Unmap(bytes.Slice(Ipv6AddressOffset, 16));
             if (address.Length == 16)
-                scope = MemoryMarshal.Read<uint>(bytes[ScopeAt..]);
+                scope = MemoryMarshal.Read<uint>(bytes[ScopeOffset..]);
         }
         else
         {
             return false;
         }
 
-        port = BinaryPrimitives.ReadUInt16BigEndian(bytes[PortAt..]);
+        port = BinaryPrimitives.ReadUInt16BigEndian(bytes[PortOffset..]);
         return true;
     }
 
@@ -56,25 +56,25 @@ internal sealed record SocketAddressLayout(ushort Ipv4Head, ushort Ipv6Head, ush
     public int Write(Span<byte> bytes, IPEndPoint endPoint, AddressFamily socketFamily)
     {
         bytes[..MaxLength].Clear();
-        BinaryPrimitives.WriteUInt16BigEndian(bytes[PortAt..], (ushort)endPoint.Port);
+        BinaryPrimitives.WriteUInt16BigEndian(bytes[PortOffset..], (ushort)endPoint.Port);
         var address = endPoint.Address;
         if (socketFamily == AddressFamily.InterNetwork)
         {
             MemoryMarshal.Write(bytes, Ipv4Head);
-            address.TryWriteBytes(bytes[Ipv4AddressAt..], out _);
+            address.TryWriteBytes(bytes[Ipv4AddressOffset..], out _);
             return Ipv4Length;
         }
 
         MemoryMarshal.Write(bytes, Ipv6Head);
         if (address.AddressFamily == AddressFamily.InterNetwork)
         {
-            MappedPrefix.CopyTo(bytes[Ipv6AddressAt..]);
-            address.TryWriteBytes(bytes[(Ipv6AddressAt + MappedPrefix.Length)..], out _);
+            MappedPrefix.CopyTo(bytes[Ipv6AddressOffset..]);
+            address.TryWriteBytes(bytes[(Ipv6AddressOffset + MappedPrefix.Length)..], out _);
         }
         else
         {
-            address.TryWriteBytes(bytes[Ipv6AddressAt..], out _);
-            MemoryMarshal.Write(bytes[ScopeAt..], (uint)address.ScopeId);
+            address.TryWriteBytes(bytes[Ipv6AddressOffset..], out _);
+            MemoryMarshal.Write(bytes[ScopeOffset..], (uint)address.ScopeId);
         }
 
         return MaxLength;

@@ -50,7 +50,7 @@ internal abstract class SystemSocket(Socket socket) : IDisposable
     /// <param name="remote">The destination.</param>
     /// <param name="source">The source address; null lets the OS choose.</param>
     /// <param name="ecn">The ECN mark; ignored if unsupported.</param>
-    public abstract void Address(IPEndPoint remote, IPAddress? source, Ecn ecn);
+    public abstract void SetDestination(IPEndPoint remote, IPAddress? source, Ecn ecn);
 
     /// <summary>
     /// Sends one datagram, or several of the current segment size, in one call. Never throws. If the send buffer is full, it may block for

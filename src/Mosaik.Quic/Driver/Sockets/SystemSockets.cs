@@ -16,22 +16,22 @@ internal static class SystemSockets
 
     // The native struct layouts assume a 64-bit process.
     private static bool IsPortable =>
-        !Environment.Is64BitProcess || (AppContext.TryGetSwitch(PortableSwitch, out var isWanted) && isWanted);
+        !Environment.Is64BitProcess || (AppContext.TryGetSwitch(PortableSwitch, out var isEnabled) && isEnabled);
 
     /// <summary>Wraps an unbound socket and takes ownership of it.</summary>
-    public static SystemSocket Take(Socket socket)
+    public static SystemSocket Wrap(Socket socket)
     {
         if (IsPortable)
-            return TakePortable(socket);
+            return WrapPortable(socket);
         if (OperatingSystem.IsLinux())
             return new LinuxSocket(socket);
         if (OperatingSystem.IsWindows())
             return new WindowsSocket(socket);
-        return OperatingSystem.IsMacOS() ? new AppleSocket(socket) : TakePortable(socket);
+        return OperatingSystem.IsMacOS() ? new AppleSocket(socket) : WrapPortable(socket);
     }
 
     /// <summary>Wraps a socket using only the base class library.</summary>
-    public static SystemSocket TakePortable(Socket socket) => new PortableSocket(
+    public static SystemSocket WrapPortable(Socket socket) => new PortableSocket(
         socket,
         OperatingSystem.IsLinux() ? LinuxOption.NoFragments
         : OperatingSystem.IsWindows() ? [.. WindowsOption.NoFragments, WindowsOption.Exclusive]

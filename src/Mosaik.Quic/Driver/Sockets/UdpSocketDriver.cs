@@ -15,12 +15,12 @@ internal sealed class UdpSocketDriver : IDatagramSocket
     private const int SmallSocketBuffer = 2 * 1024 * 1024;
 
     /// <summary>How long a send may block on a full buffer before it returns "would block".</summary>
-    private const int SendPatienceMilliseconds = 1;
+    private const int SendTimeoutMilliseconds = 1;
 
     private readonly SystemSocket _socket;
     private readonly SocketSender _sender;
     private readonly TimeSpan _busyPolling;
-    private readonly bool _hasAllAddresses;
+    private readonly bool _isWildcard;
     private ReceiveLoop? _loop;
     private int _disposed;
 
@@ -30,7 +30,7 @@ internal sealed class UdpSocketDriver : IDatagramSocket
         (_socket, _busyPolling) = (socket, busyPolling);
         // The local end point of a bound socket is known.
         LocalEndPoint = (IPEndPoint)socket.Socket.LocalEndPoint!;
-        _hasAllAddresses = IsWildcard(LocalEndPoint.Address);
+        _isWildcard = IsWildcard(LocalEndPoint.Address);
         _sender = new SocketSender(socket, logger);
     }
 
@@ -45,10 +45,10 @@ internal sealed class UdpSocketDriver : IDatagramSocket
     /// <param name="dualStack">Whether an IPv6 socket also serves IPv4.</param>
     /// <param name="logger">Receives warnings about unsupported options.</param>
     /// <param name="busyPolling">How long to poll for the next datagram before blocking.</param>
-    /// <param name="take">Creates the platform wrapper; null selects the best one for this OS.</param>
+    /// <param name="wrap">Creates the platform wrapper; null selects the best one for this OS.</param>
     /// <exception cref="SocketException">The address cannot be bound.</exception>
     public static UdpSocketDriver Open(
-        IPEndPoint local, bool dualStack, ILogger logger, TimeSpan busyPolling = default, Func<Socket, SystemSocket>? take = null)
+        IPEndPoint local, bool dualStack, ILogger logger, TimeSpan busyPolling = default, Func<Socket, SystemSocket>? wrap = null)
     {
         var socket = new Socket(local.AddressFamily, SocketType.Dgram, ProtocolType.Udp);
         SystemSocket? system = null;
@@ -56,8 +56,8 @@ internal sealed class UdpSocketDriver : IDatagramSocket
         {
             if (local.AddressFamily == AddressFamily.InterNetworkV6)
                 socket.DualMode = dualStack;
-            socket.SendTimeout = SendPatienceMilliseconds;
-            system = (take ?? SystemSockets.Take)(socket);
+            socket.SendTimeout = SendTimeoutMilliseconds;
+            system = (wrap ?? SystemSockets.Wrap)(socket);
             system.Prepare();
             SetBuffers(system, logger);
             socket.Bind(local);
@@ -102,10 +102,10 @@ internal sealed class UdpSocketDriver : IDatagramSocket
     public DatagramSendResult Send(in OutgoingDatagrams datagrams)
     {
         // A wildcard socket must set the source address of replies explicitly.
-        var source = _hasAllAddresses && datagrams.LocalAddress?.AddressFamily == datagrams.Remote.AddressFamily
+        var source = _isWildcard && datagrams.LocalAddress?.AddressFamily == datagrams.Remote.AddressFamily
             ? datagrams.LocalAddress
             : null;
-        _sender.Address(datagrams.Remote, source, datagrams.Ecn);
+        _sender.SetDestination(datagrams.Remote, source, datagrams.Ecn);
         return _sender.Send(datagrams.Payload, datagrams.SegmentSize);
     }
 
@@ -158,30 +158,30 @@ internal sealed class UdpSocketDriver : IDatagramSocket
         private IPAddress? _source;
         private Ecn _ecn;
 
-        public void Address(IPEndPoint remote, IPAddress? source, Ecn ecn)
+        public void SetDestination(IPEndPoint remote, IPAddress? source, Ecn ecn)
         {
             (_remote, _source, _ecn) = (remote, source, ecn);
-            socket.Address(remote, source, ecn);
+            socket.SetDestination(remote, source, ecn);
         }
 
         protected override SocketError SendRaw(ReadOnlySpan<byte> payload)
         {
             var error = socket.Send(payload);
-            if (_source is null || !MayBlameSource(error))
+            if (_source is null || !MayBeSourceError(error))
                 return error;
             // The host may have lost the source address. Retry from any address: the peer can still recognize the connection id.
-            socket.Address(_remote, null, _ecn);
+            socket.SetDestination(_remote, null, _ecn);
             error = socket.Send(payload);
-            socket.Address(_remote, _source, _ecn);
+            socket.SetDestination(_remote, _source, _ecn);
             return error;
         }
 
         protected override bool SetSegmentSize(int size) => socket.SetSegmentSize(size);
 
-        protected override void OnSegmentationLost(SocketError error) => Log.SegmentationLost(logger, error);
+        protected override void OnSegmentationDisabled(SocketError error) => Log.SegmentationDisabled(logger, error);
 
         /// <summary>Whether an error may mean that the source address is no longer local. The code varies by platform.</summary>
-        private static bool MayBlameSource(SocketError error) =>
+        private static bool MayBeSourceError(SocketError error) =>
             error is SocketError.AddressNotAvailable or SocketError.InvalidArgument or SocketError.NetworkUnreachable;
     }
 }

@@ -4,5 +4,5 @@ namespace Mosaik.Quic.Driver.Timers;
 internal interface ICoarseClock
 {
     /// <summary>Adds (true) or releases (false) a request. The resolution stays high while any request is active.</summary>
-    void RequestFineTimers(bool isRequested);
+    void RequestHighResolution(bool isRequested);
 }

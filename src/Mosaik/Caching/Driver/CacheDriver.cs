@@ -30,7 +30,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     private readonly Signal _sendSignal, _closedSignal;
     private readonly TaskSet _loops;
     private readonly LogLimiter _logLimiter;
-    private readonly JoiningPart _readiness;
+    private readonly JoiningComponent _readiness;
     private readonly FailureDetector _detector;
     private readonly ChunkAssembler _chunks;
     private readonly int _chunkBytes;
@@ -59,7 +59,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         ProcessOutputs();
         foreach (var loop in (Func<Task>[])[ReceiveAsync, SendAsync, TickLoopAsync])
             _loops.Start(() => RunAsync(loop));
-        _readiness = new JoiningPart(context.TimeProvider, IsJoining)
+        _readiness = new JoiningComponent(context.TimeProvider, IsJoining)
         {
             Kind = "cache",
             Name = name,

@@ -13,17 +13,17 @@ namespace Mosaik.Discovery.Driver;
 internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
 {
     /// <summary>The limit for each pending collection. Later join rounds and keep-alives make up for dropped items.</summary>
-    private const int MaxWaiting = 1_024;
+    private const int MaxPending = 1_024;
 
     private readonly Lock _lock = new();
     private readonly Signal _work = new(driver.Scheduler, driver.TimeProvider);
     private readonly CancellationTokenSource _stop = new();
     private readonly HashSet<PeerId> _joins = [];
     private readonly HashSet<PeerId> _withdrawn = [];
-    private readonly List<SignedPeerEntry> _passedOn = [];
+    private readonly List<SignedPeerEntry> _forwarded = [];
     private IGossipTopic? _topic;
     private bool _announce;
-    private Farewell? _farewell;
+    private PendingDeparture? _pendingDeparture;
     private Task _loop = Task.CompletedTask;
     private int _stopped;
 
@@ -45,26 +45,26 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
     }
 
     /// <summary>Requests a broadcast of other peers' entries.</summary>
-    public void PassOn(IEnumerable<SignedPeerEntry> entries) => Keep(entries, _passedOn);
+    public void Forward(IEnumerable<SignedPeerEntry> entries) => Enqueue(entries, _forwarded);
 
-    public void Join(IEnumerable<PeerId> peers) => Keep(peers, _joins);
+    public void Join(IEnumerable<PeerId> peers) => Enqueue(peers, _joins);
 
     /// <summary>Cancels pending joins. A later <see cref="Join"/> of the same peer still takes effect.</summary>
     public void Withdraw(IReadOnlyCollection<PeerId> peers)
     {
         lock (_lock)
             _joins.ExceptWith(peers);
-        Keep(peers, _withdrawn);
+        Enqueue(peers, _withdrawn);
     }
 
     /// <summary>Broadcasts the departure as the final message. Completes when gossip has queued it or failed to.</summary>
-    public async ValueTask SayFarewellAsync(Departure departure, CancellationToken cancellationToken)
+    public async ValueTask AnnounceDepartureAsync(Departure departure, CancellationToken cancellationToken)
     {
-        var farewell = new Farewell(departure, driver.Scheduler);
+        var pending = new PendingDeparture(departure, driver.Scheduler);
         lock (_lock)
-            _farewell = farewell;
+            _pendingDeparture = pending;
         _work.Set();
-        await farewell.Said.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await pending.Queued.WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Stops the loop. Idempotent.</summary>
@@ -81,13 +81,13 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
         _stop.Dispose();
     }
 
-    private void Keep<T>(IEnumerable<T> items, ICollection<T> waiting)
+    private void Enqueue<T>(IEnumerable<T> items, ICollection<T> waiting)
     {
         lock (_lock)
         {
             foreach (var item in items)
             {
-                if (waiting.Count < MaxWaiting)
+                if (waiting.Count < MaxPending)
                     waiting.Add(item);
             }
         }
@@ -100,7 +100,7 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
         {
             while (await _work.WaitAsync(_stop.Token).ConfigureAwait(false))
             {
-                var work = Take();
+                var work = TakeWork();
                 try
                 {
                     if (Topic is { } topic)
@@ -108,9 +108,9 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
                 }
                 finally
                 {
-                    work.Farewell?.Said.TrySetResult();
+                    work.PendingDeparture?.Queued.TrySetResult();
                 }
-                if (work.Farewell is not null)
+                if (work.PendingDeparture is not null)
                     return;
             }
         }
@@ -124,9 +124,9 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
     {
         try
         {
-            if (work.Farewell is not null)
+            if (work.PendingDeparture is not null)
             {
-                await BroadcastAsync(topic, Announcement.Encode(work.Farewell.Departure)).ConfigureAwait(false);
+                await BroadcastAsync(topic, Announcement.Encode(work.PendingDeparture.Departure)).ConfigureAwait(false);
                 return;
             }
             if (work.Withdrawn.Length > 0)
@@ -135,7 +135,7 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
                 await topic.JoinPeersAsync(work.Joins, _stop.Token).ConfigureAwait(false);
             if (work.Announce)
                 await BroadcastAsync(topic, Announcement.Encode(driver.Published)).ConfigureAwait(false);
-            foreach (var entry in work.PassedOn.Where(e => Announcement.LengthOf(e) <= topic.MaxContentBytes))
+            foreach (var entry in work.Forwarded.Where(e => Announcement.LengthOf(e) <= topic.MaxContentBytes))
                 await BroadcastAsync(topic, Announcement.Encode(entry)).ConfigureAwait(false);
         }
         catch (Exception e) when (e is MosaikException or ObjectDisposedException)
@@ -147,28 +147,28 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
     private ValueTask BroadcastAsync(IGossipTopic topic, byte[] content) =>
         topic.BroadcastAsync(content, GossipScope.Swarm, _stop.Token);
 
-    private Work Take()
+    private Work TakeWork()
     {
         lock (_lock)
         {
             // Sort the peers, so that the message order does not depend on hash order.
-            var work = new Work([.. _withdrawn.Order()], [.. _joins.Order()], _announce, [.. _passedOn], _farewell);
+            var work = new Work([.. _withdrawn.Order()], [.. _joins.Order()], _announce, [.. _forwarded], _pendingDeparture);
             _withdrawn.Clear();
             _joins.Clear();
             _announce = false;
-            _passedOn.Clear();
+            _forwarded.Clear();
             return work;
         }
     }
 
     /// <summary>A batch of requests, in execution order. A departure supersedes all the others.</summary>
     private sealed record Work(
-        PeerId[] Withdrawn, PeerId[] Joins, bool Announce, SignedPeerEntry[] PassedOn, Farewell? Farewell);
+        PeerId[] Withdrawn, PeerId[] Joins, bool Announce, SignedPeerEntry[] Forwarded, PendingDeparture? PendingDeparture);
 
-    private sealed class Farewell(Departure departure, TaskScheduler scheduler)
+    private sealed class PendingDeparture(Departure departure, TaskScheduler scheduler)
     {
         public Departure Departure { get; } = departure;
 
-        public Completion Said { get; } = new(scheduler);
+        public Completion Queued { get; } = new(scheduler);
     }
 }

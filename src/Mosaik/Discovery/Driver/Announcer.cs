@@ -19,7 +19,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
     /// <summary>The node fails after this many consecutive subscriptions close without delivering an event.</summary>
     private const int MaxFailures = 3;
     private const int MaxBatch = 256;
-    private const int MaxLoggedHops = 1_024;
+    private const int MaxLoggedSenders = 1_024;
 
     private static readonly TimeSpan LogInterval = TimeSpan.FromMinutes(1);
 
@@ -27,7 +27,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
     private readonly CancellationTokenSource _stop = new();
     private readonly AnnouncementBatch _batch = new();
     private readonly List<(PeerId Id, UpsertResult Result)> _refused = [];
-    private readonly PeerLogLimiter _invalid = new(LogInterval, MaxLoggedHops);
+    private readonly PeerLogLimiter _invalidLogLimiter = new(LogInterval, MaxLoggedSenders);
     private Task _loop = Task.CompletedTask;
     private int _stopped;
 
@@ -50,7 +50,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
     public void Announce() => _outbox.Announce();
 
     /// <summary>Rebroadcasts other peers' entries, byte for byte as those peers announced them.</summary>
-    public void PassOn(IEnumerable<SignedPeerEntry> entries) => _outbox.PassOn(entries);
+    public void Forward(IEnumerable<SignedPeerEntry> entries) => _outbox.Forward(entries);
 
     /// <summary>Asks gossip to join peers.</summary>
     public void Join(IEnumerable<PeerId> peers) => _outbox.Join(peers);
@@ -59,9 +59,9 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
     public void Withdraw(IReadOnlyCollection<PeerId> peers) => _outbox.Withdraw(peers);
 
     /// <summary>Broadcasts the departure, and gives it time to spread.</summary>
-    public async ValueTask SayFarewellAsync(Departure departure, TimeSpan window, CancellationToken cancellationToken)
+    public async ValueTask AnnounceDepartureAsync(Departure departure, TimeSpan window, CancellationToken cancellationToken)
     {
-        await _outbox.SayFarewellAsync(departure, cancellationToken).ConfigureAwait(false);
+        await _outbox.AnnounceDepartureAsync(departure, cancellationToken).ConfigureAwait(false);
         await new Signal(driver.Scheduler, driver.TimeProvider).WaitAsync(window, cancellationToken).ConfigureAwait(false);
     }
 
@@ -87,8 +87,8 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
         {
             for (var failures = 0; failures < MaxFailures;)
             {
-                var broughtSomething = await TrySubscribeAsync().ConfigureAwait(false);
-                failures = broughtSomething ? 0 : failures + 1;
+                var receivedEvents = await TrySubscribeAsync().ConfigureAwait(false);
+                failures = receivedEvents ? 0 : failures + 1;
                 DiscoveryLog.TopicEnded(driver.Logger);
             }
             driver.Node.Fail("gossip", new AnnouncingFailedException(MaxFailures));
@@ -144,7 +144,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
             switch (item)
             {
                 case GossipEvent.Received received:
-                    await TakeAsync(received).ConfigureAwait(false);
+                    await HandleAsync(received).ConfigureAwait(false);
                     break;
                 case GossipEvent.NeighborUp up:
                     await FlushAsync().ConfigureAwait(false);
@@ -164,7 +164,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
         await FlushAsync().ConfigureAwait(false);
     }
 
-    private async ValueTask TakeAsync(GossipEvent.Received received)
+    private async ValueTask HandleAsync(GossipEvent.Received received)
     {
         var state = driver.State;
         if (Announcement.IsStored(received.Content, state))
@@ -176,36 +176,36 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
         else if (departure is not null)
         {
             await FlushAsync().ConfigureAwait(false); // earlier entries must be applied before the departure
-            await TakeAsync(departure, received.DeliveredFrom).ConfigureAwait(false);
+            await HandleAsync(departure, received.DeliveredFrom).ConfigureAwait(false);
         }
         else if (entry is { } parsed)
         {
-            Take(parsed, received.DeliveredFrom, state);
+            HandleEntry(parsed, received.DeliveredFrom, state);
         }
     }
 
-    private void Take(in ParsedPeerEntry entry, PeerId hop, CatalogState state)
+    private void HandleEntry(in ParsedPeerEntry entry, PeerId sender, CatalogState state)
     {
         var refused = Announcement.Precheck(entry, state, driver.Local.IsOwn, driver.WallMs);
         // An entry received directly from its owner is fresh, so a timestamp out of range indicates clock skew.
-        if (hop == entry.Id && refused is UpsertResult.FromFuture or UpsertResult.Outdated)
-            driver.Clocks.Compare(hop);
-        if (refused is null && !driver.Verification.TryTake(hop))
+        if (sender == entry.Id && refused is UpsertResult.FromFuture or UpsertResult.Outdated)
+            driver.Clocks.CheckInBackground(sender);
+        if (refused is null && !driver.Verification.TryAcquire(sender))
             refused = UpsertResult.Throttled;
         if (refused is null)
-            _batch.Add(entry, hop);
+            _batch.Add(entry, sender);
         else if (refused is not (UpsertResult.Rejected or UpsertResult.Self))
             _refused.Add((entry.Id, refused.Value));
     }
 
-    private async ValueTask TakeAsync(Departure departure, PeerId hop)
+    private async ValueTask HandleAsync(Departure departure, PeerId sender)
     {
-        if (!Announcement.IsWorthVerifying(departure, driver.State, driver.WallMs) || !driver.Verification.TryTake(hop))
+        if (!Announcement.IsWorthVerifying(departure, driver.State, driver.WallMs) || !driver.Verification.TryAcquire(sender))
             return;
         if (departure.Verify(driver.Verification.Verifier))
             await driver.DepartAsync(departure, _stop.Token).ConfigureAwait(false);
         else
-            OnInvalid(hop, "a leave notification has an invalid signature");
+            OnInvalid(sender, "a leave notification has an invalid signature");
     }
 
     /// <summary>Verifies the batched entries and offers them to the catalog.</summary>
@@ -225,7 +225,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
             if (results[i].Entry is not null)
                 continue;
             _refused.Add((_batch.Entries[i].Id, UpsertResult.Invalid));
-            OnInvalid(_batch.HopOf(i), results[i].Fault switch
+            OnInvalid(_batch.SenderOf(i), results[i].Fault switch
             {
                 EntryFault.Signature => "a peer entry has an invalid signature",
                 EntryFault.TooLarge => "a peer entry is too large",
@@ -239,9 +239,9 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
     }
 
     /// <summary>The message is dropped; the connection to the neighbor stays open.</summary>
-    private void OnInvalid(PeerId hop, string problem)
+    private void OnInvalid(PeerId sender, string problem)
     {
-        if (_invalid.TryPass(hop, driver.Now.Monotonic, out var suppressed))
-            DiscoveryLog.InvalidAnnouncement(driver.Logger, hop, problem, suppressed);
+        if (_invalidLogLimiter.TryPass(sender, driver.Now.Monotonic, out var suppressed))
+            DiscoveryLog.InvalidAnnouncement(driver.Logger, sender, problem, suppressed);
     }
 }

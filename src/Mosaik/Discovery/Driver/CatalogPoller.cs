@@ -116,7 +116,7 @@ internal sealed class CatalogPoller(DiscoveryDriver driver)
         catch (Exception e) when (e is MosaikException or OperationCanceledException)
         {
             if (!IsListedByAnother(entry.Id))
-                await driver.OnFoundGoneAsync(entry).ConfigureAwait(false);
+                await driver.OnDepartureDetectedAsync(entry).ConfigureAwait(false);
         }
         finally
         {

@@ -19,9 +19,9 @@ namespace Mosaik.Discovery.Driver;
 /// </remarks>
 internal static class CatalogSync
 {
-    private static readonly TimeSpan TotalLimit = TimeSpan.FromSeconds(60);
-    private static readonly TimeSpan StallLimit = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan CloseWait = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan TotalTimeout = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>Syncs with a peer; all addresses come from the address book.</summary>
     /// <exception cref="DiscoveryException">
@@ -51,14 +51,14 @@ internal static class CatalogSync
             }
             catch (LinkException e) when (e.RemoteCode == CloseCode.DifferentNetwork)
             {
-                throw InOtherNetwork(driver, start.Peer, default);
+                throw ReportDifferentNetwork(driver, start.Peer, default);
             }
             if (scan.SenderNetwork is { } network && network != driver.Node.NetworkId)
             {
                 await CloseAsync(link).ConfigureAwait(false);
-                throw InOtherNetwork(driver, start.Peer, network);
+                throw ReportDifferentNetwork(driver, start.Peer, network);
             }
-            var changed = await MergeAsync(driver, scan, start.Peer, EntrySource.OwnSync(start.SyncId), deadline).ConfigureAwait(false);
+            var changed = await MergeAsync(driver, scan, start.Peer, EntrySource.OutboundSync(start.SyncId), deadline).ConfigureAwait(false);
             driver.Poller?.OnRead(start.Peer, scan.Listed.ToHashSet());
             if (link.Rtt is { } rtt)
                 driver.SampleRtt(start.Peer, rtt);
@@ -113,7 +113,7 @@ internal static class CatalogSync
         await link.SendAsync(snapshot, CatalogSnapshot.Codec.Instance, deadline).ConfigureAwait(false);
         DiscoveryLog.Served(driver.Logger, peer, changed, scan.Known);
         if (scan is { IsFromObserver: false, SenderVersion: { } version } && driver.Clocks.IsSuspicious(version))
-            driver.Clocks.Compare(peer);
+            driver.Clocks.CheckInBackground(peer);
         return scan;
     }
 
@@ -123,7 +123,7 @@ internal static class CatalogSync
     public static async ValueTask<bool> WaitForCloseAsync(DiscoveryDriver driver, Link link, CancellationToken termination)
     {
         using var deadline = new Deadline(
-            driver.TimeProvider, CloseWait, "Closing the link", link.RemoteId, null, termination);
+            driver.TimeProvider, CloseTimeout, "Closing the link", link.RemoteId, null, termination);
         try
         {
             await link.WaitClosedAsync(deadline.Token).ConfigureAwait(false);
@@ -136,7 +136,7 @@ internal static class CatalogSync
     }
 
     private static Deadline StartDeadline(DiscoveryDriver driver, PeerId peer, CancellationToken cancellationToken) =>
-        new(driver.TimeProvider, TotalLimit, "The catalog sync", peer, StallLimit, cancellationToken);
+        new(driver.TimeProvider, TotalTimeout, "The catalog sync", peer, StallTimeout, cancellationToken);
 
     /// <summary>
     /// Builds the snapshot to send. Future-dated entries are omitted, because passing them on would keep them alive after their nodes stop.
@@ -145,8 +145,8 @@ internal static class CatalogSync
     private static CatalogSnapshot Snapshot(DiscoveryDriver driver, Catalog catalog, PeerId to)
     {
         var own = OwnEntry(driver, catalog);
-        return CatalogSnapshot.Fitting(
-            [.. catalog.AllSigned.Where(e => !catalog.State.CameAhead(e) || e.Id == catalog.LocalId || e.Id == to).Select(e => e.Id == own.Id ? own : e)],
+        return CatalogSnapshot.CreateWithinLimit(
+            [.. catalog.AllSigned.Where(e => !catalog.State.WasFutureDated(e) || e.Id == catalog.LocalId || e.Id == to).Select(e => e.Id == own.Id ? own : e)],
             own,
             WireProtocol.Sync.MaxInboundPayload,
             driver.Random);
@@ -158,7 +158,7 @@ internal static class CatalogSync
         SnapshotScan.TryScan(
             payload, driver.State, driver.Local.IsOwn, link.RemoteId, driver.WallMs, out var scan, out var error)
             ? scan
-            : throw link.Receiver.Undecodable(error);
+            : throw link.Receiver.AbortUndecodable(error);
 
     private static async ValueTask<int> MergeAsync(
         DiscoveryDriver driver, SnapshotScan scan, PeerId sender, EntrySource source, Deadline deadline)
@@ -166,7 +166,7 @@ internal static class CatalogSync
         try
         {
             (var verified, var invalid) =
-                await driver.Verification.SortOutAsync(scan.Candidates, deadline.Token).ConfigureAwait(false);
+                await driver.Verification.VerifyWithFaultsAsync(scan.Candidates, deadline.Token).ConfigureAwait(false);
             driver.CountRefused(sender, scan.Refused, invalid);
             var results = verified.Count == 0
                 ? []
@@ -192,9 +192,9 @@ internal static class CatalogSync
         }
     }
 
-    private static DiscoveryException InOtherNetwork(DiscoveryDriver driver, PeerId peer, NetworkId network)
+    private static DiscoveryException ReportDifferentNetwork(DiscoveryDriver driver, PeerId peer, NetworkId network)
     {
-        driver.Node.Note(new NodeEvent(NodeEventKind.OtherNetwork, peer));
+        driver.Node.RecordEvent(new NodeEvent(NodeEventKind.OtherNetwork, peer));
         driver.Node.Faults.Report(new ContactFault(ContactFaultKind.DifferentNetwork, driver.Node.PathTo(peer)?.ToString() ?? $"{peer:S}") { Peer = peer });
         return DiscoveryException.DifferentNetwork(driver.Node.NetworkId, network);
     }

@@ -16,7 +16,7 @@ internal sealed class CatalogWatch
     private readonly CatalogState _initial;
     private readonly Dictionary<PeerId, PeerChangeKind> _changes = [];
     private CatalogState _state;
-    private bool _local;
+    private bool _localChanged;
     private bool _ended;
     private Exception? _failure;
 
@@ -36,7 +36,7 @@ internal sealed class CatalogWatch
             if (changes.Count == 0)
                 return;
             foreach (var change in changes)
-                Gather(change);
+                Coalesce(change);
         }
         _signal.Set();
     }
@@ -45,7 +45,7 @@ internal sealed class CatalogWatch
     public void PostLocal()
     {
         lock (_lock)
-            _local = true;
+            _localChanged = true;
         _signal.Set();
     }
 
@@ -88,22 +88,22 @@ internal sealed class CatalogWatch
         {
             update = null;
             ended = _ended;
-            if (!_local && _changes.Count == 0)
+            if (!_localChanged && _changes.Count == 0)
                 return false;
             state = _state;
-            (added, updated, removed) = (Of(PeerChangeKind.Added), Of(PeerChangeKind.Updated), Of(PeerChangeKind.Removed));
+            (added, updated, removed) = (PeersWith(PeerChangeKind.Added), PeersWith(PeerChangeKind.Updated), PeersWith(PeerChangeKind.Removed));
             _changes.Clear();
-            _local = false;
+            _localChanged = false;
         }
         update = new CatalogUpdate(toCatalog(state), added, updated, removed); // may sign the local entry, so outside the lock
         return true;
     }
 
-    private ImmutableSortedSet<PeerId> Of(PeerChangeKind kind) => _changes.ContainsValue(kind)
+    private ImmutableSortedSet<PeerId> PeersWith(PeerChangeKind kind) => _changes.ContainsValue(kind)
         ? [.. _changes.Where(c => c.Value == kind).Select(static c => c.Key)]
         : [];
 
-    private void Gather(PeerChange change)
+    private void Coalesce(PeerChange change)
     {
         var changedBefore = _changes.TryGetValue(change.Id, out var before);
         if (!changedBefore)

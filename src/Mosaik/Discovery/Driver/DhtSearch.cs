@@ -15,15 +15,15 @@ namespace Mosaik.Discovery.Driver;
 /// </summary>
 internal abstract class DhtSearch : ISubsystem
 {
-    private static readonly TimeSpan AfterFailure = TimeSpan.FromSeconds(60);
-    private static readonly TimeSpan ContactAgain = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan RestartDelay = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan RecontactInterval = TimeSpan.FromSeconds(60);
 
     private readonly Signal _wake;
-    private readonly CancellationTokenSource _end = new();
+    private readonly CancellationTokenSource _shutdown = new();
     private readonly Dictionary<PeerId, (EndpointAddress Address, TimeSpan At)> _contacted = [];
     private Task _loop = Task.CompletedTask;
     private long _lastSequence;
-    private bool _isReached = true;
+    private bool _isReachable = true;
 
     protected DhtSearch(LocalNode node, DiscoveryDriver discovery, DhtOptions options, ILogger logger)
     {
@@ -43,10 +43,10 @@ internal abstract class DhtSearch : ISubsystem
     protected ILogger Logger { get; }
 
     /// <summary>Canceled when the node shuts down.</summary>
-    protected CancellationToken End => _end.Token;
+    protected CancellationToken ShutdownToken => _shutdown.Token;
 
     /// <summary>Whether the node has no gossip neighbor.</summary>
-    protected bool IsAlone => Discovery.IsAlone;
+    protected bool IsIsolated => Discovery.IsIsolated;
 
     /// <inheritdoc/>
     public void OnOnline() => _loop = Options.Scheduler.Start(RunAsync);
@@ -57,7 +57,7 @@ internal abstract class DhtSearch : ISubsystem
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        _end.Cancel();
+        _shutdown.Cancel();
         _wake.Set();
         await _loop.ConfigureAwait(false);
     }
@@ -68,17 +68,17 @@ internal abstract class DhtSearch : ISubsystem
     /// <summary>Waits for the given time. Throws if the node shuts down.</summary>
     protected async ValueTask PauseAsync(TimeSpan time)
     {
-        if (time > TimeSpan.Zero && !_end.IsCancellationRequested)
+        if (time > TimeSpan.Zero && !_shutdown.IsCancellationRequested)
             await _wake.WaitAsync(time).ConfigureAwait(false);
-        _end.Token.ThrowIfCancellationRequested();
+        _shutdown.Token.ThrowIfCancellationRequested();
     }
 
     /// <summary>Logs one warning each time the DHT becomes unreachable.</summary>
-    protected void Watch(DhtNode dht)
+    protected void WarnIfUnreachable(DhtNode dht)
     {
-        if (_isReached && dht.KnownNodes == 0)
+        if (_isReachable && dht.KnownNodes == 0)
             DiscoveryLog.DhtNotReached(Logger);
-        _isReached = dht.KnownNodes > 0;
+        _isReachable = dht.KnownNodes > 0;
     }
 
     /// <summary>
@@ -99,11 +99,11 @@ internal abstract class DhtSearch : ISubsystem
         if (address.Id == Node.Id)
             return false;
         var now = Node.Now;
-        foreach (var gone in _contacted.Where(c => now - c.Value.At > 10 * ContactAgain).ToArray())
-            _contacted.Remove(gone.Key);
+        foreach (var expired in _contacted.Where(c => now - c.Value.At > 10 * RecontactInterval).ToArray())
+            _contacted.Remove(expired.Key);
         Node.UpdateAddresses((book, at) => book.Add(address.Id, AddressSource.Dht, address.Addresses, at));
         var isKnown = _contacted.TryGetValue(address.Id, out var before) && before.Address.Equals(address);
-        if (isKnown && (!IsAlone || now - before.At < ContactAgain))
+        if (isKnown && (!IsIsolated || now - before.At < RecontactInterval))
             return false;
         _contacted[address.Id] = (address, now);
         Discovery.OnHint(address.Id);
@@ -112,7 +112,7 @@ internal abstract class DhtSearch : ISubsystem
 
     private async Task RunAsync()
     {
-        while (!_end.IsCancellationRequested)
+        while (!_shutdown.IsCancellationRequested)
         {
             try
             {
@@ -120,18 +120,18 @@ internal abstract class DhtSearch : ISubsystem
                 await using (dht.ConfigureAwait(false))
                     await SearchAsync(dht).ConfigureAwait(false);
             }
-            catch (OperationCanceledException) when (_end.IsCancellationRequested)
+            catch (OperationCanceledException) when (_shutdown.IsCancellationRequested)
             {
                 return; // shutting down
             }
             catch (Exception e)
             {
                 // The socket could not be opened or has failed. The node runs without the DHT until the next retry.
-                DiscoveryLog.NoDht(Logger, e.Message);
+                DiscoveryLog.DhtUnavailable(Logger, e.Message);
             }
 
-            if (!_end.IsCancellationRequested)
-                await _wake.WaitAsync(AfterFailure).ConfigureAwait(false);
+            if (!_shutdown.IsCancellationRequested)
+                await _wake.WaitAsync(RestartDelay).ConfigureAwait(false);
         }
     }
 }

@@ -9,7 +9,7 @@ namespace Mosaik.Discovery.Driver;
 internal sealed partial class DiscoveryDriver
 {
     private bool _oversized;
-    private int _toldLength; // the entry size in the last warning; 0 while the entry is small enough
+    private int _warnedLength; // the entry size in the last warning; 0 while the entry is small enough
 
     /// <summary>The current gossip neighbors.</summary>
     public IReadOnlyCollection<PeerId> Neighbors => _announcer?.Neighbors ?? [];
@@ -22,60 +22,60 @@ internal sealed partial class DiscoveryDriver
     {
         if (_announcer is null || _gossip is null)
             return; // departures are sent only by gossip
-        var listeners = await AskAsync(_ => _core.Leave(), cancellationToken).ConfigureAwait(false);
-        if (listeners > 0)
+        var neighborCount = await InvokeAsync(_ => _core.Leave(), cancellationToken).ConfigureAwait(false);
+        if (neighborCount > 0)
         {
-            DiscoveryLog.Leaving(Logger, listeners);
+            DiscoveryLog.Leaving(Logger, neighborCount);
             // The departure gets a newer version than everything signed before, including ping responses.
             var departure = Local.SignDeparture(TimeProvider.GetUtcNow());
-            await _announcer.SayFarewellAsync(departure, _options.GracefulDepartureWindow, cancellationToken).ConfigureAwait(false);
+            await _announcer.AnnounceDepartureAsync(departure, _options.GracefulDepartureWindow, cancellationToken).ConfigureAwait(false);
         }
         await _announcer.StopAsync().ConfigureAwait(false);
         await _gossip.LeaveAsync(cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Called when the network's gossip topic has been subscribed.</summary>
-    public ValueTask OnSubscribedAsync() => TellAsync(now =>
+    public ValueTask OnSubscribedAsync() => PostAsync(now =>
     {
-        TellLength(contentChanged: true, now); // the topic's actual size limit is known only now
+        ReportPublishedEntry(contentChanged: true, now); // the topic's actual size limit is known only now
         _core.OnSubscribed(now);
     });
 
-    public ValueTask OnNeighborUpAsync(PeerId peer) => TellAsync(now => _core.OnNeighborUp(peer, now));
+    public ValueTask OnNeighborUpAsync(PeerId peer) => PostAsync(now => _core.OnNeighborUp(peer, now));
 
-    public ValueTask OnNeighborDownAsync(PeerId peer) => TellAsync(now => _core.OnNeighborDown(peer, now));
+    public ValueTask OnNeighborDownAsync(PeerId peer) => PostAsync(now => _core.OnNeighborDown(peer, now));
 
     /// <summary>Resynchronizes the neighbor set after gossip events were dropped.</summary>
     public ValueTask OnGossipLaggedAsync(IReadOnlyCollection<PeerId> neighbors) =>
-        TellAsync(now => _core.OnLagged(neighbors, now));
+        PostAsync(now => _core.OnLagged(neighbors, now));
 
     private void OnAddressChanged(EndpointAddress address)
     {
         Local.Change(e => e.WithAddress(address, TimeProvider.GetUtcNow()));
         _gossip?.OnAddressChanged(address);
-        Post(new DiscoveryInput.Act(_core.OnAddressChanged));
+        Post(new DiscoveryInput.Command(_core.OnAddressChanged));
     }
 
     /// <summary>Passes the published entry's version to the core, and warns if the entry is near or over the gossip size limit.</summary>
-    private void TellLength(bool contentChanged, DiscoveryTime now)
+    private void ReportPublishedEntry(bool contentChanged, DiscoveryTime now)
     {
         if (_announcer is null)
             return;
         int length = Announcement.LengthOf(_published), limit = _announcer.MaxContentLength;
         var oversized = length > limit;
         if (length < limit - Announcement.WarnMargin)
-            _toldLength = 0;
-        else if (contentChanged && (length >= 2 * _toldLength || (oversized && _toldLength <= limit)))
+            _warnedLength = 0;
+        else if (contentChanged && (length >= 2 * _warnedLength || (oversized && _warnedLength <= limit)))
             Warn(length, limit); // near the limit, beyond it, and once per doubling
         if (oversized != _oversized)
             _metrics.SetOversized(oversized);
         _oversized = oversized;
-        _core.OnOwnPublished(_published.Version, oversized, now);
+        _core.OnLocalEntryPublished(_published.Version, oversized, now);
     }
 
     private void Warn(int length, int limit)
     {
-        _toldLength = length;
+        _warnedLength = length;
         if (length > limit)
             DiscoveryLog.Oversized(Logger, length, limit, LocalEntry.MaxBytes);
         else

@@ -9,7 +9,7 @@ namespace Mosaik.Discovery.Driver;
 // Applies the core's effects and publishes the local entry.
 internal sealed partial class DiscoveryDriver
 {
-    private void CarryOut(DiscoveryTime now)
+    private void ApplyEffects(DiscoveryTime now)
     {
         var effects = _core.Effects;
         if (effects.Published)
@@ -19,13 +19,13 @@ internal sealed partial class DiscoveryDriver
         foreach ((_, var result) in effects.Results)
             _metrics.OnEntry(result);
         _metrics.OnDeparted(effects.SignedDepartures);
-        if (effects.Recalled.Count > 0)
+        if (effects.RestoredAddresses.Count > 0)
         {
-            EndpointAddress[] recalled = [.. effects.Recalled];
+            EndpointAddress[] recalled = [.. effects.RestoredAddresses];
             Node.UpdateAddresses((book, at) =>
             {
                 foreach (var peer in recalled)
-                    book.Recall(peer.Id, peer.Addresses, at);
+                    book.RetainSigned(peer.Id, peer.Addresses, at);
             });
         }
         foreach (var start in effects.Syncs)
@@ -40,19 +40,19 @@ internal sealed partial class DiscoveryDriver
             _announcer?.Join(effects.Joins);
         if (effects.Announce)
             _announcer?.Announce();
-        if (effects.PassedOn.Count > 0)
-            _announcer?.PassOn(effects.PassedOn);
-        if (effects.ClockSetBy is { } setBy)
+        if (effects.Forwarded.Count > 0)
+            _announcer?.Forward(effects.Forwarded);
+        if (effects.ClockJump is { } jump)
         {
-            DiscoveryLog.ClockSet(Logger, TimeText.Of(setBy.Duration()), setBy > TimeSpan.Zero ? "forward" : "back");
-            SignBeside(() => Local.BeginRun(WallMs));
+            DiscoveryLog.ClockJumped(Logger, TimeText.Of(jump.Duration()), jump > TimeSpan.Zero ? "forward" : "back");
+            SignInBackground(() => Local.BeginRun(WallMs));
         }
-        if (effects.TwinAt is { } at)
-            LookForTwin(at);
-        if (effects.Twin is { } news)
-            OnTwinNews(news);
+        if (effects.ProbeDuplicateAt is { } at)
+            ProbeForDuplicate(at);
+        if (effects.DuplicateNode is { } probeResult)
+            OnDuplicateProbeResult(probeResult);
         if (effects.Restamp)
-            SignBeside(() => Local.Restamp(WallMs));
+            SignInBackground(() => Local.Restamp(WallMs));
         effects.Clear();
     }
 
@@ -81,14 +81,14 @@ internal sealed partial class DiscoveryDriver
                 case PeerChangeKind.Added:
                     DiscoveryLog.Discovered(Logger, change.New!); // not null for Added
                     if (change.New!.StartedAt > _published.Entry.StartedAt) // a peer that started before this node has not just joined
-                        Node.Note(new NodeEvent(NodeEventKind.Joined, change.Id));
+                        Node.RecordEvent(new NodeEvent(NodeEventKind.Joined, change.Id));
                     break;
                 case PeerChangeKind.Updated:
                     DiscoveryLog.Updated(Logger, change.New!); // not null for Updated
                     break;
                 default:
                     DiscoveryLog.Departed(Logger, change.Id);
-                    Node.Note(new NodeEvent(change.IsPurge ? NodeEventKind.Forgotten : NodeEventKind.Left, change.Id));
+                    Node.RecordEvent(new NodeEvent(change.IsPurge ? NodeEventKind.Forgotten : NodeEventKind.Left, change.Id));
                     break;
             }
         }
@@ -105,7 +105,7 @@ internal sealed partial class DiscoveryDriver
                 continue;
             TransportAddress[] former = [.. old.Address.Addresses.Except(change.New?.Address.Addresses ?? [])];
             if (former.Length > 0)
-                Node.UpdateAddresses((book, now) => book.Recall(change.Id, former, now));
+                Node.UpdateAddresses((book, now) => book.RetainSigned(change.Id, former, now));
         }
     }
 
@@ -125,7 +125,7 @@ internal sealed partial class DiscoveryDriver
     }
 
     /// <summary>Coalesces changes of the local entry within 5 ms into one signed version.</summary>
-    private void CheckWindow(DiscoveryTime now)
+    private void FlushLocalChangesIfDue(DiscoveryTime now)
     {
         if (_windowEnd is null && Interlocked.Exchange(ref _localChanged, 0) != 0)
             _windowEnd = now.Monotonic + ChangeWindow;
@@ -134,23 +134,23 @@ internal sealed partial class DiscoveryDriver
         _windowEnd = null;
         // This signature also covers changes made during the window, so they need no new window.
         Interlocked.Exchange(ref _localChanged, 0);
-        SignBeside(() => Local.Sign(WallMs));
+        SignInBackground(() => Local.Sign(WallMs));
     }
 
     /// <summary>Signs in a background task and posts the result to the loop.</summary>
-    private void SignBeside(Func<SignedPeerEntry> sign) => _tasks.Start(async () =>
+    private void SignInBackground(Func<SignedPeerEntry> sign) => _tasks.Start(async () =>
     {
         var signed = sign();
-        await TellAsync(now => OnOwnEntrySigned(signed, now)).ConfigureAwait(false);
+        await PostAsync(now => OnLocalEntrySigned(signed, now)).ConfigureAwait(false);
     });
 
-    private void OnOwnEntrySigned(SignedPeerEntry signed, DiscoveryTime now)
+    private void OnLocalEntrySigned(SignedPeerEntry signed, DiscoveryTime now)
     {
         if (!signed.Version.IsNewerThan(_published.Version))
             return; // a concurrent task has already published a later version
         var contentChanged = !signed.Entry.ContentEquals(_published.Entry);
         Volatile.Write(ref _published, signed);
         Hub.PostLocal(signed.Entry, contentChanged);
-        TellLength(contentChanged, now);
+        ReportPublishedEntry(contentChanged, now);
     }
 }

@@ -9,41 +9,41 @@ namespace Mosaik.Discovery.Driver;
 // Detects duplicates: other processes that use this node's identity key.
 internal sealed partial class DiscoveryDriver
 {
-    public TwinWatch Twins { get; }
+    public DuplicateDetector Duplicates { get; }
 
     /// <summary>Called when a process connects with this node's own id.</summary>
-    public ValueTask OnTwinSeenAsync(IPEndPoint at) =>
-        TellAsync(now => _core.OnTwinSeen(new TransportAddress.Ip(at), now));
+    public ValueTask OnDuplicateSeenAsync(IPEndPoint at) =>
+        PostAsync(now => _core.OnDuplicateSeen(new TransportAddress.Ip(at), now));
 
-    private void LookForTwin(ImmutableArray<TransportAddress> at) => _tasks.Start(async () =>
+    private void ProbeForDuplicate(ImmutableArray<TransportAddress> at) => _tasks.Start(async () =>
     {
-        var twin = await Twins.FindAsync(at, Node.Termination).ConfigureAwait(false);
-        await TellAsync(now => _core.OnLookedForTwin(twin, Local.HighWater, now)).ConfigureAwait(false);
+        var duplicate = await Duplicates.FindAsync(at, Node.Termination).ConfigureAwait(false);
+        await PostAsync(now => _core.OnDuplicateProbeFinished(duplicate, Local.HighWater, now)).ConfigureAwait(false);
     });
 
-    private void OnTwinNews(TwinNews news)
+    private void OnDuplicateProbeResult(DuplicateProbeResult result)
     {
-        Twins.Publish(news.Twin);
-        if (news.Verdict.IsOver)
+        Duplicates.Publish(result.DuplicateNode);
+        if (result.Decision.IsResolved)
             Node.Faults.Clear(static fault => fault.IsIdentityFault);
-        else if (news.Twin is not null || news.Verdict.Report)
-            Node.Faults.Report(new ContactFault(Twins.MustYield ? ContactFaultKind.IdentityTaken : ContactFaultKind.IdentityCopied, news.Twin?.Where ?? news.LookedAt));
-        if (news.Verdict.Report && news.Twin is { WasFirst: true } first)
-            DiscoveryLog.IdentityTaken(Logger, first.Where);
-        else if (news.Verdict.Report)
-            DiscoveryLog.IdentityShared(Logger, news.Twin?.Where ?? news.LookedAt);
-        if (news.Verdict.IsOver)
-            DiscoveryLog.IdentityFree(Logger);
-        if (news.Verdict.Report || news.Verdict.IsOver)
-            Node.Note(new NodeEvent(news.Verdict.IsOver ? NodeEventKind.IdentityFree : NodeEventKind.IdentityShared) { Text = news.Twin?.Where ?? news.LookedAt });
+        else if (result.DuplicateNode is not null || result.Decision.Report)
+            Node.Faults.Report(new ContactFault(Duplicates.MustYield ? ContactFaultKind.IdentityTaken : ContactFaultKind.IdentityCopied, result.DuplicateNode?.Address ?? result.ProbedAt));
+        if (result.Decision.Report && result.DuplicateNode is { WasFirst: true } first)
+            DiscoveryLog.IdentityTaken(Logger, first.Address);
+        else if (result.Decision.Report)
+            DiscoveryLog.IdentityShared(Logger, result.DuplicateNode?.Address ?? result.ProbedAt);
+        if (result.Decision.IsResolved)
+            DiscoveryLog.DuplicateGone(Logger);
+        if (result.Decision.Report || result.Decision.IsResolved)
+            Node.RecordEvent(new NodeEvent(result.Decision.IsResolved ? NodeEventKind.IdentityFree : NodeEventKind.IdentityShared) { Text = result.DuplicateNode?.Address ?? result.ProbedAt });
 
         // The duplicate's departure invalidates all versions that this process signed earlier, so sign a new one.
-        if (news.Verdict is { IsOver: true, Overtake: null })
-            SignBeside(() => Local.Restamp(WallMs));
-        if (news.Verdict.Overtake is not { } found)
+        if (result.Decision is { IsResolved: true, Supersede: null })
+            SignInBackground(() => Local.Restamp(WallMs));
+        if (result.Decision.Supersede is not { } found)
             return;
-        if (news.Twin is null)
-            DiscoveryLog.Overtaken(Logger);
-        SignBeside(() => Local.Overtake(found, WallMs));
+        if (result.DuplicateNode is null)
+            DiscoveryLog.SupersededEarlierRun(Logger);
+        SignInBackground(() => Local.Supersede(found, WallMs));
     }
 }

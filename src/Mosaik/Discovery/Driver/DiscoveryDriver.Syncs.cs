@@ -12,7 +12,7 @@ namespace Mosaik.Discovery.Driver;
 internal sealed partial class DiscoveryDriver
 {
     /// <summary>A caller that joins a sync within this time of its start also shares its failure, instead of retrying.</summary>
-    private static readonly TimeSpan SameAttempt = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan SharedFailureWindow = TimeSpan.FromSeconds(1);
 
     private readonly Dictionary<long, SyncRun> _runs = [];
     private readonly Dictionary<PeerId, List<SyncWaiter>> _waiting = [];
@@ -28,14 +28,14 @@ internal sealed partial class DiscoveryDriver
         cancellationToken.ThrowIfCancellationRequested();
         Node.UpdateAddresses((book, now) => book.Add(address.Id, AddressSource.Explicit, address.Addresses, now));
         var waiter = new SyncWaiter(Scheduler);
-        await AskAsync(_ => Enlist(address.Id, waiter), cancellationToken).ConfigureAwait(false);
+        await InvokeAsync(_ => JoinOrStartSync(address.Id, waiter), cancellationToken).ConfigureAwait(false);
         try
         {
             await waiter.Done.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
-            Post(new DiscoveryInput.Act(_ => Withdraw(address.Id, waiter)));
+            Post(new DiscoveryInput.Command(_ => RemoveWaiter(address.Id, waiter)));
             throw;
         }
     }
@@ -49,7 +49,7 @@ internal sealed partial class DiscoveryDriver
             foreach (var peer in peers)
                 book.Add(peer.Id, AddressSource.Explicit, peer.Addresses, now);
         });
-        await AskAsync(
+        await InvokeAsync(
             now =>
             {
                 _untried.UnionWith(peers.Select(static p => p.Id));
@@ -60,35 +60,35 @@ internal sealed partial class DiscoveryDriver
     }
 
     /// <summary>Retries a peer that was dialed before, without repeating the failure warning.</summary>
-    public ValueTask DialAgainAsync(PeerId peer) => TellAsync(now => _core.Dial([peer], now));
+    public ValueTask DialAgainAsync(PeerId peer) => PostAsync(now => _core.Dial([peer], now));
 
     /// <summary>
     /// Called just before a sync sends its snapshot, after which no caller can join it. Returns false if the sync is to be deferred.
     /// </summary>
-    public ValueTask<bool> OnSnapshotSentAsync(long syncId, CancellationToken cancellationToken) => AskAsync(
+    public ValueTask<bool> OnSnapshotSentAsync(long syncId, CancellationToken cancellationToken) => InvokeAsync(
         _ =>
         {
             _core.OnSnapshotSent(syncId);
             var run = _runs[syncId]; // present while the sync runs
-            run.IsLeftToOthers = run.Waiters.Count == 0 && _core.IsLeftToOthers(syncId);
-            return !run.IsLeftToOthers;
+            run.IsDeferred = run.Waiters.Count == 0 && _core.IsDeferred(syncId);
+            return !run.IsDeferred;
         },
         cancellationToken);
 
     /// <summary>Called when an inbound sync completes or fails.</summary>
-    public ValueTask OnInboundSyncAsync(PeerId peer, bool completed) => TellAsync(now =>
+    public ValueTask OnInboundSyncAsync(PeerId peer, bool completed) => PostAsync(now =>
     {
         _core.OnInboundSync(peer, completed, now);
         if (completed)
-            OnHeard(peer);
+            OnPeerReached(peer);
     });
 
-    private void OnHeard(PeerId peer)
+    private void OnPeerReached(PeerId peer)
     {
         var at = Node.PathTo(peer)?.ToString();
         Node.Faults.Clear(fault => fault is { Peer: not null, Kind: not ContactFaultKind.NameNotResolved } && (fault.Peer == peer || fault.Target == at));
-        Seeds.OnHeard(peer);
-        Contacts.OnHeard(peer);
+        Seeds.OnCatalogReceived(peer);
+        Contacts.OnCatalogReceived(peer);
     }
 
     /// <summary>A sync has failed. That is a fault if the peer is configured by its id, and no more specific cause is known.</summary>
@@ -100,24 +100,24 @@ internal sealed partial class DiscoveryDriver
         Node.Faults.Report(new ContactFault(ContactFaultKind.NoAnswer, $"{peer:S}@{string.Join(',', tried)}".TrimEnd('@')) { Peer = peer });
     }
 
-    private bool Enlist(PeerId peer, SyncWaiter waiter)
+    private bool JoinOrStartSync(PeerId peer, SyncWaiter waiter)
     {
         if (_core.RequestSync(peer) is not { } start)
         {
-            Keep(peer, waiter);
+            WaitForNextSync(peer, waiter);
             return false;
         }
         if (start.IsNew)
             Run(start, isBackground: false);
         var run = _runs[start.SyncId];
-        waiter.GetsAnother = waiter.Run is null && (run.IsBackground || TimeProvider.GetElapsedTime(run.BeganAt) >= SameAttempt);
+        waiter.RetriesOnFailure = waiter.Run is null && (run.IsBackground || TimeProvider.GetElapsedTime(run.StartedAt) >= SharedFailureWindow);
         waiter.Run = run;
         run.Waiters.Add(waiter);
         return true;
     }
 
     /// <summary>Removes a canceled caller, and cancels the sync if nothing else needs it.</summary>
-    private void Withdraw(PeerId peer, SyncWaiter waiter)
+    private void RemoveWaiter(PeerId peer, SyncWaiter waiter)
     {
         if (_waiting.TryGetValue(peer, out var waiters) && waiters.Remove(waiter) && waiters.Count == 0)
             _waiting.Remove(peer);
@@ -144,7 +144,7 @@ internal sealed partial class DiscoveryDriver
         _tasks.Start(async () =>
         {
             var error = await TrySyncAsync(start, run.Cancellation.Token).ConfigureAwait(false);
-            await TellAsync(now => OnSyncEnded(start, run, error, now)).ConfigureAwait(false);
+            await PostAsync(now => OnSyncEnded(start, run, error, now)).ConfigureAwait(false);
         });
     }
 
@@ -170,18 +170,18 @@ internal sealed partial class DiscoveryDriver
         _runs.Remove(start.SyncId);
         var outcome = error switch
         {
-            null when run.IsLeftToOthers => SyncOutcome.LeftToOthers,
+            null when run.IsDeferred => SyncOutcome.Deferred,
             null or DiscoveryException { Error: DiscoveryError.ClocksDiffer } => SyncOutcome.Succeeded,
             DiscoveryException { Error: DiscoveryError.DifferentNetwork } => SyncOutcome.DifferentNetwork,
             _ => SyncOutcome.Failed,
         };
         _core.OnSyncFinished(start, outcome, now);
         if (outcome == SyncOutcome.Succeeded)
-            OnHeard(start.Peer);
+            OnPeerReached(start.Peer);
         else if (outcome == SyncOutcome.Failed && error is MosaikException and not NetworkClosedException)
             ReportUnanswered(start.Peer);
         if (error is not (OperationCanceledException or NetworkClosedException))
-            _metrics.OnSync(outcome is SyncOutcome.Succeeded or SyncOutcome.LeftToOthers);
+            _metrics.OnSync(outcome is SyncOutcome.Succeeded or SyncOutcome.Deferred);
         var isFirst = _untried.Remove(start.Peer);
         if (outcome == SyncOutcome.DifferentNetwork)
             DiscoveryLog.DifferentNetwork(Logger, start.Peer);
@@ -190,31 +190,31 @@ internal sealed partial class DiscoveryDriver
         else if (error is not null && outcome != SyncOutcome.Succeeded)
             DiscoveryLog.SyncFailed(Logger, start.Peer, error.Message);
         if (outcome == SyncOutcome.Failed && error is not NetworkClosedException)
-            Postpone(start.Peer, run);
+            RequeueWaiters(start.Peer, run);
         run.Complete(error);
         run.Cancellation.Dispose(); // not earlier: until now, a canceled caller could still cancel it
         // A slot is free. The first waiter starts a sync and the others join it.
         if (!_waiting.Remove(start.Peer, out var waiters))
             return;
-        CarryOut(now); // first start any follow-up sync, so that the waiters can join it
+        ApplyEffects(now); // first start any follow-up sync, so that the waiters can join it
         foreach (var waiter in waiters)
-            Enlist(start.Peer, waiter);
+            JoinOrStartSync(start.Peer, waiter);
     }
 
     /// <summary>
     /// Gives another attempt to callers that joined a failed sync started earlier. That sync may have used stale addresses, or started
     /// before the peer was running.
     /// </summary>
-    private void Postpone(PeerId peer, SyncRun run)
+    private void RequeueWaiters(PeerId peer, SyncRun run)
     {
-        foreach (var waiter in run.Waiters.FindAll(static w => w.GetsAnother))
+        foreach (var waiter in run.Waiters.FindAll(static w => w.RetriesOnFailure))
         {
             run.Waiters.Remove(waiter);
-            Keep(peer, waiter);
+            WaitForNextSync(peer, waiter);
         }
     }
 
-    private void Keep(PeerId peer, SyncWaiter waiter)
+    private void WaitForNextSync(PeerId peer, SyncWaiter waiter)
     {
         if (!_waiting.TryGetValue(peer, out var waiters))
             _waiting[peer] = waiters = [];
@@ -227,7 +227,7 @@ internal sealed partial class DiscoveryDriver
         {
             // An existing connection already provides the RTT, so no ping is needed.
             SampleRtt(peer, live);
-            await TellAsync(now => _core.OnProbeFinished(peer, now)).ConfigureAwait(false);
+            await PostAsync(now => _core.OnProbeFinished(peer, now)).ConfigureAwait(false);
             return;
         }
         try
@@ -240,12 +240,12 @@ internal sealed partial class DiscoveryDriver
         {
             DiscoveryLog.PingFailed(Logger, peer, e.Message); // tried again in the next interval
         }
-        await TellAsync(now => _core.OnProbeFinished(peer, now)).ConfigureAwait(false);
+        await PostAsync(now => _core.OnProbeFinished(peer, now)).ConfigureAwait(false);
     });
 
-    private sealed class SyncRun(CancellationTokenSource cancellation, bool isBackground, long beganAt)
+    private sealed class SyncRun(CancellationTokenSource cancellation, bool isBackground, long startedAt)
     {
-        public long BeganAt { get; } = beganAt;
+        public long StartedAt { get; } = startedAt;
 
         public CancellationTokenSource Cancellation { get; } = cancellation;
 
@@ -253,7 +253,7 @@ internal sealed partial class DiscoveryDriver
 
         public List<SyncWaiter> Waiters { get; } = [];
 
-        public bool IsLeftToOthers { get; set; }
+        public bool IsDeferred { get; set; }
 
         public void Complete(Exception? error)
         {
@@ -276,6 +276,6 @@ internal sealed partial class DiscoveryDriver
         public SyncRun? Run { get; set; }
 
         /// <summary>Set if the caller's first sync was started in the background or by an earlier caller.</summary>
-        public bool GetsAnother { get; set; }
+        public bool RetriesOnFailure { get; set; }
     }
 }

@@ -70,18 +70,18 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         _gossip = gossip;
         _announcer = gossip is null ? null : new Announcer(this, gossip);
         _untried.UnionWith(options.BootstrapPeers.Select(static p => p.Id));
-        Contacts = new FirstContacts(TimeProvider);
+        Contacts = new InitialSyncTracker(TimeProvider);
         Contacts.Expect(_untried.Where(id => id != node.Id));
         _state = _core.State;
         _metrics.SetCatalogSize(_state.PeersCountAt(WallMs));
         Random = random;
         _core.WatchClock(Now);
-        Local = new LocalEntry(node.SecretKey, node.NetworkId, node.Address, options.Tags, WallMs, options.Gossip.IsPlain);
+        Local = new LocalEntry(node.SecretKey, node.NetworkId, node.Address, options.Tags, WallMs, options.Gossip.EmulatesRust);
         Hub = new DiscoveryHub(Scheduler, options.EventsBacklog);
         Verification = new EntryVerification(new SignatureVerifier(SignatureCache.Shared), new SignatureBudget(), Scheduler, TimeProvider);
         Clocks = new PeerClocks(this, options.MaxTimeDrift);
-        Twins = new TwinWatch(this);
-        Seeds = new SeedSurvey(this);
+        Duplicates = new DuplicateDetector(this);
+        Seeds = new SeedTracker(this);
         Readiness = new ReadinessRegistry(Seeds);
         Poller = options.IsObserver ? new CatalogPoller(this) : null;
         _published = Local.LastSigned;
@@ -109,10 +109,10 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     public EntryVerification Verification { get; }
 
     /// <summary>Tracks the peers that the node still expects a first catalog from.</summary>
-    public FirstContacts Contacts { get; }
+    public InitialSyncTracker Contacts { get; }
 
     /// <summary>Tracks the reachability of the configured peers' addresses.</summary>
-    public SeedSurvey Seeds { get; }
+    public SeedTracker Seeds { get; }
 
     /// <summary>The components that determine whether the node is ready.</summary>
     public ReadinessRegistry Readiness { get; }
@@ -124,7 +124,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     public CatalogPoller? Poller { get; }
 
     /// <summary>Whether the node has no gossip neighbor; for an observer, whether it knows no node.</summary>
-    public bool IsAlone => Poller is null ? Neighbors.Count == 0 : State.Signed.Count == 0;
+    public bool IsIsolated => Poller is null ? Neighbors.Count == 0 : State.Signed.Count == 0;
 
     public TimeProvider TimeProvider => Node.Links.TimeProvider;
 
@@ -150,13 +150,13 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     /// <inheritdoc/>
     public ValueTask StartAsync(CancellationToken cancellationToken)
     {
-        WarnOfEmpty(_options.Tags.AsSpan());
+        WarnIfEmptyTag(_options.Tags.AsSpan());
         Local.Changed = OnLocalChanged;
         Node.AddressChanged = OnAddressChanged;
-        Node.ConnectionLost = peer => Post(new DiscoveryInput.Act(now => _core.OnConnectionLost(peer, now)));
+        Node.ConnectionLost = peer => Post(new DiscoveryInput.Command(now => _core.OnConnectionLost(peer, now)));
         Local.Change(e => e.WithAddress(Node.Address, TimeProvider.GetUtcNow())); // may have changed since construction
         Node.Links.RttObserver = SampleRtt;
-        Node.Redials = peer => _options.BootstrapPeers.Any(p => p.Id == peer) ? WayIn.DrawRedials(Random) : [];
+        Node.HedgeDelays = peer => _options.BootstrapPeers.Any(p => p.Id == peer) ? BootstrapRedials.CreateSchedule(Random) : [];
         Node.UpdateAddresses((book, now) =>
         {
             book.Catalog = AddressesInCatalog;
@@ -173,7 +173,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     /// <inheritdoc/>
     public void OnOnline()
     {
-        Post(new DiscoveryInput.Act(_core.GoOnline));
+        Post(new DiscoveryInput.Command(_core.GoOnline));
         _announcer?.Start();
         if (Poller is { } poller)
             Start(poller.RunAsync);
@@ -199,47 +199,47 @@ internal sealed partial class DiscoveryDriver : ISubsystem
 
     /// <summary>Runs a function on the loop, and returns its result after its effects have been applied.</summary>
     /// <exception cref="NetworkClosedException">The node is stopping.</exception>
-    public async ValueTask<T> AskAsync<T>(Func<DiscoveryTime, T> body, CancellationToken cancellationToken = default)
+    public async ValueTask<T> InvokeAsync<T>(Func<DiscoveryTime, T> body, CancellationToken cancellationToken = default)
     {
-        var ask = new DiscoveryInput.Ask<T>(body, Scheduler);
-        if (!await _mailbox.PostAsync(ask, cancellationToken).ConfigureAwait(false))
+        var request = new DiscoveryInput.Request<T>(body, Scheduler);
+        if (!await _mailbox.PostAsync(request, cancellationToken).ConfigureAwait(false))
             throw new NetworkClosedException();
-        return await ask.Completion.WaitAsync(cancellationToken).ConfigureAwait(false);
+        return await request.Completion.WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Queues an action for the loop, waiting only for mailbox capacity. Does nothing if the loop has exited.</summary>
-    public async ValueTask TellAsync(Action<DiscoveryTime> body) =>
-        await _mailbox.PostAsync(new DiscoveryInput.Act(body)).ConfigureAwait(false);
+    public async ValueTask PostAsync(Action<DiscoveryTime> body) =>
+        await _mailbox.PostAsync(new DiscoveryInput.Command(body)).ConfigureAwait(false);
 
     /// <summary>Records an RTT sample, or drops it if the mailbox is full.</summary>
     public void SampleRtt(PeerId peer, TimeSpan rtt) =>
-        _mailbox.TryPost(new DiscoveryInput.Act(now => _core.SampleRtt(peer, rtt, now)));
+        _mailbox.TryPost(new DiscoveryInput.Command(now => _core.SampleRtt(peer, rtt, now)));
 
     /// <summary>Offers verified entries to the catalog.</summary>
     public ValueTask<UpsertResult[]> OfferAsync(
         IReadOnlyList<SignedPeerEntry> entries, EntrySource source, CancellationToken cancellationToken = default) =>
-        AskAsync(now => _core.Offer(entries, source, now), cancellationToken);
+        InvokeAsync(now => _core.Offer(entries, source, now), cancellationToken);
 
     /// <summary>Inserts an unsigned entry.</summary>
     public ValueTask<bool> InsertAsync(PeerEntry entry, CancellationToken cancellationToken) =>
-        AskAsync(now => _core.Insert(entry, now), cancellationToken);
+        InvokeAsync(now => _core.Insert(entry, now), cancellationToken);
 
     public ValueTask<bool> RemoveUnsignedAsync(PeerId id, CancellationToken cancellationToken) =>
-        AskAsync(now => _core.RemoveUnsigned(id, now), cancellationToken);
+        InvokeAsync(now => _core.RemoveUnsigned(id, now), cancellationToken);
 
-    public ValueTask<bool> ClearUnsignedAsync(CancellationToken cancellationToken) => AskAsync(_core.ClearUnsigned, cancellationToken);
+    public ValueTask<bool> ClearUnsignedAsync(CancellationToken cancellationToken) => InvokeAsync(_core.ClearUnsigned, cancellationToken);
 
     /// <summary>Applies a departure whose signature has been verified.</summary>
     public ValueTask<DepartureDecision> DepartAsync(Departure departure, CancellationToken cancellationToken = default) =>
-        AskAsync(now => _core.Depart(departure, now), cancellationToken);
+        InvokeAsync(now => _core.Depart(departure, now), cancellationToken);
 
     /// <summary>An observer has found that the process which signed an entry has left.</summary>
-    public ValueTask OnFoundGoneAsync(SignedPeerEntry entry) => TellAsync(now => _core.Depart(entry.Id, entry.Version, now.WallMs, now));
+    public ValueTask OnDepartureDetectedAsync(SignedPeerEntry entry) => PostAsync(now => _core.Depart(entry.Id, entry.Version, now.WallMs, now));
 
     /// <summary>
     /// Reports a possible peer whose address was just added to the address book. Hints repeat, so one is dropped if the mailbox is full.
     /// </summary>
-    public void OnHint(PeerId peer) => _mailbox.TryPost(new DiscoveryInput.Act(now => _core.OnHint(peer, now)));
+    public void OnHint(PeerId peer) => _mailbox.TryPost(new DiscoveryInput.Command(now => _core.OnHint(peer, now)));
 
     /// <summary>Counts the entries of a sync that were rejected before they reached the core, and logs the invalid ones.</summary>
     public void CountRefused(PeerId sender, IReadOnlyList<(PeerId Id, UpsertResult Result)> refused, IReadOnlyList<EntryFault> unverified)
@@ -249,7 +249,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         foreach (var (fault, count) in faults.CountBy(static f => f).OrderBy(static f => f.Key))
         {
             if (_limiter.TryPass($"invalid entries: {fault}", out var suppressed))
-                DiscoveryLog.InvalidEntries(Logger, count, sender, WordsFor(fault), suppressed);
+                DiscoveryLog.InvalidEntries(Logger, count, sender, Describe(fault), suppressed);
         }
         for (var i = 0; i < unverified.Count; i++)
             _metrics.OnEntry(UpsertResult.Invalid);
@@ -264,7 +264,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     }
 
     /// <summary>Warns about an empty tag, which usually comes from a missing configuration value.</summary>
-    public void WarnOfEmpty(ReadOnlySpan<Tag> tags)
+    public void WarnIfEmptyTag(ReadOnlySpan<Tag> tags)
     {
         if (tags.Contains(EmptyTag))
             DiscoveryLog.EmptyTag(Logger);
@@ -273,7 +273,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     /// <summary>Starts a background task, which the driver awaits on disposal.</summary>
     public void Start(Func<Task> work) => _tasks.Start(work);
 
-    private static string WordsFor(EntryFault fault) => fault switch
+    private static string Describe(EntryFault fault) => fault switch
     {
         EntryFault.TooLarge =>
             $"are larger than {ParsedPeerEntry.MaxLength} bytes, because their nodes have too many tags, streams and groups",
@@ -299,15 +299,15 @@ internal sealed partial class DiscoveryDriver : ISubsystem
                 for (var i = 0; i < InputsPerTurn && _mailbox.TryRead(out current); i++)
                 {
                     var now = Now;
-                    _core.LookAtClock(now);
+                    _core.DetectClockJump(now);
                     current.Apply(now);
-                    CarryOut(now);
+                    ApplyEffects(now);
                     current.Complete();
                 }
                 var after = Now;
                 _core.HandleTimeout(after);
-                CarryOut(after);
-                CheckWindow(after);
+                ApplyEffects(after);
+                FlushLocalChangesIfDue(after);
                 SetAlarm(after);
             }
         }
@@ -319,9 +319,9 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         }
         finally
         {
-            current?.Refuse(); // has no effect on an input that was completed
-            while (_mailbox.TryRead(out var left))
-                left.Refuse();
+            current?.Abort(); // has no effect on an input that was completed
+            while (_mailbox.TryRead(out var remaining))
+                remaining.Abort();
             AbandonSyncs();
         }
     }

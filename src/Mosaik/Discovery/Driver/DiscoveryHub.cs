@@ -35,7 +35,7 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
                     PostEvent(ToEvent(change));
                 PostToStreams(change);
                 if (change.New is not null)
-                    PostToFollowers(new PeerNews(change.Id, change.New, RttChanged: false));
+                    PostToFollowers(new FollowedPeerUpdate(change.Id, change.New, RttChanged: false));
             }
             foreach (var watch in _watches)
                 watch.Post(changes, state);
@@ -50,7 +50,7 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
             if (_peers.Count == 0)
                 return;
             foreach (var peer in peers)
-                PostToFollowers(new PeerNews(peer, null, RttChanged: true));
+                PostToFollowers(new FollowedPeerUpdate(peer, null, RttChanged: true));
         }
     }
 
@@ -63,7 +63,7 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
                 watch.PostLocal();
             if (!contentChanged)
                 return;
-            PostToFollowers(new PeerNews(entry.Id, entry, RttChanged: false));
+            PostToFollowers(new FollowedPeerUpdate(entry.Id, entry, RttChanged: false));
             foreach (var peers in _streams.Values.SelectMany(static p => p).Distinct())
                 peers.PostOwnEntryChanged();
         }
@@ -218,20 +218,20 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
         if (_streams.Count == 0)
             return;
         // Notify only the followers of streams in the peer's old or new entry, so a keep-alive costs the others nothing.
-        IEnumerable<StreamId> concerned = change.Old?.Streams ?? [];
+        IEnumerable<StreamId> affected = change.Old?.Streams ?? [];
         if (change.ContentChanged && change.New is not null)
-            concerned = concerned.Union(change.New.Streams);
+            affected = affected.Union(change.New.Streams);
         // A follower that is registered under two ids is notified only once.
-        foreach (var peers in concerned.Where(_streams.ContainsKey).SelectMany(id => _streams[id]).Distinct())
+        foreach (var peers in affected.Where(_streams.ContainsKey).SelectMany(id => _streams[id]).Distinct())
             peers.Post(change);
     }
 
-    private void PostToFollowers(in PeerNews news)
+    private void PostToFollowers(in FollowedPeerUpdate update)
     {
-        if (!_peers.TryGetValue(news.PeerId, out var followers))
+        if (!_peers.TryGetValue(update.PeerId, out var followers))
             return;
         foreach (var follower in followers)
-            follower.Post(news);
+            follower.Post(update);
     }
 
     private void Unfollow(StreamPeers peers)

@@ -8,24 +8,24 @@ namespace Mosaik.Discovery.Driver;
 internal abstract class DiscoveryInput
 {
     /// <summary>An empty item that makes the loop check its timers.</summary>
-    public static DiscoveryInput Wake { get; } = new Act(static _ => { });
+    public static DiscoveryInput Wake { get; } = new Command(static _ => { });
 
     /// <summary>Runs on the loop.</summary>
     public abstract void Apply(DiscoveryTime now);
 
     /// <summary>Called if the loop exits before completing this item.</summary>
-    public virtual void Refuse()
+    public virtual void Abort()
     {
     }
 
     /// <summary>A fire-and-forget item.</summary>
-    internal sealed class Act(Action<DiscoveryTime> body) : DiscoveryInput
+    internal sealed class Command(Action<DiscoveryTime> body) : DiscoveryInput
     {
         public override void Apply(DiscoveryTime now) => body(now);
     }
 
     /// <summary>An item whose result the caller awaits.</summary>
-    internal sealed class Ask<T>(Func<DiscoveryTime, T> body, TaskScheduler scheduler) : DiscoveryInput
+    internal sealed class Request<T>(Func<DiscoveryTime, T> body, TaskScheduler scheduler) : DiscoveryInput
     {
         private T? _result;
 
@@ -35,7 +35,7 @@ internal abstract class DiscoveryInput
 
         public override void Complete() => Completion.TrySetResult(_result!); // set by Apply
 
-        public override void Refuse() => Completion.TrySetException(new NetworkClosedException());
+        public override void Abort() => Completion.TrySetException(new NetworkClosedException());
     }
 
     /// <summary>Called after the item's effects have been applied.</summary>

@@ -37,8 +37,8 @@ internal static partial class DiscoveryLog
 
     [LoggerMessage(2009, LogLevel.Information,
         "Peers considered this node's entry outdated, because an earlier run had a clock that was ahead. The node "
-        + "announced itself again with a newer version.")]
-    public static partial void Overtaken(ILogger logger);
+        + "announced itself again with a newer version.", EventName = "Overtaken")]
+    public static partial void SupersededEarlierRun(ILogger logger);
 
     [LoggerMessage(2010, LogLevel.Error,
         "Another process at {EndPoint} uses this node's identity. This node started first and keeps working. Give "
@@ -83,32 +83,32 @@ internal static partial class DiscoveryLog
     [LoggerMessage(2020, LogLevel.Debug, "Leaving the network: sending a leave notification to {Neighbors} gossip neighbors")]
     public static partial void Leaving(ILogger logger, int neighbors);
 
-    [LoggerMessage(2021, LogLevel.Warning, "The system clock jumped {Difference} {Direction}. This node is announcing itself again.")]
-    public static partial void ClockSet(ILogger logger, string difference, string direction);
+    [LoggerMessage(2021, LogLevel.Warning, "The system clock jumped {Difference} {Direction}. This node is announcing itself again.", EventName = "ClockSet")]
+    public static partial void ClockJumped(ILogger logger, string difference, string direction);
 
     [LoggerMessage(2023, LogLevel.Error,
         "Another process at {EndPoint} uses this node's identity. That process started first, so this node stays out of groups. "
         + "Give each process its own secret key.")]
     public static partial void IdentityTaken(ILogger logger, string endPoint);
 
-    [LoggerMessage(2024, LogLevel.Information, "The other process that used this node's identity is gone")]
-    public static partial void IdentityFree(ILogger logger);
+    [LoggerMessage(2024, LogLevel.Information, "The other process that used this node's identity is gone", EventName = "IdentityFree")]
+    public static partial void DuplicateGone(ILogger logger);
 
     [LoggerMessage(2022, LogLevel.Warning, "Cannot reach {Peer:N}, a configured peer. This node keeps retrying. {Problem}")]
     public static partial void NotReached(ILogger logger, PeerId peer, string problem);
 
-    [LoggerMessage(2030, LogLevel.Debug, "mDNS discovery found {Peer:N} at {Addresses}")]
-    public static partial void FoundNearby(ILogger logger, PeerId peer, string addresses);
+    [LoggerMessage(2030, LogLevel.Debug, "mDNS discovery found {Peer:N} at {Addresses}", EventName = "FoundNearby")]
+    public static partial void MdnsPeerFound(ILogger logger, PeerId peer, string addresses);
 
-    [LoggerMessage(2031, LogLevel.Debug, "Started mDNS discovery on the local network")]
-    public static partial void SearchingNearby(ILogger logger);
+    [LoggerMessage(2031, LogLevel.Debug, "Started mDNS discovery on the local network", EventName = "SearchingNearby")]
+    public static partial void MdnsStarted(ILogger logger);
 
     [LoggerMessage(2036, LogLevel.Warning,
         "MdnsInterfaces contains {Missing}, but no network interface currently has that name. Available interfaces: {Names}")]
     public static partial void NoSuchInterface(ILogger logger, string missing, string names);
 
-    [LoggerMessage(2033, LogLevel.Warning, "DHT discovery is unavailable: {Problem}")]
-    public static partial void NoDht(ILogger logger, string problem);
+    [LoggerMessage(2033, LogLevel.Warning, "DHT discovery is unavailable: {Problem}", EventName = "NoDht")]
+    public static partial void DhtUnavailable(ILogger logger, string problem);
 
     [LoggerMessage(2034, LogLevel.Warning,
         "No DHT node responds. This node keeps retrying. Check DhtNodes, and that the firewall allows outbound UDP.")]
@@ -119,8 +119,8 @@ internal static partial class DiscoveryLog
 
     [LoggerMessage(2032, LogLevel.Warning,
         "mDNS discovery is unavailable: {Problem}. Check whether another program binds UDP port 5353 exclusively. "
-        + "This node retries every minute.")]
-    public static partial void NotSearchingNearby(ILogger logger, string problem);
+        + "This node retries every minute.", EventName = "NotSearchingNearby")]
+    public static partial void MdnsUnavailable(ILogger logger, string problem);
 
     [LoggerMessage(2050, LogLevel.Warning,
         "This node has a tag that is an empty string, which is treated as a distinct tag. Check for a missing configuration value.")]

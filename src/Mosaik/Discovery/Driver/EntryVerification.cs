@@ -10,17 +10,17 @@ internal sealed class EntryVerification(
     SignatureVerifier verifier, SignatureBudget budget, TaskScheduler scheduler, TimeProvider timeProvider)
 {
     /// <summary>A smaller batch does not justify a separate task.</summary>
-    private const int SmallestBatch = 8;
+    private const int MinBatchSize = 8;
 
     private readonly long _epoch = timeProvider.GetTimestamp();
 
     public SignatureVerifier Verifier => verifier;
 
     /// <summary>Charges one verification to a neighbor's budget. Returns false if the budget is exhausted.</summary>
-    public bool TryTake(PeerId neighbor) => budget.TryTake(neighbor, timeProvider.GetElapsedTime(_epoch));
+    public bool TryAcquire(PeerId neighbor) => budget.TryAcquire(neighbor, timeProvider.GetElapsedTime(_epoch));
 
     /// <summary>Waits for signature budget, then returns the valid entries in input order and the faults of the others.</summary>
-    public async ValueTask<(List<SignedPeerEntry> Verified, List<EntryFault> Faults)> SortOutAsync(
+    public async ValueTask<(List<SignedPeerEntry> Verified, List<EntryFault> Faults)> VerifyWithFaultsAsync(
         IReadOnlyList<ParsedPeerEntry> candidates, CancellationToken cancellationToken)
     {
         if (candidates.Count == 0)
@@ -34,11 +34,11 @@ internal sealed class EntryVerification(
             [.. results.Where(static r => r.Entry is null).Select(static r => r.Fault)]);
     }
 
-    /// <summary>Like <see cref="SortOutAsync"/>, but returns only the number of invalid entries.</summary>
+    /// <summary>Like <see cref="VerifyWithFaultsAsync"/>, but returns only the number of invalid entries.</summary>
     public async ValueTask<(List<SignedPeerEntry> Verified, int Failed)> VerifyAsync(
         IReadOnlyList<ParsedPeerEntry> candidates, CancellationToken cancellationToken)
     {
-        var (verified, faults) = await SortOutAsync(candidates, cancellationToken).ConfigureAwait(false);
+        var (verified, faults) = await VerifyWithFaultsAsync(candidates, cancellationToken).ConfigureAwait(false);
         return (verified, faults.Count);
     }
 
@@ -48,12 +48,12 @@ internal sealed class EntryVerification(
     {
         var results = new (SignedPeerEntry? Entry, EntryFault Fault)[candidates.Count];
         var workers = Math.Min(Environment.ProcessorCount, scheduler.MaximumConcurrencyLevel);
-        var batch = Math.Max(SmallestBatch, (candidates.Count + workers - 1) / workers);
-        var others = new List<Task>();
+        var batch = Math.Max(MinBatchSize, (candidates.Count + workers - 1) / workers);
+        var tasks = new List<Task>();
         for (var start = batch; start < candidates.Count; start += batch)
         {
             int from = start, to = Math.Min(start + batch, candidates.Count);
-            others.Add(scheduler.Start(() =>
+            tasks.Add(scheduler.Start(() =>
             {
                 Verify(candidates, results, from, to, cancellationToken);
                 return Task.CompletedTask;
@@ -66,8 +66,8 @@ internal sealed class EntryVerification(
         finally
         {
             // The candidates point into the caller's frame buffer, so all workers must finish before this method returns.
-            foreach (var other in others)
-                await other.ConfigureAwait(false);
+            foreach (var task in tasks)
+                await task.ConfigureAwait(false);
         }
         return results;
     }

@@ -50,7 +50,7 @@ internal sealed class EventSubscription(
     {
         if (Interlocked.Exchange(ref _enumerated, true))
             throw new InvalidOperationException("An event subscription can be enumerated only once. Create a new subscription.");
-        using var both = CancellationTokenSource.CreateLinkedTokenSource(_cancellationToken, cancellationToken);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(_cancellationToken, cancellationToken);
         try
         {
             for (var isOpen = true; isOpen;)
@@ -60,7 +60,7 @@ internal sealed class EventSubscription(
                 setAwaited(this, true);
                 try
                 {
-                    isOpen = await _queue.WaitToReadAsync(both.Token).ConfigureAwait(false);
+                    isOpen = await _queue.WaitToReadAsync(linked.Token).ConfigureAwait(false);
                 }
                 finally
                 {

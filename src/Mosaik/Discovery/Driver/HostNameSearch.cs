@@ -21,8 +21,8 @@ internal sealed partial class HostNameSearch(
     Func<string, CancellationToken, Task<IPAddress[]>> lookUp,
     ILogger logger) : ISubsystem, IAddressLookup
 {
-    private static readonly TimeSpan FirstPause = TimeSpan.FromSeconds(1), LongestPauseWhileMissing = TimeSpan.FromSeconds(8);
-    private static readonly TimeSpan PauseWhileKnown = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan InitialDelay = TimeSpan.FromSeconds(1), MaxDelayWhileMissing = TimeSpan.FromSeconds(8);
+    private static readonly TimeSpan DelayWhileKnown = TimeSpan.FromSeconds(30);
 
     private readonly Lock _lock = new();
     private readonly Host[] _hosts = [.. hosts.Select(static h => new Host(h.Peer, h.At))];
@@ -42,7 +42,7 @@ internal sealed partial class HostNameSearch(
     public void OnOnline()
     {
         foreach (var host in _hosts) // one task each: a nonexistent name may take a long time to fail
-            _tasks.Start(() => FollowAsync(host, node.Termination));
+            _tasks.Start(() => PollAsync(host, node.Termination));
     }
 
     /// <inheritdoc/>
@@ -51,25 +51,25 @@ internal sealed partial class HostNameSearch(
     /// <inheritdoc/>
     public async ValueTask<IReadOnlyList<TransportAddress>> LookupAsync(PeerId peer, CancellationToken cancellationToken)
     {
-        await Task.WhenAll(_hosts.Where(h => h.Peer == peer).Select(h => RenewAsync(h, cancellationToken))).ConfigureAwait(false);
+        await Task.WhenAll(_hosts.Where(h => h.Peer == peer).Select(h => ResolveAsync(h, cancellationToken))).ConfigureAwait(false);
         return node.ResolveKnown(peer);
     }
 
-    private async Task FollowAsync(Host host, CancellationToken end)
+    private async Task PollAsync(Host host, CancellationToken shutdown)
     {
-        var clock = new Signal(node.Links.Scheduler, node.Links.TimeProvider);
-        var pause = FirstPause;
+        var timer = new Signal(node.Links.Scheduler, node.Links.TimeProvider);
+        var delay = InitialDelay;
         try
         {
             while (true)
             {
-                if (await RenewAsync(host, end).ConfigureAwait(false))
-                    await discovery.DialAsync([new EndpointAddress(host.Peer)], end).ConfigureAwait(false);
+                if (await ResolveAsync(host, shutdown).ConfigureAwait(false))
+                    await discovery.DialAsync([new EndpointAddress(host.Peer)], shutdown).ConfigureAwait(false);
 
                 // Known peers are resolved too, because a replaced peer stays in the catalog for minutes.
                 var isKnown = discovery.Catalog.Get(host.Peer) is not null;
-                await clock.WaitAsync(isKnown ? PauseWhileKnown : pause, end).ConfigureAwait(false);
-                pause = isKnown ? FirstPause : pause < LongestPauseWhileMissing ? pause * 2 : pause;
+                await timer.WaitAsync(isKnown ? DelayWhileKnown : delay, shutdown).ConfigureAwait(false);
+                delay = isKnown ? InitialDelay : delay < MaxDelayWhileMissing ? delay * 2 : delay;
             }
         }
         catch (Exception error) when (error is OperationCanceledException or NetworkClosedException)
@@ -79,7 +79,7 @@ internal sealed partial class HostNameSearch(
     }
 
     /// <summary>Resolves the host and updates the address book. Returns true if an address is new.</summary>
-    private async Task<bool> RenewAsync(Host host, CancellationToken cancellationToken)
+    private async Task<bool> ResolveAsync(Host host, CancellationToken cancellationToken)
     {
         IPAddress[] found = [];
         var problem = "the name has no addresses";

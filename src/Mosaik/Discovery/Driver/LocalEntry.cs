@@ -32,11 +32,11 @@ internal sealed class LocalEntry
 
     /// <summary>Creates and signs the first entry; its version is (now, now).</summary>
     public LocalEntry(
-        SecretKey secretKey, NetworkId networkId, EndpointAddress address, ImmutableArray<Tag> tags, long nowMs, bool isPlain = false)
+        SecretKey secretKey, NetworkId networkId, EndpointAddress address, ImmutableArray<Tag> tags, long nowMs, bool emulatesRust = false)
     {
         _secretKey = secretKey;
         var first = PeerVersion.First(nowMs);
-        var entry = (isPlain ? PeerEntry.Create(networkId, address, first) : PeerEntry.CreateOwn(networkId, address, first))
+        var entry = (emulatesRust ? PeerEntry.Create(networkId, address, first) : PeerEntry.CreateOwn(networkId, address, first))
             .AddTags(DateTimeOffset.UnixEpoch, tags.AsSpan())
             .WithVersion(first);
         if (entry.Bytes.Length > MaxBytes)
@@ -117,7 +117,7 @@ internal sealed class LocalEntry
     }
 
     /// <summary>Signs the current content with a new version for a ping response. The result is neither stored nor announced.</summary>
-    public SignedPeerEntry SignForAnswer(long nowMs)
+    public SignedPeerEntry SignForPingResponse(long nowMs)
     {
         while (true)
         {
@@ -129,7 +129,7 @@ internal sealed class LocalEntry
     }
 
     /// <summary>Signs an entry with this process's real start time. Send it only to another process that has the same node id.</summary>
-    public SignedPeerEntry SignForTwin(long nowMs) =>
+    public SignedPeerEntry SignForDuplicate(long nowMs) =>
         Entry.WithVersion(new PeerVersion(FirstStart, nowMs)).Sign(_secretKey);
 
     /// <summary>The entry that an observer presents in a sync: it identifies the network, and no node stores it.</summary>
@@ -155,7 +155,7 @@ internal sealed class LocalEntry
     }
 
     /// <summary>Signs the entry with a version greater than <paramref name="foreign"/>, which another process published under this id.</summary>
-    public SignedPeerEntry Overtake(PeerVersion foreign, long nowMs)
+    public SignedPeerEntry Supersede(PeerVersion foreign, long nowMs)
     {
         while (true)
         {

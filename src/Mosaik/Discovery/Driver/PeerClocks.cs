@@ -19,25 +19,25 @@ internal sealed class PeerClocks(DiscoveryDriver driver, TimeSpan tolerance)
     private static readonly TimeSpan Interval = TimeSpan.FromMinutes(1);
 
     private readonly Lock _lock = new();
-    private readonly PeerLogLimiter _asked = new(Interval, CatalogStore.MaxEntries);
-    private readonly PeerLogLimiter _told = new(Interval, CatalogStore.MaxEntries);
+    private readonly PeerLogLimiter _checkLimiter = new(Interval, CatalogStore.MaxEntries);
+    private readonly PeerLogLimiter _logLimiter = new(Interval, CatalogStore.MaxEntries);
     private int _running;
 
     /// <summary>The maximum tolerated clock skew.</summary>
     public TimeSpan Tolerance => tolerance;
 
     /// <summary>Called when a background check finds excessive skew. Must not throw.</summary>
-    public Func<PeerId, CancellationToken, Task>? Differs { get; set; }
+    public Func<PeerId, CancellationToken, Task>? SkewDetected { get; set; }
 
     /// <summary>Whether the timestamp of an entry just received from its owner is outside the tolerance.</summary>
     public bool IsSuspicious(PeerVersion version) =>
         !Saturating.IsWithin(version.Update, driver.WallMs, (long)tolerance.TotalMilliseconds);
 
-    public void Compare(PeerId peer)
+    public void CheckInBackground(PeerId peer)
     {
         lock (_lock)
         {
-            if (_running >= MaxRunning || !_asked.TryPass(peer, driver.Now.Monotonic, out _))
+            if (_running >= MaxRunning || !_checkLimiter.TryPass(peer, driver.Now.Monotonic, out _))
                 return;
             _running++;
         }
@@ -45,8 +45,8 @@ internal sealed class PeerClocks(DiscoveryDriver driver, TimeSpan tolerance)
         {
             try
             {
-                if (await MeasureAsync(peer, driver.Node.Termination).ConfigureAwait(false) is not null && Differs is { } differs)
-                    await differs(peer, driver.Node.Termination).ConfigureAwait(false);
+                if (await MeasureAsync(peer, driver.Node.Termination).ConfigureAwait(false) is not null && SkewDetected is { } skewDetected)
+                    await skewDetected(peer, driver.Node.Termination).ConfigureAwait(false);
             }
             finally
             {
@@ -75,11 +75,11 @@ internal sealed class PeerClocks(DiscoveryDriver driver, TimeSpan tolerance)
         var ahead = answer.Entry.Version.UpdatedAt - driver.TimeProvider.GetUtcNow();
         lock (_lock)
         {
-            if (!_told.TryPass(peer, driver.Now.Monotonic, out _))
+            if (!_logLimiter.TryPass(peer, driver.Now.Monotonic, out _))
                 return ahead;
         }
         DiscoveryLog.ClocksDiffer(driver.Logger, peer, Describe(ahead), TimeText.Of(tolerance));
-        driver.Node.Note(new NodeEvent(NodeEventKind.ClocksDiffer, peer) { Text = Describe(ahead) });
+        driver.Node.RecordEvent(new NodeEvent(NodeEventKind.ClocksDiffer, peer) { Text = Describe(ahead) });
         return ahead;
     }
 

@@ -9,7 +9,7 @@ namespace Mosaik.Discovery.Driver;
 /// <param name="Entry">The peer's latest entry if it was updated, even by a keep-alive; otherwise null.</param>
 /// <param name="RttChanged">Whether its smoothed round-trip time changed.</param>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct PeerNews(PeerId PeerId, PeerEntry? Entry, bool RttChanged);
+internal readonly record struct FollowedPeerUpdate(PeerId PeerId, PeerEntry? Entry, bool RttChanged);
 
 /// <summary>
 /// Subscribes to entry and round-trip time changes of selected peers. Updates are coalesced per peer, so a slow reader's memory is bounded
@@ -21,8 +21,8 @@ internal readonly record struct PeerNews(PeerId PeerId, PeerEntry? Entry, bool R
 /// </remarks>
 internal sealed class PeerFollower(DiscoveryHub hub, Signal signal) : IDisposable
 {
-    private readonly CoalescingQueue<PeerNews> _pending = new(static (earlier, news) =>
-        news with { Entry = news.Entry ?? earlier.Entry, RttChanged = news.RttChanged || earlier.RttChanged });
+    private readonly CoalescingQueue<FollowedPeerUpdate> _pending = new(static (earlier, update) =>
+        update with { Entry = update.Entry ?? earlier.Entry, RttChanged = update.RttChanged || earlier.RttChanged });
 
     /// <summary>Subscribes to a peer. Idempotent.</summary>
     public void Follow(PeerId peer) => hub.FollowPeer(peer, this);
@@ -30,14 +30,14 @@ internal sealed class PeerFollower(DiscoveryHub hub, Signal signal) : IDisposabl
     public void Unfollow(PeerId peer) => hub.UnfollowPeer(peer, this);
 
     /// <summary>Dequeues the oldest update.</summary>
-    public bool TryTake(out PeerNews news) => _pending.TryTake(out news);
+    public bool TryTake(out FollowedPeerUpdate update) => _pending.TryTake(out update);
 
     /// <summary>Unsubscribes from all peers.</summary>
     public void Dispose() => hub.UnfollowAll(this);
 
-    internal void Post(PeerNews news)
+    internal void Post(FollowedPeerUpdate update)
     {
-        _pending.Add(news.PeerId, news);
+        _pending.Add(update.PeerId, update);
 
         signal.Set();
     }

@@ -47,7 +47,7 @@ internal static class Ping
     private static SignedPeerEntry Check(DiscoveryDriver driver, Link link, PeerId dialled, ReadOnlyMemory<byte> answer)
     {
         if (!ParsedPeerEntry.TryRead(answer, out var parsed))
-            throw link.Receiver.Undecodable(new DecodeError("not a signed peer entry", 0));
+            throw link.Receiver.AbortUndecodable(new DecodeError("not a signed peer entry", 0));
         if (parsed.Id != dialled)
             throw DiscoveryException.UnexpectedPeer(dialled, parsed.Id);
         if (parsed.TryVerify(driver.Verification.Verifier, out var entry) != EntryFault.None || entry is null)

@@ -9,9 +9,9 @@ namespace Mosaik.Discovery.Driver;
 /// </summary>
 internal sealed class PingHandler(DiscoveryDriver driver) : IProtocolHandler
 {
-    private static readonly TimeSpan Shared = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan CacheDuration = TimeSpan.FromMilliseconds(50);
 
-    private Answer? _last;
+    private CachedResponse? _last;
 
     public async ValueTask ServeAsync(InboundConnection inbound, CancellationToken termination)
     {
@@ -22,10 +22,10 @@ internal sealed class PingHandler(DiscoveryDriver driver) : IProtocolHandler
             await using (link.ConfigureAwait(false))
             {
                 await link.ReceiveAsync(deadline).ConfigureAwait(false); // the request's content is ignored
-                var isTwin = inbound.RemoteId == driver.Node.Id;
-                await link.SendRawAsync(isTwin ? driver.Twins.Answer() : CurrentAnswer(), deadline).ConfigureAwait(false);
-                if (isTwin)
-                    await driver.OnTwinSeenAsync(inbound.Connection.RemoteEndPoint).ConfigureAwait(false);
+                var isDuplicate = inbound.RemoteId == driver.Node.Id;
+                await link.SendRawAsync(isDuplicate ? driver.Duplicates.CreateResponse() : GetResponse(), deadline).ConfigureAwait(false);
+                if (isDuplicate)
+                    await driver.OnDuplicateSeenAsync(inbound.Connection.RemoteEndPoint).ConfigureAwait(false);
                 await CatalogSync.WaitForCloseAsync(driver, link, termination).ConfigureAwait(false);
             }
         }
@@ -35,17 +35,17 @@ internal sealed class PingHandler(DiscoveryDriver driver) : IProtocolHandler
         }
     }
 
-    private ReadOnlyMemory<byte> CurrentAnswer()
+    private ReadOnlyMemory<byte> GetResponse()
     {
         var now = driver.Now.Monotonic;
         driver.Local.Sign(driver.WallMs); // sign pending changes first
         // The response must have the newest version, so the cache is valid only if nothing was signed since.
-        if (Volatile.Read(ref _last) is { } last && now - last.At < Shared && last.Entry.Version == driver.Local.HighWater)
+        if (Volatile.Read(ref _last) is { } last && now - last.At < CacheDuration && last.Entry.Version == driver.Local.HighWater)
             return last.Entry.Bytes;
-        var entry = driver.Local.SignForAnswer(driver.WallMs);
-        Volatile.Write(ref _last, new Answer(entry, now));
+        var entry = driver.Local.SignForPingResponse(driver.WallMs);
+        Volatile.Write(ref _last, new CachedResponse(entry, now));
         return entry.Bytes;
     }
 
-    private sealed record Answer(SignedPeerEntry Entry, TimeSpan At);
+    private sealed record CachedResponse(SignedPeerEntry Entry, TimeSpan At);
 }

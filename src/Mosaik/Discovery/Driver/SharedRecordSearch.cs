@@ -17,43 +17,43 @@ internal sealed class SharedRecordSearch : DhtSearch
     private const int ManyPeers = 24; // in larger networks, only a random subset of nodes competes for a full record
     private const uint TimeToLive = 900;
 
-    private static readonly TimeSpan FirstPublication = TimeSpan.FromSeconds(3);
-    private static readonly TimeSpan ShortestInterval = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan AfterFailure = TimeSpan.FromSeconds(60);
-    private static readonly TimeSpan AfterConflict = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan Glance = TimeSpan.FromSeconds(5); // how soon a lost neighbor or a new address is noticed
+    private static readonly TimeSpan MaxInitialDelay = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan MinPublishInterval = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan FailureRetryDelay = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan ConflictRetryDelay = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan MaxSleep = TimeSpan.FromSeconds(5); // how soon a lost neighbor or a new address is noticed
 
     private readonly SharedRecord _record;
-    private readonly PollPace _pace;
+    private readonly DhtPollBackoff _backoff;
 
     public SharedRecordSearch(LocalNode node, DiscoveryDriver discovery, DhtOptions options, ILogger logger)
         : base(node, discovery, options, logger)
     {
         _record = new SharedRecord(node.NetworkId);
-        _pace = new PollPace(discovery.Options.DhtPollInterval, options.Random.NextDouble);
+        _backoff = new DhtPollBackoff(discovery.Options.DhtPollInterval, options.Random.NextDouble);
     }
 
     /// <inheritdoc/>
     protected override async Task SearchAsync(DhtNode dht)
     {
-        var (pollAt, publishAt, publishedAt) = (Node.Now, Node.Now + (FirstPublication * Options.Random.NextDouble()), TimeSpan.MinValue);
+        var (pollAt, publishAt, publishedAt) = (Node.Now, Node.Now + (MaxInitialDelay * Options.Random.NextDouble()), TimeSpan.MinValue);
         var published = ImmutableArray<TransportAddress>.Empty;
-        var wasAlone = true;
+        var wasIsolated = true;
         while (true)
         {
-            if (IsAlone && !wasAlone)
+            if (IsIsolated && !wasIsolated)
                 pollAt = Node.Now; // poll immediately after losing the last neighbor
-            wasAlone = IsAlone;
+            wasIsolated = IsIsolated;
             var addresses = Discovery.Options.IsObserver ? [] : AddressText.Choose(Node.Address); // without addresses, nothing is published
             if (!addresses.SequenceEqual(published) && publishedAt != TimeSpan.MinValue)
-                publishAt = Min(publishAt, publishedAt + ShortestInterval);
+                publishAt = Min(publishAt, publishedAt + MinPublishInterval);
             if (Node.Now >= pollAt)
             {
                 var (entries, hasFound) = await PollAsync(dht).ConfigureAwait(false);
-                pollAt = Node.Now + _pace.Next(IsAlone, hasFound);
-                if (publishedAt != TimeSpan.MinValue && entries.All(e => e.Peer != Node.Id) && (IsAlone || !_record.IsFull(entries)))
-                    publishAt = Min(publishAt, publishedAt + ShortestInterval); // another writer removed this node's entry
-                Watch(dht);
+                pollAt = Node.Now + _backoff.Next(IsIsolated, hasFound);
+                if (publishedAt != TimeSpan.MinValue && entries.All(e => e.Peer != Node.Id) && (IsIsolated || !_record.IsFull(entries)))
+                    publishAt = Min(publishAt, publishedAt + MinPublishInterval); // another writer removed this node's entry
+                WarnIfUnreachable(dht);
             }
 
             if (Node.Now >= publishAt && addresses.Length > 0)
@@ -61,18 +61,18 @@ internal sealed class SharedRecordSearch : DhtSearch
                 (publishedAt, published) = (Node.Now, addresses);
                 var isDone = await PublishAsync(dht, addresses).ConfigureAwait(false);
                 var interval = Discovery.Options.DhtPublishInterval;
-                publishAt = Node.Now + PollPace.Jittered(isDone ? interval : Min(interval, AfterFailure), Options.Random.NextDouble);
+                publishAt = Node.Now + DhtPollBackoff.Jittered(isDone ? interval : Min(interval, FailureRetryDelay), Options.Random.NextDouble);
             }
 
             var next = Min(pollAt, addresses.Length > 0 ? publishAt : pollAt) - Node.Now;
-            await PauseAsync(Min(next, Glance)).ConfigureAwait(false);
+            await PauseAsync(Min(next, MaxSleep)).ConfigureAwait(false);
         }
     }
 
     /// <summary>Reads the record and contacts the nodes in it.</summary>
     private async ValueTask<(IReadOnlyList<RecordEntry> Entries, bool HasFound)> PollAsync(DhtNode dht)
     {
-        var item = await dht.GetMostRecentAsync(_record.Key.PeerId.ToByteArray(), End).ConfigureAwait(false);
+        var item = await dht.GetMostRecentAsync(_record.Key.PeerId.ToByteArray(), ShutdownToken).ConfigureAwait(false);
         var entries = item is null ? [] : _record.Read(item.Value.Span) ?? [];
         return (entries, Contact(entries));
     }
@@ -83,14 +83,14 @@ internal sealed class SharedRecordSearch : DhtSearch
     {
         for (var attempt = 0; attempt < MaxAttempts; attempt++)
         {
-            var old = await dht.GetMostRecentAsync(_record.Key.PeerId.ToByteArray(), End).ConfigureAwait(false);
+            var old = await dht.GetMostRecentAsync(_record.Key.PeerId.ToByteArray(), ShutdownToken).ConfigureAwait(false);
             var entries = old is null ? [] : _record.Read(old.Value.Span) ?? [];
             Contact(entries);
             var peers = Discovery.State.PeersCountAt(Discovery.WallMs);
             if (NextSequence(old?.Sequence) is not { } sequence)
                 return false;
             var others = SharedRecord.Age(entries, Node.Id, sequence, old?.Sequence ?? sequence);
-            if (others.Count == entries.Count && _record.IsFull(others) && !IsAlone && peers > ManyPeers
+            if (others.Count == entries.Count && _record.IsFull(others) && !IsIsolated && peers > ManyPeers
                 && Options.Random.NextDouble() < 1 - ((double)ManyPeers / peers))
                 return true; // the record already lists enough other nodes
 
@@ -99,11 +99,11 @@ internal sealed class SharedRecordSearch : DhtSearch
                 out var evicted);
             Contact(evicted);
             var item = MutableItem.Sign(_record.Key.ExportSeed(), _record.Write(merged), sequence);
-            var result = await dht.PutAsync(item, old?.Sequence, End).ConfigureAwait(false);
+            var result = await dht.PutAsync(item, old?.Sequence, ShutdownToken).ConfigureAwait(false);
             DiscoveryLog.PublishedInDht(Logger, merged.Count, result);
             if (result is not (PutResult.CasMismatch or PutResult.NotMostRecent or PutResult.Conflict))
                 return result == PutResult.Stored;
-            await PauseAsync(PollPace.Jittered(AfterConflict, Options.Random.NextDouble)).ConfigureAwait(false);
+            await PauseAsync(DhtPollBackoff.Jittered(ConflictRetryDelay, Options.Random.NextDouble)).ConfigureAwait(false);
         }
 
         return false;

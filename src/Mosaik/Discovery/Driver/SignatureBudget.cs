@@ -14,8 +14,8 @@ internal sealed class SignatureBudget
     public const int Burst = 20_000;
 
     /// <summary>Below this balance, the per-neighbor limit applies.</summary>
-    private const int Scarce = Burst / 2;
-    private const int ShareOfNeighbor = 4;
+    private const int LowWaterMark = Burst / 2;
+    private const int NeighborDivisor = 4;
     private const int MaxNeighbors = 1_024;
 
     private readonly Lock _lock = new();
@@ -34,7 +34,7 @@ internal sealed class SignatureBudget
     }
 
     /// <summary>Charges one verification for a neighbor's message. Returns false if the budget is exhausted.</summary>
-    public bool TryTake(PeerId neighbor, TimeSpan now)
+    public bool TryAcquire(PeerId neighbor, TimeSpan now)
     {
         lock (_lock)
         {
@@ -42,11 +42,11 @@ internal sealed class SignatureBudget
             {
                 if (_neighbors.Count >= MaxNeighbors)
                     _neighbors.Clear(); // a node has few neighbors, so nearly all entries are stale
-                _neighbors[neighbor] = share = new Bucket(ShareOfNeighbor);
+                _neighbors[neighbor] = share = new Bucket(NeighborDivisor);
             }
             var left = share.Refill(now);
             var available = _all.Refill(now);
-            if (available < 1 || (available < Scarce && left < 1))
+            if (available < 1 || (available < LowWaterMark && left < 1))
                 return false;
             share.Available = Math.Max(0, left - 1);
             _all.Available = available - 1;

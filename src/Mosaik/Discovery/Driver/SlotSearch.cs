@@ -15,22 +15,22 @@ namespace Mosaik.Discovery.Driver;
 /// </summary>
 internal sealed class SlotSearch : DhtSearch
 {
-    private static readonly TimeSpan ScanTime = TimeSpan.FromSeconds(20);
-    private static readonly TimeSpan OwnRecord = TimeSpan.FromSeconds(600);
-    private static readonly TimeSpan AfterConflict = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan RecordLifetime = TimeSpan.FromSeconds(600);
+    private static readonly TimeSpan ConflictRetryDelay = TimeSpan.FromSeconds(1);
 
     /// <summary>The delay before rereading a slot, to see which of two concurrent writers won.</summary>
-    private static readonly TimeSpan AfterPublishing = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan VerifyDelay = TimeSpan.FromSeconds(5);
 
     private readonly SlotRecord[] _slots;
-    private readonly PollPace _pace;
+    private readonly DhtPollBackoff _backoff;
     private Publication? _published;
 
     public SlotSearch(LocalNode node, DiscoveryDriver discovery, DhtOptions options, ILogger logger)
         : base(node, discovery, options, logger)
     {
         _slots = SlotRecord.Of(node.NetworkId);
-        _pace = new PollPace(discovery.Options.DhtPollInterval, options.Random.NextDouble);
+        _backoff = new DhtPollBackoff(discovery.Options.DhtPollInterval, options.Random.NextDouble);
     }
 
     /// <inheritdoc/>
@@ -38,14 +38,14 @@ internal sealed class SlotSearch : DhtSearch
     {
         while (true)
         {
-            var (places, isThere, hasFound) = await ScanAsync(dht).ConfigureAwait(false);
-            Watch(dht);
-            var mayPublish = !isThere && !Discovery.Options.IsObserver && (_published is not { } last || Node.Now - last.At >= OwnRecord);
-            var pause = _pace.Next(IsAlone, hasFound);
-            if (mayPublish && places.Count > 0 && !Node.Address.Addresses.IsEmpty
-                && await PublishAsync(dht, places[Options.Random.NextBelow(places.Count)]).ConfigureAwait(false) is { } soon)
+            var (claimable, isPublished, hasFound) = await ScanAsync(dht).ConfigureAwait(false);
+            WarnIfUnreachable(dht);
+            var mayPublish = !isPublished && !Discovery.Options.IsObserver && (_published is not { } last || Node.Now - last.At >= RecordLifetime);
+            var pause = _backoff.Next(IsIsolated, hasFound);
+            if (mayPublish && claimable.Count > 0 && !Node.Address.Addresses.IsEmpty
+                && await PublishAsync(dht, claimable[Options.Random.NextBelow(claimable.Count)]).ConfigureAwait(false) is { } rescanDelay)
             {
-                pause = soon * (1 + (2 * Options.Random.NextDouble()));
+                pause = rescanDelay * (1 + (2 * Options.Random.NextDouble()));
             }
 
             await PauseAsync(pause).ConfigureAwait(false);
@@ -54,7 +54,7 @@ internal sealed class SlotSearch : DhtSearch
 
     /// <summary>Reads all slots and pings the nodes in them.</summary>
     /// <returns>The slots that can be claimed, whether a slot has this node's current address, and whether a peer responded.</returns>
-    private async ValueTask<(List<Place> Places, bool IsThere, bool HasFound)> ScanAsync(DhtNode dht)
+    private async ValueTask<(List<SlotState> Places, bool IsThere, bool HasFound)> ScanAsync(DhtNode dht)
     {
         var slots = await Task.WhenAll(_slots.Select(s => ReadAsync(dht, s).AsTask())).ConfigureAwait(false);
         if (_published is { } mine && Array.Exists(slots, s => s?.Slot == mine.Slot && s.Item?.Sequence > mine.Sequence))
@@ -69,16 +69,16 @@ internal sealed class SlotSearch : DhtSearch
         }
 
         var answered = await ContactAllAsync(slots).ConfigureAwait(false);
-        return ([.. slots.OfType<Place>().Where(s => s.Node is null || !answered.Contains(s.Node.Id))], false, answered.Count > 0);
+        return ([.. slots.OfType<SlotState>().Where(s => s.Node is null || !answered.Contains(s.Node.Id))], false, answered.Count > 0);
     }
 
-    private async ValueTask<Place?> ReadAsync(DhtNode dht, SlotRecord slot)
+    private async ValueTask<SlotState?> ReadAsync(DhtNode dht, SlotRecord slot)
     {
-        using var limit = new Deadline(Options.TimeProvider, ScanTime, "Reading a DHT slot", null, null, End);
+        using var limit = new Deadline(Options.TimeProvider, ReadTimeout, "Reading a DHT slot", null, null, ShutdownToken);
         try
         {
             var item = await dht.GetMostRecentAsync(slot.Key.PeerId.ToByteArray(), limit.Token).ConfigureAwait(false);
-            return new Place(slot, item, item is null ? null : slot.Read(item.Value.Span));
+            return new SlotState(slot, item, item is null ? null : slot.Read(item.Value.Span));
         }
         catch (OperationCanceledException) when (limit.IsExpired)
         {
@@ -89,20 +89,20 @@ internal sealed class SlotSearch : DhtSearch
     /// <summary>
     /// Pings the nodes in the slots. Reports those that respond to discovery, with their current addresses, and returns their ids.
     /// </summary>
-    private async ValueTask<HashSet<PeerId>> ContactAllAsync(IEnumerable<Place?> slots)
+    private async ValueTask<HashSet<PeerId>> ContactAllAsync(IEnumerable<SlotState?> slots)
     {
         var pings = slots.Select(static s => s?.Node).OfType<EndpointAddress>().Where(n => n.Id != Node.Id).DistinctBy(static n => n.Id)
-            .Select(async node => await AnswersAsync(node).ConfigureAwait(false) ? node.Id : (PeerId?)null);
+            .Select(async node => await IsAliveAsync(node).ConfigureAwait(false) ? node.Id : (PeerId?)null);
         return [.. (await Task.WhenAll(pings).ConfigureAwait(false)).OfType<PeerId>()];
     }
 
-    private async ValueTask<bool> AnswersAsync(EndpointAddress node)
+    private async ValueTask<bool> IsAliveAsync(EndpointAddress node)
     {
         if (Discovery.State.Signed.ContainsKey(node.Id))
             return true; // the catalog is more reliable than a single ping
         try
         {
-            var answer = await Ping.RunAsync(Discovery, node, End).ConfigureAwait(false);
+            var answer = await Ping.RunAsync(Discovery, node, ShutdownToken).ConfigureAwait(false);
             Contact(answer.Entry.Entry.Address);
             return true;
         }
@@ -115,26 +115,26 @@ internal sealed class SlotSearch : DhtSearch
 
     /// <summary>Writes this node into a slot.</summary>
     /// <returns>The delay before the next scan, or null to use the normal interval.</returns>
-    private async ValueTask<TimeSpan?> PublishAsync(DhtNode dht, Place place)
+    private async ValueTask<TimeSpan?> PublishAsync(DhtNode dht, SlotState target)
     {
         _published = null;
-        if (NextSequence(place.Item?.Sequence) is not { } sequence)
+        if (NextSequence(target.Item?.Sequence) is not { } sequence)
             return null; // the slot already has the maximum sequence number
-        var item = MutableItem.Sign(place.Slot.Key.ExportSeed(), place.Slot.Write(Node.Address), sequence);
-        var result = await dht.PutAsync(item, place.Item?.Sequence, End).ConfigureAwait(false);
+        var item = MutableItem.Sign(target.Slot.Key.ExportSeed(), target.Slot.Write(Node.Address), sequence);
+        var result = await dht.PutAsync(item, target.Item?.Sequence, ShutdownToken).ConfigureAwait(false);
         DiscoveryLog.PublishedInDht(Logger, 1, result);
         if (result == PutResult.Stored)
-            _published = new Publication(place.Slot, sequence, Node.Now);
+            _published = new Publication(target.Slot, sequence, Node.Now);
         return result switch
         {
-            PutResult.Stored => AfterPublishing,
-            PutResult.CasMismatch or PutResult.NotMostRecent or PutResult.Conflict => AfterConflict,
+            PutResult.Stored => VerifyDelay,
+            PutResult.CasMismatch or PutResult.NotMostRecent or PutResult.Conflict => ConflictRetryDelay,
             _ => null,
         };
     }
 
     /// <summary>The contents of a slot.</summary>
-    private sealed record Place(SlotRecord Slot, MutableItem? Item, EndpointAddress? Node);
+    private sealed record SlotState(SlotRecord Slot, MutableItem? Item, EndpointAddress? Node);
 
     /// <summary>This node's last successful write.</summary>
     private sealed record Publication(SlotRecord Slot, long Sequence, TimeSpan At);

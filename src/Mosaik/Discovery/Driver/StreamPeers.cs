@@ -40,18 +40,18 @@ internal sealed class StreamPeers : IDisposable
 
     private readonly Signal _signal;
     private readonly PeerId _self;
-    private readonly Action<StreamPeers> _disposed;
+    private readonly Action<StreamPeers> _onDisposed;
     private volatile bool _ended;
 
     /// <param name="streams">The ids of the stream: a producer lists at least one of them.</param>
     /// <param name="self">This node.</param>
     /// <param name="signal">Set when a delta is available. The reader may share it with other event sources.</param>
-    /// <param name="disposed">Called on disposal.</param>
-    public StreamPeers(IReadOnlyList<StreamId> streams, PeerId self, Signal signal, Action<StreamPeers> disposed)
+    /// <param name="onDisposed">Called on disposal.</param>
+    public StreamPeers(IReadOnlyList<StreamId> streams, PeerId self, Signal signal, Action<StreamPeers> onDisposed)
     {
         Streams = streams;
         _self = self;
-        _disposed = disposed;
+        _onDisposed = onDisposed;
         _signal = signal;
     }
 
@@ -66,14 +66,14 @@ internal sealed class StreamPeers : IDisposable
     /// <summary>Queues a delta if the catalog change affects the stream.</summary>
     internal void Post(PeerChange change)
     {
-        var before = Lists(change.Old);
-        var now = Lists(change.New);
-        if (now)
+        var wasProducer = AdvertisesStream(change.Old);
+        var isProducer = AdvertisesStream(change.New);
+        if (isProducer)
         {
-            var restarted = before && change.New!.Version.Start > change.Old!.Version.Start; // both exist
-            Add(new StreamPeerDelta(StreamPeerDeltaKind.Current, change.Id, change.New, change.ContentChanged || !before, restarted));
+            var restarted = wasProducer && change.New!.Version.Start > change.Old!.Version.Start; // both exist
+            Add(new StreamPeerDelta(StreamPeerDeltaKind.Current, change.Id, change.New, change.ContentChanged || !wasProducer, restarted));
         }
-        else if (before)
+        else if (wasProducer)
         {
             Add(new StreamPeerDelta(StreamPeerDeltaKind.Removed, change.Id, null, ContentChanged: true, Restarted: false));
         }
@@ -95,11 +95,11 @@ internal sealed class StreamPeers : IDisposable
     /// <summary>Ends the subscription.</summary>
     public void Dispose()
     {
-        _disposed(this);
+        _onDisposed(this);
         End();
     }
 
-    private bool Lists(PeerEntry? entry) => entry is not null && Streams.Any(entry.Streams.Contains);
+    private bool AdvertisesStream(PeerEntry? entry) => entry is not null && Streams.Any(entry.Streams.Contains);
 
     private void Add(StreamPeerDelta delta)
     {

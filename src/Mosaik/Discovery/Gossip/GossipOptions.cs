@@ -126,37 +126,37 @@ public sealed record GossipOptions
     /// </summary>
     public int SubscriberQueueCapacity { get; init; } = 2048;
 
-    private const string Record = nameof(GossipOptions) + ".";
+    private const string NamePrefix = nameof(GossipOptions) + ".";
 
     /// <summary>For simulations: makes the node's gossip behavior and peer entry match those of a Rust node.</summary>
-    internal bool IsPlain { get; init; }
+    internal bool EmulatesRust { get; init; }
 
     /// <summary>Validates the options.</summary>
     /// <exception cref="MosaikConfigurationException">An option is invalid.</exception>
     internal void Validate()
     {
-        OptionCheck.Within(ActiveViewCapacity, 1, 256, Record + nameof(ActiveViewCapacity));
-        OptionCheck.Within(PassiveViewCapacity, 1, 4096, Record + nameof(PassiveViewCapacity));
-        OptionCheck.Within(ActiveRandomWalkLength, 0, 1000, Record + nameof(ActiveRandomWalkLength));
-        OptionCheck.Within(PassiveRandomWalkLength, 0, 1000, Record + nameof(PassiveRandomWalkLength));
-        OptionCheck.Within(ShuffleRandomWalkLength, 0, 1000, Record + nameof(ShuffleRandomWalkLength));
-        OptionCheck.Within(ShuffleActiveCount, 0, 15, Record + nameof(ShuffleActiveCount));
-        OptionCheck.Within(ShufflePassiveCount, 0, 16, Record + nameof(ShufflePassiveCount));
-        OptionCheck.PositiveUpTo(1, ShuffleInterval, Record + nameof(ShuffleInterval));
-        OptionCheck.PositiveUpTo(1, NeighborRequestTimeout, Record + nameof(NeighborRequestTimeout));
-        OptionCheck.PositiveUpTo(1, GraftTimeout1, Record + nameof(GraftTimeout1));
-        OptionCheck.PositiveUpTo(1, GraftTimeout2, Record + nameof(GraftTimeout2));
-        OptionCheck.PositiveUpTo(1, DispatchTimeout, Record + nameof(DispatchTimeout));
-        OptionCheck.PositiveUpTo(1, DispatchInterval, Record + nameof(DispatchInterval));
-        OptionCheck.PositiveUpTo(1, SendInterval, Record + nameof(SendInterval));
-        OptionCheck.Within(OptimizationThreshold, 1, ushort.MaxValue, Record + nameof(OptimizationThreshold));
-        OptionCheck.PositiveUpTo(1, MessageCacheRetention, Record + nameof(MessageCacheRetention));
-        OptionCheck.PositiveUpTo(1, MessageIdRetention, Record + nameof(MessageIdRetention));
-        OptionCheck.PositiveUpTo(1, CacheSweepInterval, Record + nameof(CacheSweepInterval));
-        OptionCheck.Within(MaxMessageSize, MinMaxMessageSize, LargestMaxMessageSize, Record + nameof(MaxMessageSize));
-        OptionCheck.Within(SendQueueCapacity, 8, 65_536, Record + nameof(SendQueueCapacity));
-        OptionCheck.Within(CommandQueueCapacity, 1, 65_536, Record + nameof(CommandQueueCapacity));
-        OptionCheck.Within(InboundQueueCapacity, 1, 65_536, Record + nameof(InboundQueueCapacity));
-        OptionCheck.Within(SubscriberQueueCapacity, 1, 1_048_576, Record + nameof(SubscriberQueueCapacity));
+        OptionCheck.Within(ActiveViewCapacity, 1, 256, NamePrefix + nameof(ActiveViewCapacity));
+        OptionCheck.Within(PassiveViewCapacity, 1, 4096, NamePrefix + nameof(PassiveViewCapacity));
+        OptionCheck.Within(ActiveRandomWalkLength, 0, 1000, NamePrefix + nameof(ActiveRandomWalkLength));
+        OptionCheck.Within(PassiveRandomWalkLength, 0, 1000, NamePrefix + nameof(PassiveRandomWalkLength));
+        OptionCheck.Within(ShuffleRandomWalkLength, 0, 1000, NamePrefix + nameof(ShuffleRandomWalkLength));
+        OptionCheck.Within(ShuffleActiveCount, 0, 15, NamePrefix + nameof(ShuffleActiveCount));
+        OptionCheck.Within(ShufflePassiveCount, 0, 16, NamePrefix + nameof(ShufflePassiveCount));
+        OptionCheck.PositiveUpTo(1, ShuffleInterval, NamePrefix + nameof(ShuffleInterval));
+        OptionCheck.PositiveUpTo(1, NeighborRequestTimeout, NamePrefix + nameof(NeighborRequestTimeout));
+        OptionCheck.PositiveUpTo(1, GraftTimeout1, NamePrefix + nameof(GraftTimeout1));
+        OptionCheck.PositiveUpTo(1, GraftTimeout2, NamePrefix + nameof(GraftTimeout2));
+        OptionCheck.PositiveUpTo(1, DispatchTimeout, NamePrefix + nameof(DispatchTimeout));
+        OptionCheck.PositiveUpTo(1, DispatchInterval, NamePrefix + nameof(DispatchInterval));
+        OptionCheck.PositiveUpTo(1, SendInterval, NamePrefix + nameof(SendInterval));
+        OptionCheck.Within(OptimizationThreshold, 1, ushort.MaxValue, NamePrefix + nameof(OptimizationThreshold));
+        OptionCheck.PositiveUpTo(1, MessageCacheRetention, NamePrefix + nameof(MessageCacheRetention));
+        OptionCheck.PositiveUpTo(1, MessageIdRetention, NamePrefix + nameof(MessageIdRetention));
+        OptionCheck.PositiveUpTo(1, CacheSweepInterval, NamePrefix + nameof(CacheSweepInterval));
+        OptionCheck.Within(MaxMessageSize, MinMaxMessageSize, LargestMaxMessageSize, NamePrefix + nameof(MaxMessageSize));
+        OptionCheck.Within(SendQueueCapacity, 8, 65_536, NamePrefix + nameof(SendQueueCapacity));
+        OptionCheck.Within(CommandQueueCapacity, 1, 65_536, NamePrefix + nameof(CommandQueueCapacity));
+        OptionCheck.Within(InboundQueueCapacity, 1, 65_536, NamePrefix + nameof(InboundQueueCapacity));
+        OptionCheck.Within(SubscriberQueueCapacity, 1, 1_048_576, NamePrefix + nameof(SubscriberQueueCapacity));
     }
 }

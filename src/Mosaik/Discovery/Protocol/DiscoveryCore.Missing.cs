@@ -7,7 +7,7 @@ namespace Mosaik.Discovery.Protocol;
 internal sealed partial class DiscoveryCore
 {
     private readonly MissingPeers _missing = new();
-    private TimeSpan _lookAt;
+    private TimeSpan _nextScanAt;
 
     /// <summary>Returns the join candidates: peers with fresh entries, and missing peers.</summary>
     private List<PeerId> JoinablePeers(DiscoveryTime now) =>
@@ -17,48 +17,48 @@ internal sealed partial class DiscoveryCore
     ];
 
     /// <summary>Restores a missing peer's last address to the address book before a dial, because no other source may have it.</summary>
-    private void Recall(PeerId id)
+    private void RestoreAddress(PeerId id)
     {
         if (_missing.AddressOf(id) is { } address)
-            Effects.Recalled.Add(address);
+            Effects.RestoredAddresses.Add(address);
     }
 
     /// <summary>Detecting missing peers requires gossip, because it relies on keep-alives.</summary>
-    private bool IsLooking => _announce is not null && _online && !_left;
+    private bool DetectsMissingPeers => _announce is not null && _online && !_hasLeft;
 
     /// <summary>Scans the catalog for peers whose keep-alives are overdue, and expires old missing peers.</summary>
-    private void Look(DiscoveryTime now)
+    private void ScanForMissingPeers(DiscoveryTime now)
     {
-        if (!IsLooking || now.Monotonic < _lookAt)
+        if (!DetectsMissingPeers || now.Monotonic < _nextScanAt)
             return;
-        _lookAt = now.Monotonic + MissingPeers.LookInterval;
-        _plainPings.TakeDue(
-            now.Monotonic, _catalog.State.Signed.Keys.Where(id => _isFreshSigned(id) && _catalog.GetSigned(id) is { Entry.IsPlain: true }), Effects.Pings);
+        _nextScanAt = now.Monotonic + MissingPeers.ScanInterval;
+        _rustPings.TakeDue(
+            now.Monotonic, _catalog.State.Signed.Keys.Where(id => _isFreshSigned(id) && _catalog.GetSigned(id) is { Entry.IsRustPeer: true }), Effects.Pings);
         foreach (var entry in _catalog.TakeOverdue(now.WallMs))
-            Miss(entry.Entry, now);
-        if (_announce is { IsAlone: true })
+            MarkMissing(entry.Entry, now);
+        if (_announce is { IsIsolated: true })
             return; // an isolated node keeps its missing peers, because it has no others
         foreach (var id in _missing.TakeExpired(now.Monotonic))
-            _syncs.EndLookingFor(id);
+            _syncs.StopReconnecting(id);
     }
 
     /// <summary>Starts reconnecting to a peer that has disappeared. Peers known only through fed entries are ignored.</summary>
-    private void Miss(PeerEntry entry, DiscoveryTime now)
+    private void MarkMissing(PeerEntry entry, DiscoveryTime now)
     {
-        if (_left || _missing.Contains(entry.Id) || !_syncs.Knows(entry.Id) || !_syncs.IsDrawn())
+        if (_hasLeft || _missing.Contains(entry.Id) || !_syncs.Knows(entry.Id) || !_syncs.IsRandomlySelected())
             return;
         _missing.TryAdd(entry, now.Monotonic, out var evicted);
         if (evicted is { } other)
-            _syncs.EndLookingFor(other);
-        _syncs.LookFor(entry.Id, now.Monotonic);
+            _syncs.StopReconnecting(other);
+        _syncs.StartReconnecting(entry.Id, now.Monotonic);
     }
 
-    private void OnHeard(PeerId id, bool isFirstHand, DiscoveryTime now)
+    private void OnPeerSeen(PeerId id, bool isDirect, DiscoveryTime now)
     {
-        if (_catalog.GetSigned(id) is not { } entry || !_missing.TryFind(id, entry.Version, isFirstHand, now.Monotonic))
+        if (_catalog.GetSigned(id) is not { } entry || !_missing.TryMarkReturned(id, entry.Version, isDirect, now.Monotonic))
             return;
-        _syncs.EndLookingFor(id);
-        if (isFirstHand)
+        _syncs.StopReconnecting(id);
+        if (isDirect)
             _announce?.OnFound(id);
     }
 }

@@ -11,7 +11,7 @@ namespace Mosaik.Discovery.Protocol;
 /// <remarks>
 /// <para>The core connects independent components: the catalog (<see cref="CatalogStore"/>), sync scheduling (<see cref="SyncTable"/>),
 /// keep-alives (<see cref="AnnounceClock"/>), announcing and joining (<see cref="AnnounceCore"/>), reconnection
-/// (<see cref="MissingPeers"/>), pings (<see cref="RttProber"/>, <see cref="PlainPeerPings"/>) and duplicate id detection
+/// (<see cref="MissingPeers"/>), pings (<see cref="RttProber"/>, <see cref="RustPeerPings"/>) and duplicate id detection
 /// (<see cref="IdentityGuard"/>). A new or updated peer becomes a sync candidate, unless the application fed its entry. A removed peer is
 /// discarded or marked as missing.</para> <para>The driver calls <see cref="GoOnline"/> once. After each input it applies and clears the
 /// effects, and it calls <see cref="HandleTimeout"/> no later than <see cref="NextTimeout"/>. Every input that has effects starts with
@@ -26,11 +26,11 @@ internal sealed partial class DiscoveryCore
     private readonly AnnounceClock _clock;
     private readonly AnnounceCore? _announce;
     private readonly RttProber _prober;
-    private readonly PlainPeerPings _plainPings = new();
+    private readonly RustPeerPings _rustPings = new();
     private readonly IdentityGuard _identity;
-    private readonly WallClockWatch _wallClock;
+    private readonly WallClockJumpDetector _wallClock;
     private bool _online;
-    private bool _left;
+    private bool _hasLeft;
 
     // Cached delegates, because they are used after every input.
     private readonly Predicate<PeerId> _isFresh;
@@ -53,7 +53,7 @@ internal sealed partial class DiscoveryCore
         _announce = announces ? new AnnounceCore(options, random) : null;
         _prober = new RttProber(options, random);
         _identity = new IdentityGuard(options);
-        _wallClock = new WallClockWatch();
+        _wallClock = new WallClockJumpDetector();
         _isFresh = id => _catalog.IsFresh(id, _now.WallMs);
         _isFreshSigned = id => _catalog.IsFreshSigned(id, _now.WallMs);
         _signed = () => _catalog.State.Signed.Keys;
@@ -70,7 +70,7 @@ internal sealed partial class DiscoveryCore
     public CatalogState State => _catalog.State;
 
     /// <summary>Sets the baseline for detecting clock jumps. Call it before the local entry is created.</summary>
-    public void WatchClock(DiscoveryTime now) => _wallClock.Look(now);
+    public void WatchClock(DiscoveryTime now) => _wallClock.Detect(now);
 
     /// <summary>Starts the timers and schedules syncs with the bootstrap peers.</summary>
     public void GoOnline(DiscoveryTime now)
@@ -81,7 +81,7 @@ internal sealed partial class DiscoveryCore
         _online = true;
         _clock.Start(now.Monotonic);
         _prober.Start(now.Monotonic);
-        _plainPings.Begin(now.Monotonic);
+        _rustPings.Begin(now.Monotonic);
         foreach (var peer in _options.BootstrapPeers)
             Observe(peer.Id, SyncReason.Bootstrap, now);
     }
@@ -95,14 +95,14 @@ internal sealed partial class DiscoveryCore
     {
         using var input = Begin(now);
         var results = new UpsertResult[entries.Count];
-        var before = _catalog.Count;
+        var countBefore = _catalog.Count;
         for (var i = 0; i < entries.Count; i++)
         {
             var entry = entries[i];
             results[i] = _catalog.Upsert(entry, now.WallMs);
             Effects.Results.Add((entry.Id, results[i]));
             if (results[i] == UpsertResult.Self)
-                OnOwnEntry(entry, now);
+                OnEntryWithLocalId(entry, now);
         }
         // The sync sampling rate depends on the catalog size, which is known only after all upserts.
         _syncs.CatalogSize = _catalog.Count;
@@ -110,20 +110,20 @@ internal sealed partial class DiscoveryCore
         {
             if (results[i] is not (UpsertResult.New or UpsertResult.Updated))
                 continue;
-            if (source.Learns)
-                OnLearnt(entries[i].Id, now);
+            if (source.TriggersSync)
+                OnLearned(entries[i].Id, now);
             if (results[i] == UpsertResult.New)
                 _announce?.OnDiscovered(entries[i].Version.Start, _catalog.Count, now);
             if (source.IsSync)
                 continue;
-            OnHeard(entries[i].Id, isFirstHand: false, now);
-            if (source.Learns)
+            OnPeerSeen(entries[i].Id, isDirect: false, now);
+            if (source.TriggersSync)
                 _announce?.OnAnnounced(entries[i].Id);
         }
-        if (_catalog.Count > before && source.IsSync)
-            _syncs.OnNews(source.SyncId);
-        if (source.IsSync && _announce is { IsAlone: false })
-            PassOnWhatGossipMissed(entries, results, before, now);
+        if (_catalog.Count > countBefore && source.IsSync)
+            _syncs.OnNewPeersFound(source.SyncId);
+        if (source.IsSync && _announce is { IsIsolated: false })
+            ForwardMissedEntries(entries, results, countBefore, now);
         if (source.SyncingPeer is { } peer && _catalog.Contains(peer))
             _syncs.OnInbound(peer, now.Monotonic);
         return results;
@@ -159,7 +159,7 @@ internal sealed partial class DiscoveryCore
         using var input = Begin(now);
         var decision = _catalog.Depart(peer, last, timestampMs, now.WallMs);
         if (decision is DepartureDecision.Removed or DepartureDecision.TombstoneOnly)
-            Forget(peer);
+            OnDeparted(peer);
         return decision;
     }
 
@@ -201,7 +201,7 @@ internal sealed partial class DiscoveryCore
         _announce?.HandleTimeout(now, _joinable);
     }
 
-    public void OnOwnPublished(PeerVersion version, bool isOversized, DiscoveryTime now)
+    public void OnLocalEntryPublished(PeerVersion version, bool isOversized, DiscoveryTime now)
     {
         if (_announce is null)
             return;
@@ -215,15 +215,15 @@ internal sealed partial class DiscoveryCore
     {
         using var input = Begin(now);
         _syncs.RetryFailed();
-        _plainPings.Begin(now.Monotonic);
-        _announce?.OnCircumstancesChanged(now);
+        _rustPings.Begin(now.Monotonic);
+        _announce?.RetryIfIsolated(now);
         _announce?.HandleTimeout(now, _joinable);
     }
 
     /// <summary>Stops announcing. Returns the number of neighbors that would receive a departure.</summary>
     public int Leave()
     {
-        _left = true;
+        _hasLeft = true;
         _announce?.Leave();
         return _announce?.NeighborCount ?? 0;
     }
@@ -253,7 +253,7 @@ internal sealed partial class DiscoveryCore
         if (id == _catalog.State.Self)
             return;
         using var input = Begin(now);
-        OnLearnt(id, now);
+        OnLearned(id, now);
     }
 
     /// <summary>Handles a connection that was lost without a close. The peer may have restarted with an empty catalog.</summary>
@@ -262,7 +262,7 @@ internal sealed partial class DiscoveryCore
         using var input = Begin(now);
         _syncs.OnConnectionLost(id, now.Monotonic);
         if (_catalog.GetSigned(id) is { } entry)
-            Miss(entry.Entry, now);
+            MarkMissing(entry.Entry, now);
     }
 
     /// <summary>Handles an inbound sync that has completed or failed.</summary>
@@ -273,9 +273,9 @@ internal sealed partial class DiscoveryCore
         {
             _syncs.OnInbound(id, now.Monotonic);
             _announce?.OnReached(id, now);
-            if (_catalog.GetSigned(id) is { Entry.IsPlain: true })
-                _announce?.OnPlainPeerCame(id, now);
-            OnHeard(id, isFirstHand: true, now);
+            if (_catalog.GetSigned(id) is { Entry.IsRustPeer: true })
+                _announce?.OnRustPeerSynced(id, now);
+            OnPeerSeen(id, isDirect: true, now);
         }
         else if (!completed)
             _syncs.OnInboundFailed(id);
@@ -291,8 +291,8 @@ internal sealed partial class DiscoveryCore
     /// Whether to defer the first sync with a bootstrap peer. If that peer starts late, all nodes are retrying it, but about 32 syncs
     /// suffice and gossip does the rest. A node whose entry is not announced by gossip never defers.
     /// </summary>
-    public bool IsLeftToOthers(long syncId) =>
-        _announce is { IsAlone: false, IsOversized: false } && _syncs.IsFirstContact(syncId) && !_syncs.IsDrawn();
+    public bool IsDeferred(long syncId) =>
+        _announce is { IsIsolated: false, IsOversized: false } && _syncs.IsFirstBootstrapSync(syncId) && !_syncs.IsRandomlySelected();
 
     public void OnSyncFinished(SyncStart sync, SyncOutcome outcome, DiscoveryTime now)
     {
@@ -301,11 +301,11 @@ internal sealed partial class DiscoveryCore
         if (outcome == SyncOutcome.Succeeded)
         {
             _announce?.OnReached(sync.Peer, now);
-            OnHeard(sync.Peer, isFirstHand: true, now);
+            OnPeerSeen(sync.Peer, isDirect: true, now);
         }
-        else if (outcome != SyncOutcome.LeftToOthers)
+        else if (outcome != SyncOutcome.Deferred)
         {
-            _announce?.OnMissed(sync.Peer);
+            _announce?.OnUnreachable(sync.Peer);
         }
     }
 
@@ -319,12 +319,12 @@ internal sealed partial class DiscoveryCore
     /// <summary>When <see cref="HandleTimeout"/> is to be called, as a delay from now; null for never.</summary>
     public TimeSpan? NextTimeout(DiscoveryTime now)
     {
-        TimeSpan? next = _online && !_left ? _clock.Next - now.Monotonic : null;
-        if (IsLooking)
-            next = Min(next, _lookAt - now.Monotonic);
+        TimeSpan? next = _online && !_hasLeft ? _clock.Next - now.Monotonic : null;
+        if (DetectsMissingPeers)
+            next = Min(next, _nextScanAt - now.Monotonic);
         if (_announce?.NextDue is { } announce)
             next = Min(next, announce - now.Monotonic);
-        if (!_left && _identity.NextLook is { } look)
+        if (!_hasLeft && _identity.NextProbe is { } look)
             next = Min(next, look - now.Monotonic);
         if (_catalog.EarliestExpiryMs != long.MaxValue)
         {
@@ -340,20 +340,20 @@ internal sealed partial class DiscoveryCore
     }
 
     /// <summary>Call this before every input, so that timestamps recorded after a clock jump are not shifted with the earlier ones.</summary>
-    public void LookAtClock(DiscoveryTime now)
+    public void DetectClockJump(DiscoveryTime now)
     {
-        if (_wallClock.Look(now) is var setBy && setBy != TimeSpan.Zero)
-            OnClockSet(setBy, now);
+        if (_wallClock.Detect(now) is var jump && jump != TimeSpan.Zero)
+            OnClockJump(jump, now);
     }
 
     public void HandleTimeout(DiscoveryTime now)
     {
         using var input = Begin(now);
-        LookAtClock(now);
-        Look(now);
-        LookForTwin(now);
+        DetectClockJump(now);
+        ScanForMissingPeers(now);
+        ProbeForDuplicate(now);
         _catalog.Purge(now.WallMs);
-        Effects.Restamp |= _online && !_left && _clock.TryTick(now.Monotonic);
+        Effects.Restamp |= _online && !_hasLeft && _clock.TryTick(now.Monotonic);
         _announce?.HandleTimeout(now, _joinable);
     }
 
@@ -361,38 +361,38 @@ internal sealed partial class DiscoveryCore
     /// Rebroadcasts the entries that a sync added to a mostly complete catalog. Gossip missed them, for example because they were announced
     /// before two partitions merged. The bytes equal the original announcement, so nodes that have seen it drop the duplicate.
     /// </summary>
-    private void PassOnWhatGossipMissed(
-        IReadOnlyList<SignedPeerEntry> entries, UpsertResult[] results, int before, DiscoveryTime now)
+    private void ForwardMissedEntries(
+        IReadOnlyList<SignedPeerEntry> entries, UpsertResult[] results, int countBefore, DiscoveryTime now)
     {
-        if (_catalog.Count - before > before)
+        if (_catalog.Count - countBefore > countBefore)
             return; // the catalog more than doubled, so this node is the one that is new
         for (var i = 0; i < results.Length; i++)
         {
             // Receivers would reject older entries as stale, and their owners will announce new versions soon.
             if (results[i] == UpsertResult.New
                 && Saturating.IsWithin(entries[i].Version.Update, now.WallMs, _options.MaxAnnouncedAgeMs))
-                Effects.PassedOn.Add(entries[i]);
+                Effects.Forwarded.Add(entries[i]);
         }
     }
 
     /// <summary>Shifts the catalog's timestamps, and retries operations that may have failed because of the wrong time.</summary>
-    private void OnClockSet(TimeSpan by, DiscoveryTime now)
+    private void OnClockJump(TimeSpan jump, DiscoveryTime now)
     {
-        _catalog.OnClockSet((long)by.TotalMilliseconds, now.WallMs);
-        if (_left)
+        _catalog.OnClockJump((long)jump.TotalMilliseconds, now.WallMs);
+        if (_hasLeft)
             return;
-        Effects.ClockSetBy = by;
+        Effects.ClockJump = jump;
         _syncs.RetryFailed();
-        _announce?.OnClockSet(now);
+        _announce?.OnClockJump(now);
     }
 
-    private void OnLearnt(PeerId id, DiscoveryTime now)
+    private void OnLearned(PeerId id, DiscoveryTime now)
     {
-        _syncs.Observe(id, SyncReason.Learnt, now.Monotonic, _options.PurgeAfter);
+        _syncs.Observe(id, SyncReason.Learned, now.Monotonic, _options.PurgeAfter);
         _announce?.OnObserved(id, now);
     }
 
-    private void Forget(PeerId id)
+    private void OnDeparted(PeerId id)
     {
         _missing.Remove(id);
         OnRemoved(id);
@@ -403,7 +403,7 @@ internal sealed partial class DiscoveryCore
         if (!_missing.Contains(id))
             _syncs.Forget(id);
         _prober.Forget(id);
-        _announce?.OnMissed(id);
+        _announce?.OnUnreachable(id);
     }
 
     private static TimeSpan Min(TimeSpan? x, TimeSpan y) => x < y ? x.Value : y;

@@ -19,7 +19,7 @@ internal sealed class DiscoveryEffects
     public List<PeerId> Rtts { get; } = [];
 
     /// <summary>The last known addresses of missing peers, to add to the address book before they are dialed.</summary>
-    public List<EndpointAddress> Recalled { get; } = [];
+    public List<EndpointAddress> RestoredAddresses { get; } = [];
 
     /// <summary>Background syncs to start.</summary>
     public List<SyncStart> Syncs { get; } = [];
@@ -34,7 +34,7 @@ internal sealed class DiscoveryEffects
     public bool Announce { get; set; }
 
     /// <summary>Other peers' entries that gossip missed, to rebroadcast unchanged.</summary>
-    public List<SignedPeerEntry> PassedOn { get; } = [];
+    public List<SignedPeerEntry> Forwarded { get; } = [];
 
     /// <summary>The peers to join through gossip.</summary>
     public List<PeerId> Joins { get; } = [];
@@ -46,13 +46,13 @@ internal sealed class DiscoveryEffects
     public bool Restamp { get; set; }
 
     /// <summary>The size of a detected wall clock jump. The local entry's version must restart at the current time.</summary>
-    public TimeSpan? ClockSetBy { get; set; }
+    public TimeSpan? ClockJump { get; set; }
 
     /// <summary>The addresses to probe for another process with this node's id.</summary>
-    public ImmutableArray<TransportAddress>? TwinAt { get; set; }
+    public ImmutableArray<TransportAddress>? ProbeDuplicateAt { get; set; }
 
     /// <summary>The result of the latest such probe.</summary>
-    public TwinNews? Twin { get; set; }
+    public DuplicateProbeResult? DuplicateNode { get; set; }
 
     /// <summary>The upsert results, for metrics.</summary>
     public List<(PeerId Id, UpsertResult Result)> Results { get; } = [];
@@ -65,25 +65,25 @@ internal sealed class DiscoveryEffects
         Changes.Clear();
         Published = false;
         Rtts.Clear();
-        Recalled.Clear();
+        RestoredAddresses.Clear();
         Syncs.Clear();
         Probes.Clear();
         Pings.Clear();
         Announce = false;
-        PassedOn.Clear();
+        Forwarded.Clear();
         Joins.Clear();
         Withdrawn.Clear();
         Restamp = false;
-        ClockSetBy = null;
-        TwinAt = null;
-        Twin = null;
+        ClockJump = null;
+        ProbeDuplicateAt = null;
+        DuplicateNode = null;
         Results.Clear();
         SignedDepartures = 0;
     }
 }
 
 /// <summary>The result of a probe for another process with this node's id.</summary>
-/// <param name="Twin">The process; null if there is none.</param>
-/// <param name="Verdict">The actions to take.</param>
-/// <param name="LookedAt">The probed addresses, for display.</param>
-internal sealed record TwinNews(Twin? Twin, IdentityVerdict Verdict, string LookedAt);
+/// <param name="DuplicateNode">The process; null if there is none.</param>
+/// <param name="Decision">The actions to take.</param>
+/// <param name="ProbedAt">The probed addresses, for display.</param>
+internal sealed record DuplicateProbeResult(DuplicateNode? DuplicateNode, IdentityDecision Decision, string ProbedAt);

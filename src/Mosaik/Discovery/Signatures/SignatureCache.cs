@@ -47,13 +47,13 @@ internal sealed class SignatureCache
             if (_known.ContainsKey(triple))
                 return;
             if (_known.Count == _capacity)
-                Forget(_recent.Last!); // not empty: the capacity is at least 1
+                Evict(_recent.Last!); // not empty: the capacity is at least 1
             _known[triple] = _recent.AddFirst(new Item(triple));
         }
     }
 
     /// <summary>Returns the verified entry with exactly these bytes (including the signature), or null if none is cached and alive.</summary>
-    public SignedPeerEntry? Recall(Signature signature, ReadOnlySpan<byte> bytes)
+    public SignedPeerEntry? FindEntry(Signature signature, ReadOnlySpan<byte> bytes)
     {
         lock (_lock)
         {
@@ -70,7 +70,7 @@ internal sealed class SignatureCache
     }
 
     /// <summary>Attaches an entry to its cached triple, so that other nodes can reuse the instance.</summary>
-    public void Keep(SignedPeerEntry entry)
+    public void ShareEntry(SignedPeerEntry entry)
     {
         lock (_lock)
         {
@@ -88,7 +88,7 @@ internal sealed class SignatureCache
         _recent.AddFirst(node);
     }
 
-    private void Forget(LinkedListNode<Item> node)
+    private void Evict(LinkedListNode<Item> node)
     {
         var triple = node.Value.Triple;
         _known.Remove(triple);

@@ -19,16 +19,16 @@ internal sealed class SignatureVerifier(SignatureCache cache)
     public long Requested => Volatile.Read(ref _requested);
 
     /// <summary>Finds a live entry that this process has already verified from the same bytes.</summary>
-    public bool TryRecall(Signature signature, ReadOnlySpan<byte> bytes, [NotNullWhen(true)] out SignedPeerEntry? entry)
+    public bool TryGetVerified(Signature signature, ReadOnlySpan<byte> bytes, [NotNullWhen(true)] out SignedPeerEntry? entry)
     {
-        entry = cache.Recall(signature, bytes);
+        entry = cache.FindEntry(signature, bytes);
         if (entry is not null)
             Interlocked.Increment(ref _requested);
         return entry is not null;
     }
 
     /// <summary>Makes a verified entry available for reuse within the process.</summary>
-    public void Keep(SignedPeerEntry entry) => cache.Keep(entry);
+    public void ShareEntry(SignedPeerEntry entry) => cache.ShareEntry(entry);
 
     public bool Verify(PeerId key, UniqueId digest, Signature signature)
     {

@@ -64,7 +64,7 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     public string Label { get; init; } = "";
 
     /// <summary>The statistics that the node reports to monitoring tools.</summary>
-    public GroupStatistics Statistics { get; } = new(node, definition.Id, options.Collection is { IsTold: false } ? null : definition.Id.Name);
+    public GroupStatistics Statistics { get; } = new(node, definition.Id, options.Collection is { IsReported: false } ? null : definition.Id.Name);
 
     /// <summary>A callback that runs on the loop before the state machine is first used.</summary>
     public Action? Prepare { get; set; }

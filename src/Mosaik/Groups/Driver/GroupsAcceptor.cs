@@ -59,7 +59,7 @@ internal sealed class GroupsAcceptor(GroupsContext context, NetworkGroups groups
     private CloseCode? CheckCaller(InboundConnection inbound, out SignedPeerEntry? caller)
     {
         caller = context.Discovery.Catalog.GetSigned(inbound.RemoteId);
-        if (context.Discovery.Driver.Twins.MustYield)
+        if (context.Discovery.Driver.Duplicates.MustYield)
             return CloseCode.GroupNotFound; // another process with this node's identity is the member
         if (caller is null)
             return CloseCode.UnknownPeer;

@@ -14,7 +14,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver;
 
 /// <summary>The settings and services that all groups of a node share.</summary>
-internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) : RoomContext(discovery, WireProtocol.Groups, logger)
+internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) : ModuleContext(discovery, WireProtocol.Groups, logger)
 {
     public required GroupsOptions Options { get; init; }
 

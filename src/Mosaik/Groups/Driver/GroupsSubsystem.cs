@@ -32,7 +32,7 @@ internal sealed class GroupsSubsystem : ISubsystem
         Groups = new NetworkGroups(context);
         _acceptor = new GroupsAcceptor(context, Groups);
         context.Connections = new SharedConnections(
-            local, WireProtocol.SharedGroups, WireProtocol.Groups, _acceptor, idleAfter: context.Options.HandshakeTimeout);
+            local, WireProtocol.SharedGroups, WireProtocol.Groups, _acceptor, idleTimeout: context.Options.HandshakeTimeout);
         context.Pulses = new Pulses(context);
         context.Cluster = new ClusterDriver(context);
         if (context.Options.SharesTraces)
@@ -52,9 +52,9 @@ internal sealed class GroupsSubsystem : ISubsystem
             _local.Router.Register(WireProtocol.SharedGroups, _context.Connections);
         if (_context.Traces is not null)
             _local.Router.Register(WireProtocol.Traces, new TraceRecordHandler(_context, Groups));
-        _context.Discovery.Driver.Twins.Changed = Groups.WakeAll;
+        _context.Discovery.Driver.Duplicates.Changed = Groups.WakeAll;
         _context.Discovery.Driver.Contacts.Changed = Groups.WakeAll;
-        _context.Discovery.Driver.Clocks.Differs = new LeaderClockMonitor(_context, Groups).OnClockSkewAsync;
+        _context.Discovery.Driver.Clocks.SkewDetected = new LeaderClockMonitor(_context, Groups).OnClockSkewAsync;
         _watch = _context.Scheduler.Start(WatchAsync);
         var stored = _context.Data is { } data && new ClosedGroups(_context, data) is var closed && closed.AnnounceAtStart() ? closed : null;
         if (stored is not null)

@@ -47,7 +47,7 @@ internal sealed class PeerNameCache(LocalNode node)
             Put(peer, isKnown ? known.Name : "");
         }
 
-        node.Own(() => FetchAsync(peer));
+        node.StartBackgroundTask(() => FetchAsync(peer));
     }
 
     private async Task FetchAsync(PeerId peer)

@@ -35,7 +35,7 @@ internal sealed class PeerProber(NetworkDiscovery discovery, NetworkStreams stre
             {
                 _until = now;
                 SelectPeers();
-                _node.Own(RunAsync);
+                _node.StartBackgroundTask(RunAsync);
             }
 
             if (_until < now + time)
@@ -98,7 +98,7 @@ internal sealed class PeerProber(NetworkDiscovery discovery, NetworkStreams stre
         var awaited = streams.Tallies().Where(static end => end is { IsProducer: false, Connected: 0 })
             .SelectMany(end => catalog.PeersOf(end.Stream)).Select(static peer => peer.Id).Order();
         var silent = _probed.Where(probed => probed.Value.Poller.GetReachability().OutageAt(now) is not null).Select(static probed => probed.Key);
-        var chosen = members.Concat(silent).Concat(_node.Partners()).Concat(awaited).Distinct().Where(peer => peer != _node.Id)
+        var chosen = members.Concat(silent).Concat(_node.GetActivePeers()).Concat(awaited).Distinct().Where(peer => peer != _node.Id)
             .Select(catalog.Get).OfType<PeerInfo>().Take(MaxProbedPeers).ToList();
         foreach (var (peer, (poller, startedAt)) in _probed.ToList())
         {

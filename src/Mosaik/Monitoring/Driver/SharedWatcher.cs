@@ -27,7 +27,7 @@ internal sealed class SharedWatcher(LocalNode node, Func<WatchSettings, Watcher>
             if (_watcher is not null)
                 return _watcher;
             var watcher = _watcher = watch(new WatchSettings { IncludesSelf = true });
-            node.Own(() => DisposeWhenIdleAsync(watcher));
+            node.StartBackgroundTask(() => DisposeWhenIdleAsync(watcher));
             return watcher;
         }
     }

@@ -19,7 +19,7 @@ internal sealed class StatusClient(LocalNode node)
     /// <summary>Connects; the caller disposes the link.</summary>
     public ValueTask<Link> OpenAsync(EndpointAddress peer, CancellationToken cancellationToken) => Deadline.RunAsync(
         node.Links.TimeProvider, RequestTimeout, "Connecting", peer.Id,
-        token => node.OpenLinkAsync(WireProtocol.Figures, peer, node.Termination, token), cancellationToken);
+        token => node.OpenLinkAsync(WireProtocol.Status, peer, node.Termination, token), cancellationToken);
 
     public async ValueTask<NodeFigures> RequestAsync(Link link, StatusRequest request, CancellationToken cancellationToken)
     {
@@ -28,7 +28,7 @@ internal sealed class StatusClient(LocalNode node)
         var response = await link.ReceiveAsync(deadline).ConfigureAwait(false);
         return StatusCodec.TryDecode(response.Span, link.RemoteId, out var report)
             ? report
-            : throw link.Receiver.Undecodable(new DecodeError("invalid status report", 0));
+            : throw link.Receiver.AbortUndecodable(new DecodeError("invalid status report", 0));
     }
 
     /// <summary>Waits between two requests, on the node's clock.</summary>

@@ -68,9 +68,9 @@ internal sealed class StatusHandler(NetworkId network, StatusSource source, Link
     private static byte[] EncodeWithinLimit(NodeFigures report)
     {
         var bytes = StatusCodec.Encode(report);
-        if (bytes.Length > WireProtocol.Figures.MaxInboundPayload && report.Details is { } details)
+        if (bytes.Length > WireProtocol.Status.MaxInboundPayload && report.Details is { } details)
             bytes = StatusCodec.Encode(report with { Details = details with { Streams = [], Groups = [], Configuration = details.Configuration is { } all ? all with { Groups = [] } : null } });
-        return bytes.Length > WireProtocol.Figures.MaxInboundPayload ? StatusCodec.Encode(report with { Details = null }) : bytes;
+        return bytes.Length > WireProtocol.Status.MaxInboundPayload ? StatusCodec.Encode(report with { Details = null }) : bytes;
     }
 
     private byte[] CurrentResponse()

@@ -47,7 +47,7 @@ internal sealed class StatusPoller(LocalNode node, PeerId peer, PollTiming timin
     {
         var token = _stop.Token;
         Update(reach => reach.WithRequest(node.Now));
-        node.Own(() => RunAsync(token));
+        node.StartBackgroundTask(() => RunAsync(token));
     }
 
     /// <summary>Returns the current reachability, and records an event if the peer has just become unresponsive.</summary>
@@ -58,7 +58,7 @@ internal sealed class StatusPoller(LocalNode node, PeerId peer, PollTiming timin
             if (!_isOutageRecorded && _reachability.RespondedAt is not null && _reachability.OutageAt(node.Now) is { } reason)
             {
                 _isOutageRecorded = true;
-                node.Note(new NodeEvent(NodeEventKind.Silent, peer) { Number = (long)reason });
+                node.RecordEvent(new NodeEvent(NodeEventKind.Silent, peer) { Number = (long)reason });
             }
 
             return _reachability;
@@ -137,7 +137,7 @@ internal sealed class StatusPoller(LocalNode node, PeerId peer, PollTiming timin
         catch (MosaikException error) when (error is not NetworkClosedException)
         {
             if ((error as LinkException)?.RemoteCode == CloseCode.GracefulShutdown)
-                node.Note(new NodeEvent(NodeEventKind.Left, peer));
+                node.RecordEvent(new NodeEvent(NodeEventKind.Left, peer));
             RecordFailure(ReasonOf(error));
             return node.Now - GetReachability().PendingSince > BackoffAfter ? LongPause : ShortPause;
         }
@@ -148,9 +148,9 @@ internal sealed class StatusPoller(LocalNode node, PeerId peer, PollTiming timin
         lock (_lock)
         {
             if (_isOutageRecorded)
-                node.Note(new NodeEvent(NodeEventKind.Back, peer));
+                node.RecordEvent(new NodeEvent(NodeEventKind.Back, peer));
             if (path is not null && path != _path)
-                node.NotePath(peer, path);
+                node.RecordPath(peer, path);
             (_reachability, _path, _rtt, _isOutageRecorded) = (_reachability.WithResponse(node.Now, hasNoStatus), path, rtt, false);
         }
     }

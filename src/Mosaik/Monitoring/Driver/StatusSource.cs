@@ -27,8 +27,8 @@ internal sealed class StatusSource(
     private readonly LocalNode _node = discovery.Driver.Node;
     private readonly PeerProber _prober = new(discovery, streams, peerNames);
 
-    /// <inheritdoc cref="LocalNode.SaysGoodbye"/>
-    public bool IsGracefulShutdown => _node.SaysGoodbye;
+    /// <inheritdoc cref="LocalNode.IsGracefulShutdown"/>
+    public bool IsGracefulShutdown => _node.IsGracefulShutdown;
 
     /// <summary>Returns a minimal report with only the node's name, uptime and version.</summary>
     public NodeFigures ReadName() => new() { Peer = _node.Id, Name = _node.Name, Uptime = _node.Now, Version = Version };
@@ -94,7 +94,7 @@ internal sealed class StatusSource(
 
     /// <summary>Returns this node's events after a sequence number, with the currently known peer names.</summary>
     public IReadOnlyList<NodeEvent> EventsAfter(ulong serial) =>
-        [.. _node.Chronicle.After(serial).Select(item => item.Peer is { } peer ? item with { PeerName = peerNames.NameOf(peer) } : item)];
+        [.. _node.Events.After(serial).Select(item => item.Peer is { } peer ? item with { PeerName = peerNames.NameOf(peer) } : item)];
 
     /// <summary>The other nodes whose entries list a group.</summary>
     public IEnumerable<PeerId> MembersOf(GroupId id) => discovery.Catalog.PeersOf(id).Select(static peer => peer.Id);

@@ -173,7 +173,7 @@ internal sealed class Watcher : IAsyncDisposable
         polled.ProbedOutage = since;
         var path = _node.PathTo(polled.Entry.Id);
         IPEndPoint[] ports = path is TransportAddress.Ip direct ? [direct.ToEndPoint()] : path is null ? [.. polled.Entry.Address.EndPoints] : [];
-        _node.Own(async () =>
+        _node.StartBackgroundTask(async () =>
         {
             var areClosed = await Task.WhenAll(ports.Select(port => _isPortClosed(port, IsStillNeeded, _node.Termination))).ConfigureAwait(false);
             if (areClosed.Length > 0 && !areClosed.Contains(false) && IsStillNeeded())

@@ -23,56 +23,56 @@ internal sealed class AddressFinder(
     TaskScheduler scheduler)
 {
     /// <summary>The number of peers queried per round. Several are needed, because some may be behind the same NAT.</summary>
-    internal const int MaxAsked = 4;
+    internal const int MaxQueriedPeers = 4;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan QueryTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>Below 30 s, after which NATs drop an unused mapping.</summary>
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(25);
 
-    private static readonly TimeSpan FirstPause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan InitialDelay = TimeSpan.FromSeconds(1);
 
     private readonly Signal _wake = new(scheduler, timeProvider);
-    private int _hasMoved;
+    private int _networkChanged;
 
     /// <summary>Invalidates earlier results, because the host may have joined another network. Thread-safe.</summary>
-    public void OnMoved()
+    public void OnNetworkChanged()
     {
-        Volatile.Write(ref _hasMoved, 1);
+        Volatile.Write(ref _networkChanged, 1);
         _wake.Set();
     }
 
     /// <summary>Starts the next round immediately. Thread-safe.</summary>
-    public void AskSoon() => _wake.Set();
+    public void QueryNow() => _wake.Set();
 
     /// <summary>Runs query rounds until cancelled.</summary>
-    /// <param name="found">
+    /// <param name="onResults">
     /// Receives each round's results, relays first: the observed address, and the address of the queried peer (null for a relay).
     /// </param>
     /// <param name="stop">Stops the loop.</param>
-    public async Task RunAsync(Action<IReadOnlyList<(IPEndPoint Seen, IPAddress? Asked)>> found, CancellationToken stop)
+    public async Task RunAsync(Action<IReadOnlyList<(IPEndPoint Seen, IPAddress? Asked)>> onResults, CancellationToken stop)
     {
-        var pause = FirstPause;
+        var delay = InitialDelay;
         try
         {
             while (true)
             {
-                var hasMoved = Interlocked.Exchange(ref _hasMoved, 0) != 0;
-                if (hasMoved)
-                    pause = FirstPause;
-                var asked = Choose(peers());
-                var ofRelays = relays(stop);
-                var ofPeers = await Task.WhenAll(asked.Select(p => AskAsync(p.Peer, p.At, stop))).ConfigureAwait(false);
+                var networkChanged = Interlocked.Exchange(ref _networkChanged, 0) != 0;
+                if (networkChanged)
+                    delay = InitialDelay;
+                var queriedPeers = SelectPeers(peers());
+                var relayResults = relays(stop);
+                var peerResults = await Task.WhenAll(queriedPeers.Select(p => QueryAsync(p.Peer, p.At, stop))).ConfigureAwait(false);
                 (IPEndPoint, IPAddress?)[] answers =
                 [
-                    .. (await ofRelays.ConfigureAwait(false)).Select(static seen => (seen, (IPAddress?)null)),
-                    .. ofPeers.Zip(asked).Where(static a => a.First is not null).Select(static a => (a.First!, (IPAddress?)a.Second.At.Address)), // nulls were filtered out
+                    .. (await relayResults.ConfigureAwait(false)).Select(static observed => (observed, (IPAddress?)null)),
+                    .. peerResults.Zip(queriedPeers).Where(static a => a.First is not null).Select(static a => (a.First!, (IPAddress?)a.Second.At.Address)), // nulls were filtered out
                 ];
-                if (answers.Length > 0 || hasMoved)
-                    found(answers);
+                if (answers.Length > 0 || networkChanged)
+                    onResults(answers);
                 // Without an answer, retry sooner: there may be no peers yet, or none that supports this protocol.
-                pause = answers.Length > 0 || pause * 2 > Interval ? Interval : asked.Count > 0 ? pause * 2 : pause;
-                await _wake.WaitAsync(pause, stop).ConfigureAwait(false);
+                delay = answers.Length > 0 || delay * 2 > Interval ? Interval : queriedPeers.Count > 0 ? delay * 2 : delay;
+                await _wake.WaitAsync(delay, stop).ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException)
@@ -82,20 +82,20 @@ internal sealed class AddressFinder(
     }
 
     /// <summary>Selects peers on distinct hosts. Public addresses come first, because those peers are outside the NAT.</summary>
-    private static List<(PeerId Peer, TransportAddress.Ip At)> Choose(IEnumerable<(PeerId Peer, TransportAddress.Ip At)> peers) =>
-        [.. peers.DistinctBy(static p => p.At.Address).OrderBy(static p => DialOrder.IsPrivate(p.At.Address)).Take(MaxAsked)];
+    private static List<(PeerId Peer, TransportAddress.Ip At)> SelectPeers(IEnumerable<(PeerId Peer, TransportAddress.Ip At)> peers) =>
+        [.. peers.DistinctBy(static p => p.At.Address).OrderBy(static p => DialOrder.IsPrivate(p.At.Address)).Take(MaxQueriedPeers)];
 
-    private async Task<IPEndPoint?> AskAsync(PeerId peer, TransportAddress.Ip at, CancellationToken stop)
+    private async Task<IPEndPoint?> QueryAsync(PeerId peer, TransportAddress.Ip address, CancellationToken stop)
     {
-        using var time = new CancellationTokenSource(Patience, timeProvider);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(time.Token, stop);
+        using var timeout = new CancellationTokenSource(QueryTimeout, timeProvider);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stop);
         try
         {
-            var connection = await transport().ConnectAsync(peer, [at], WireProtocol.Address.Alpn, either.Token).ConfigureAwait(false);
+            var connection = await transport().ConnectAsync(peer, [address], WireProtocol.Address.Alpn, linked.Token).ConfigureAwait(false);
             try
             {
-                var end = await connection.WaitClosedAsync(either.Token).ConfigureAwait(false);
-                return end.IsRemote && IPEndPoint.TryParse(end.Reason, out var seen) && seen.Port != 0 ? seen : null;
+                var closeInfo = await connection.WaitClosedAsync(linked.Token).ConfigureAwait(false);
+                return closeInfo.IsRemote && IPEndPoint.TryParse(closeInfo.Reason, out var observed) && observed.Port != 0 ? observed : null;
             }
             finally
             {

@@ -10,35 +10,35 @@ namespace Mosaik.Networking.Driver;
 internal sealed class Alarm : IAsyncDisposable
 {
     /// <summary>BCL timers support at most about 49 days.</summary>
-    private static readonly TimeSpan LongestTimer = TimeSpan.FromDays(40);
+    private static readonly TimeSpan MaxTimerDelay = TimeSpan.FromDays(40);
 
-    private readonly Action _ring;
+    private readonly Action _wake;
     private readonly ITimer _timer;
-    private TimeSpan _at = TimeSpan.MaxValue;
-    private int _rang;
+    private TimeSpan _dueAt = TimeSpan.MaxValue;
+    private int _fired;
 
     /// <summary>Creates an alarm that is not yet set.</summary>
     /// <param name="timeProvider">The clock.</param>
-    /// <param name="ring">Wakes the loop. It may be called on any thread.</param>
-    public Alarm(TimeProvider timeProvider, Action ring)
+    /// <param name="wake">Wakes the loop. It may be called on any thread.</param>
+    public Alarm(TimeProvider timeProvider, Action wake)
     {
-        _ring = ring;
+        _wake = wake;
         _timer = timeProvider.StartTimer(
             static self => ((Alarm)self!).OnTimer(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
-    /// <summary>Ensures that the alarm fires no later than <paramref name="at"/>.</summary>
-    public void Set(TimeSpan at, TimeSpan now)
+    /// <summary>Ensures that the alarm fires no later than <paramref name="dueAt"/>.</summary>
+    public void Set(TimeSpan dueAt, TimeSpan now)
     {
-        if (Interlocked.Exchange(ref _rang, 0) != 0)
-            _at = TimeSpan.MaxValue;
-        if (at >= _at)
+        if (Interlocked.Exchange(ref _fired, 0) != 0)
+            _dueAt = TimeSpan.MaxValue;
+        if (dueAt >= _dueAt)
             return;
-        _at = at;
-        var left = at - now < LongestTimer ? at - now : LongestTimer;
+        _dueAt = dueAt;
+        var remaining = dueAt - now < MaxTimerDelay ? dueAt - now : MaxTimerDelay;
         // Round up: timers truncate to milliseconds, and a loop that wakes too early would spin.
         _timer.Change(
-            left <= TimeSpan.Zero ? TimeSpan.Zero : TimeSpan.FromMilliseconds(Math.Ceiling(left.TotalMilliseconds)),
+            remaining <= TimeSpan.Zero ? TimeSpan.Zero : TimeSpan.FromMilliseconds(Math.Ceiling(remaining.TotalMilliseconds)),
             Timeout.InfiniteTimeSpan);
     }
 
@@ -46,7 +46,7 @@ internal sealed class Alarm : IAsyncDisposable
 
     private void OnTimer()
     {
-        Volatile.Write(ref _rang, 1);
-        _ring();
+        Volatile.Write(ref _fired, 1);
+        _wake();
     }
 }

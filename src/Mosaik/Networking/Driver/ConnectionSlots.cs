@@ -9,11 +9,11 @@ namespace Mosaik.Networking.Driver;
 internal sealed class ConnectionSlots(WireProtocol protocol, TaskScheduler scheduler)
 {
     /// <summary>The maximum number of connections per peer that may wait for a slot. Further connections are refused.</summary>
-    internal const int WaitingPerPeer = 8;
+    internal const int MaxWaitersPerPeer = 8;
 
     private readonly Lock _lock = new();
     private readonly Dictionary<PeerId, List<ITransportConnection>> _held = [];
-    private readonly LinkedList<Waiting> _waiting = [];
+    private readonly LinkedList<SlotWaiter> _waiters = [];
     private int _total;
 
     /// <summary>
@@ -22,12 +22,12 @@ internal sealed class ConnectionSlots(WireProtocol protocol, TaskScheduler sched
     /// <returns>False if the connection is refused.</returns>
     public async ValueTask<bool> EnterAsync(ITransportConnection connection, CancellationToken cancellationToken)
     {
-        Waiting waiting;
-        LinkedListNode<Waiting> node;
+        SlotWaiter waiter;
+        LinkedListNode<SlotWaiter> node;
         ITransportConnection? replaced = null;
         lock (_lock)
         {
-            if (HasRoom(connection.RemoteId))
+            if (HasFreeSlot(connection.RemoteId))
             {
                 Hold(connection);
                 return true;
@@ -37,15 +37,15 @@ internal sealed class ConnectionSlots(WireProtocol protocol, TaskScheduler sched
                 return false;
             if (protocol.WhenFull == WireProtocol.Overflow.ReplaceOldest)
             {
-                if (!_held.TryGetValue(connection.RemoteId, out var own))
+                if (!_held.TryGetValue(connection.RemoteId, out var peerConnections))
                     return false; // other peers hold all slots
 
                 // Remove the oldest connection before it has closed, so that the next new connection replaces a different one.
-                replaced = own[0];
-                own.RemoveAt(0);
-                own.Add(connection);
+                replaced = peerConnections[0];
+                peerConnections.RemoveAt(0);
+                peerConnections.Add(connection);
             }
-            else if (_waiting.Count(w => w.Connection.RemoteId == connection.RemoteId) >= WaitingPerPeer)
+            else if (_waiters.Count(w => w.Connection.RemoteId == connection.RemoteId) >= MaxWaitersPerPeer)
             {
                 return false;
             }
@@ -57,16 +57,16 @@ internal sealed class ConnectionSlots(WireProtocol protocol, TaskScheduler sched
             return true;
         }
 
-        waiting = new Waiting(connection, new Completion(scheduler));
+        waiter = new SlotWaiter(connection, new Completion(scheduler));
         lock (_lock)
         {
-            node = _waiting.AddLast(waiting);
-            Admit(); // a slot may have been released between the two locks
+            node = _waiters.AddLast(waiter);
+            AdmitWaiters(); // a slot may have been released between the two locks
         }
 
         try
         {
-            await waiting.Admitted.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await waiter.Admitted.WaitAsync(cancellationToken).ConfigureAwait(false);
             return true;
         }
         catch (OperationCanceledException)
@@ -74,7 +74,7 @@ internal sealed class ConnectionSlots(WireProtocol protocol, TaskScheduler sched
             lock (_lock)
             {
                 if (node.List is not null)
-                    _waiting.Remove(node);
+                    _waiters.Remove(node);
                 else
                     Release(connection);
             }
@@ -90,7 +90,7 @@ internal sealed class ConnectionSlots(WireProtocol protocol, TaskScheduler sched
             Release(connection);
     }
 
-    private bool HasRoom(PeerId peer) =>
+    private bool HasFreeSlot(PeerId peer) =>
         _total < protocol.ConnectionsInTotal
         && (!_held.TryGetValue(peer, out var held) || held.Count < protocol.ConnectionsPerPeer);
 
@@ -109,25 +109,25 @@ internal sealed class ConnectionSlots(WireProtocol protocol, TaskScheduler sched
         if (held.Count == 0)
             _held.Remove(connection.RemoteId);
         _total--;
-        Admit();
+        AdmitWaiters();
     }
 
     /// <summary>Grants free slots in FIFO order. A waiter whose peer is at its limit does not block the others.</summary>
-    private void Admit()
+    private void AdmitWaiters()
     {
-        for (var node = _waiting.First; node is not null && _total < protocol.ConnectionsInTotal;)
+        for (var node = _waiters.First; node is not null && _total < protocol.ConnectionsInTotal;)
         {
-            var (waiting, next) = (node.Value, node.Next);
-            if (HasRoom(waiting.Connection.RemoteId))
+            var (waiter, next) = (node.Value, node.Next);
+            if (HasFreeSlot(waiter.Connection.RemoteId))
             {
-                _waiting.Remove(node);
-                Hold(waiting.Connection);
-                waiting.Admitted.TrySetResult();
+                _waiters.Remove(node);
+                Hold(waiter.Connection);
+                waiter.Admitted.TrySetResult();
             }
 
             node = next;
         }
     }
 
-    private sealed record Waiting(ITransportConnection Connection, Completion Admitted);
+    private sealed record SlotWaiter(ITransportConnection Connection, Completion Admitted);
 }

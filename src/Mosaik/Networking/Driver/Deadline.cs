@@ -14,14 +14,14 @@ internal sealed class Deadline : IDisposable
     internal const int ProgressBytes = 16 * 1024;
 
     /// <summary>BCL timers support at most about 49 days. Longer limits are effectively infinite, and are clamped.</summary>
-    private static readonly TimeSpan LongestTimer = TimeSpan.FromDays(40);
+    private static readonly TimeSpan MaxTimerDelay = TimeSpan.FromDays(40);
 
     private static readonly TimerCallback OnTotal = static self => ((Deadline)self!).Expire(isTotal: true);
     private static readonly TimerCallback OnStall = static self => ((Deadline)self!).Expire(isTotal: false);
 
     private readonly CancellationTokenSource _source;
-    private readonly ITimer _total;
-    private readonly ITimer? _stall;
+    private readonly ITimer _totalTimer;
+    private readonly ITimer? _stallTimer;
     private readonly TimeSpan _limit;
     private readonly TimeSpan _stallLimit;
     private readonly string _phase;
@@ -50,11 +50,11 @@ internal sealed class Deadline : IDisposable
         _limit = limit;
         _phase = phase;
         _peer = peer;
-        _total = timeProvider.StartCallerTimer(OnTotal, this, Bound(limit));
+        _totalTimer = timeProvider.StartCallerTimer(OnTotal, this, Clamp(limit));
         if (stallLimit is { } stall)
         {
             _stallLimit = stall;
-            _stall = timeProvider.StartCallerTimer(OnStall, this, stall);
+            _stallTimer = timeProvider.StartCallerTimer(OnStall, this, stall);
         }
     }
 
@@ -94,13 +94,13 @@ internal sealed class Deadline : IDisposable
     public void StartStep()
     {
         Volatile.Write(ref _bytes, 0);
-        _stall?.Change(_stallLimit, Timeout.InfiniteTimeSpan);
+        _stallTimer?.Change(_stallLimit, Timeout.InfiniteTimeSpan);
     }
 
     /// <summary>Records transferred bytes, and restarts the stall timer once they reach <see cref="ProgressBytes"/>.</summary>
     public void OnProgress(int bytes)
     {
-        if (_stall is null || Interlocked.Add(ref _bytes, bytes) < ProgressBytes)
+        if (_stallTimer is null || Interlocked.Add(ref _bytes, bytes) < ProgressBytes)
             return;
         StartStep();
     }
@@ -111,13 +111,13 @@ internal sealed class Deadline : IDisposable
 
     public void Dispose()
     {
-        _total.Dispose();
-        _stall?.Dispose();
+        _totalTimer.Dispose();
+        _stallTimer?.Dispose();
         _source.Dispose();
     }
 
-    private static TimeSpan Bound(TimeSpan limit) =>
-        limit < TimeSpan.Zero ? TimeSpan.Zero : limit > LongestTimer ? LongestTimer : limit;
+    private static TimeSpan Clamp(TimeSpan limit) =>
+        limit < TimeSpan.Zero ? TimeSpan.Zero : limit > MaxTimerDelay ? MaxTimerDelay : limit;
 
     private void Expire(bool isTotal)
     {

@@ -4,7 +4,7 @@ using Mosaik.Waiting;
 namespace Mosaik.Networking.Driver;
 
 /// <summary>
-/// Limits the total memory of one protocol's large inbound frames. To read more than <see cref="FreeBytes"/> of a frame, the receiver needs
+/// Limits the total memory of one protocol's large inbound frames. To read more than <see cref="PermitThreshold"/> of a frame, the receiver needs
 /// a permit for the frame's full declared length. A peer may hold one permit, or as many as fit in the per-peer share.
 /// </summary>
 /// <remarks>
@@ -14,22 +14,22 @@ namespace Mosaik.Networking.Driver;
 internal sealed class FrameBudget
 {
     /// <summary>The number of bytes of a frame that may be read without a permit.</summary>
-    internal const int FreeBytes = 1024 * 1024;
+    internal const int PermitThreshold = 1024 * 1024;
 
     private readonly Lock _lock = new();
     private readonly TaskScheduler _scheduler;
-    private readonly long _share;
+    private readonly long _perPeerShare;
     private readonly Dictionary<PeerId, long> _held = [];
     private readonly LinkedList<Request> _requests = [];
     private long _available;
 
     /// <summary>
-    /// Creates a budget of <paramref name="capacity"/> bytes. A peer may hold several permits that total up to <paramref name="share"/>
+    /// Creates a budget of <paramref name="capacity"/> bytes. A peer may hold several permits that total up to <paramref name="perPeerShare"/>
     /// bytes.
     /// </summary>
-    public FrameBudget(long capacity, TaskScheduler scheduler, long share = 0)
+    public FrameBudget(long capacity, TaskScheduler scheduler, long perPeerShare = 0)
     {
-        _share = share;
+        _perPeerShare = perPeerShare;
         Capacity = _available = capacity;
         _scheduler = scheduler;
     }
@@ -48,10 +48,10 @@ internal sealed class FrameBudget
     }
 
     /// <summary>Waits for a permit.</summary>
-    public async ValueTask<Permit> AcquireAsync(PeerId peer, long claim, CancellationToken cancellationToken)
+    public async ValueTask<Permit> AcquireAsync(PeerId peer, long frameLength, CancellationToken cancellationToken)
     {
         // A request above the capacity gets the whole budget. The protocols' frame limits are lower anyway.
-        var request = new Request(this, peer, Math.Min(claim, Capacity));
+        var request = new Request(this, peer, Math.Min(frameLength, Capacity));
         LinkedListNode<Request> node;
         lock (_lock)
         {
@@ -100,7 +100,7 @@ internal sealed class FrameBudget
         while (node is not null)
         {
             var (request, next) = (node.Value, node.Next);
-            if (!_held.TryGetValue(request.Peer, out var held) || held + request.Bytes <= _share)
+            if (!_held.TryGetValue(request.Peer, out var held) || held + request.Bytes <= _perPeerShare)
             {
                 if (request.Bytes > _available)
                     return; // later requests must not overtake a request that is waiting for memory

@@ -35,9 +35,9 @@ internal sealed class InboundConnection
     /// <summary>Starts a first-message deadline with a custom limit.</summary>
     public Deadline StartDeadline(TimeSpan limit, CancellationToken cancellationToken)
     {
-        var left = limit - _context.TimeProvider.GetElapsedTime(_acceptedAt);
+        var remaining = limit - _context.TimeProvider.GetElapsedTime(_acceptedAt);
         return new Deadline(
-            _context.TimeProvider, left, $"Waiting for the first message of {Protocol}", RemoteId, null, cancellationToken);
+            _context.TimeProvider, remaining, $"Waiting for the first message of {Protocol}", RemoteId, null, cancellationToken);
     }
 
     /// <summary>Accepts the peer's stream and wraps it in a link.</summary>

@@ -12,93 +12,93 @@ namespace Mosaik.Networking.Driver;
 /// A transport decorator that returns only connections whose peer has proved that it has the network key
 /// (docs/protocol/links.md#the-network-key). It sits below all protocols, so no protocol can skip the check.
 /// </summary>
-/// <param name="below">The underlying transport, which the node owns.</param>
+/// <param name="inner">The underlying transport, which the node owns.</param>
 /// <param name="key">The network key that both sides must have.</param>
 /// <param name="context">The node's link context.</param>
 /// <param name="tasks">Background tasks that are awaited when the node stops.</param>
 /// <param name="faults">Records rejected peers.</param>
-internal sealed partial class KeyedTransport(ITransport below, NetworkKey key, LinkContext context, TaskSet tasks, ContactFaults faults) : ITransport
+internal sealed partial class KeyedTransport(ITransport inner, NetworkKey key, LinkContext context, TaskSet tasks, ContactFaults faults) : ITransport
 {
     /// <summary>
     /// The limit on unauthenticated inbound connections. On overflow the oldest is closed, because legitimate peers authenticate within a
     /// round trip.
     /// </summary>
-    internal const int MaxUnproven = 1024;
+    internal const int MaxUnauthenticated = 1024;
 
-    private const string NoKey = "has no network key", OtherKey = "has a different network key";
+    private const string NoKey = "has no network key", DifferentKey = "has a different network key";
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan AuthenticationTimeout = TimeSpan.FromSeconds(10);
 
     private readonly Lock _lock = new();
-    private readonly LinkedList<ITransportConnection> _unproven = [];
-    private readonly Mailbox<ITransportConnection> _proven = new(MaxUnproven, context.Scheduler);
+    private readonly LinkedList<ITransportConnection> _unauthenticated = [];
+    private readonly Mailbox<ITransportConnection> _authenticated = new(MaxUnauthenticated, context.Scheduler);
     private readonly LogLimiter _limiter = new(context.TimeProvider, TimeSpan.FromMinutes(1));
     private int _isAccepting;
 
     public event EventHandler? LocalAddressesChanged
     {
-        add => below.LocalAddressesChanged += value;
-        remove => below.LocalAddressesChanged -= value;
+        add => inner.LocalAddressesChanged += value;
+        remove => inner.LocalAddressesChanged -= value;
     }
 
-    public PeerId LocalId => below.LocalId;
+    public PeerId LocalId => inner.LocalId;
 
-    public IReadOnlyList<IPEndPoint> LocalEndPoints => below.LocalEndPoints;
+    public IReadOnlyList<IPEndPoint> LocalEndPoints => inner.LocalEndPoints;
 
-    public IReadOnlyList<IPEndPoint> LocalAddresses => below.LocalAddresses;
+    public IReadOnlyList<IPEndPoint> LocalAddresses => inner.LocalAddresses;
 
-    public TransportAddress.Relay? HomeRelay => below.HomeRelay;
+    public TransportAddress.Relay? HomeRelay => inner.HomeRelay;
 
-    public void SetAcceptedAlpn(IReadOnlyList<string> protocols) => below.SetAcceptedAlpn(protocols);
+    public void SetAcceptedAlpn(IReadOnlyList<string> protocols) => inner.SetAcceptedAlpn(protocols);
 
     public ValueTask<PeerId> IdentifyAsync(IPEndPoint at, string alpn, CancellationToken cancellationToken = default) =>
-        below.IdentifyAsync(at, alpn, cancellationToken);
+        inner.IdentifyAsync(at, alpn, cancellationToken);
 
     public ValueTask<ITransportConnection> ConnectAsync(
         PeerId peer, IReadOnlyList<TransportAddress> addresses, string alpn, CancellationToken cancellationToken = default) =>
-        ProveAsync(below.ConnectAsync(peer, addresses, alpn, cancellationToken), cancellationToken);
+        AuthenticateAsClientAsync(inner.ConnectAsync(peer, addresses, alpn, cancellationToken), cancellationToken);
 
     public ValueTask<ITransportConnection> ConnectAnyAsync(
         PeerId peer, IReadOnlyList<TransportAddress> addresses, IReadOnlyList<string> protocols, CancellationToken cancellationToken = default) =>
-        ProveAsync(below.ConnectAnyAsync(peer, addresses, protocols, cancellationToken), cancellationToken);
+        AuthenticateAsClientAsync(inner.ConnectAnyAsync(peer, addresses, protocols, cancellationToken), cancellationToken);
 
     public ValueTask<ITransportConnection> AcceptAsync(CancellationToken cancellationToken = default)
     {
         if (Interlocked.Exchange(ref _isAccepting, 1) == 0)
             tasks.Start(AcceptAllAsync);
-        return _proven.ReadAsync(cancellationToken);
+        return _authenticated.ReadAsync(cancellationToken);
     }
 
-    public void Abort() => below.Abort();
+    public void Abort() => inner.Abort();
 
-    public ValueTask DisposeAsync() => below.DisposeAsync();
+    public ValueTask DisposeAsync() => inner.DisposeAsync();
 
     /// <returns>False if the stream ends before the buffer is full.</returns>
-    private static async ValueTask<bool> FillAsync(ITransportStream stream, Memory<byte> rest, CancellationToken token)
+    private static async ValueTask<bool> FillAsync(ITransportStream stream, Memory<byte> buffer, CancellationToken token)
     {
-        while (!rest.IsEmpty && await stream.ReadAsync(rest, token).ConfigureAwait(false) is > 0 and var read)
-            rest = rest[read..];
-        return rest.IsEmpty;
+        while (!buffer.IsEmpty && await stream.ReadAsync(buffer, token).ConfigureAwait(false) is > 0 and var read)
+            buffer = buffer[read..];
+        return buffer.IsEmpty;
     }
 
     /// <summary>Fills the buffer, and verifies that the stream ends immediately afterwards.</summary>
-    private static async ValueTask<bool> ReadLastAsync(ITransportStream stream, Memory<byte> rest, CancellationToken token) =>
-        await FillAsync(stream, rest, token).ConfigureAwait(false) && await stream.ReadAsync(new byte[1], token).ConfigureAwait(false) == 0;
+    private static async ValueTask<bool> ReadToEndAsync(ITransportStream stream, Memory<byte> buffer, CancellationToken token) =>
+        await FillAsync(stream, buffer, token).ConfigureAwait(false) && await stream.ReadAsync(new byte[1], token).ConfigureAwait(false) == 0;
 
-    private async ValueTask<ITransportConnection> ProveAsync(ValueTask<ITransportConnection> dial, CancellationToken token)
+    private async ValueTask<ITransportConnection> AuthenticateAsClientAsync(ValueTask<ITransportConnection> dial, CancellationToken token)
     {
         var connection = await dial.ConfigureAwait(false);
         try
         {
-            var (binding, answer) = (BindingOf(connection), new byte[NetworkKey.ProofLength]);
+            var (binding, answer) = (GetChannelBinding(connection), new byte[NetworkKey.ProofLength]);
             var stream = await connection.OpenStreamAsync(TransportStreamDirection.Bidirectional, token).ConfigureAwait(false);
-            await stream.WriteAsync(key.Offer(binding), completeWrites: true, token).ConfigureAwait(false);
-            if (await ReadLastAsync(stream, answer, token).ConfigureAwait(false) && key.Accepts(binding, answer))
-                return Proven(connection);
+            await stream.WriteAsync(key.CreateOffer(binding), completeWrites: true, token).ConfigureAwait(false);
+            if (await ReadToEndAsync(stream, answer, token).ConfigureAwait(false) && key.VerifyAnswer(binding, answer))
+                return OnAuthenticated(connection);
         }
         catch (TransportException e) when (e.CloseInfo?.RemoteCode is { } code && (code == CloseCode.WrongKey || code == CloseCode.ProtocolViolation))
         {
-            throw Failure(connection, code == CloseCode.WrongKey ? OtherKey : NoKey);
+            throw RefuseWithException(connection, code == CloseCode.WrongKey ? DifferentKey : NoKey);
         }
         catch
         {
@@ -106,7 +106,7 @@ internal sealed partial class KeyedTransport(ITransport below, NetworkKey key, L
             throw;
         }
 
-        throw Failure(connection, OtherKey);
+        throw RefuseWithException(connection, DifferentKey);
     }
 
     private async Task AcceptAllAsync()
@@ -115,45 +115,45 @@ internal sealed partial class KeyedTransport(ITransport below, NetworkKey key, L
         {
             while (true)
             {
-                var connection = await below.AcceptAsync(context.Termination).ConfigureAwait(false);
-                var place = Enter(connection);
-                tasks.Start(() => AdmitAsync(place));
+                var connection = await inner.AcceptAsync(context.Termination).ConfigureAwait(false);
+                var listNode = TrackUnauthenticated(connection);
+                tasks.Start(() => AuthenticateAsServerAsync(listNode));
             }
         }
         catch (Exception e)
         {
-            _proven.Complete(e); // propagate the error to callers of AcceptAsync
+            _authenticated.Complete(e); // propagate the error to callers of AcceptAsync
         }
     }
 
-    private LinkedListNode<ITransportConnection> Enter(ITransportConnection connection)
+    private LinkedListNode<ITransportConnection> TrackUnauthenticated(ITransportConnection connection)
     {
-        LinkedListNode<ITransportConnection> place;
+        LinkedListNode<ITransportConnection> listNode;
         ITransportConnection oldest;
         lock (_lock)
         {
-            place = _unproven.AddLast(connection);
-            if (_unproven.Count <= MaxUnproven)
-                return place;
-            oldest = _unproven.First!.Value; // the list is over its limit, so it is not empty
-            _unproven.RemoveFirst();
+            listNode = _unauthenticated.AddLast(connection);
+            if (_unauthenticated.Count <= MaxUnauthenticated)
+                return listNode;
+            oldest = _unauthenticated.First!.Value; // the list is over its limit, so it is not empty
+            _unauthenticated.RemoveFirst();
         }
 
         oldest.Abort(CloseCode.Cancelled, CloseCode.Cancelled.Name);
         context.OnRefused("too many connections", oldest.RemoteId, oldest.Alpn);
-        return place;
+        return listNode;
     }
 
-    private async Task AdmitAsync(LinkedListNode<ITransportConnection> place)
+    private async Task AuthenticateAsServerAsync(LinkedListNode<ITransportConnection> listNode)
     {
-        var connection = place.Value;
-        using var deadline = new Deadline(context.TimeProvider, Patience,
+        var connection = listNode.Value;
+        using var deadline = new Deadline(context.TimeProvider, AuthenticationTimeout,
             "Verifying the network key", connection.RemoteId, null, context.Termination);
         try
         {
-            if (await CheckAsync(connection, deadline.Token).ConfigureAwait(false) is { } problem)
+            if (await VerifyClientAsync(connection, deadline.Token).ConfigureAwait(false) is { } problem)
                 Refuse(connection, problem);
-            else if (!await _proven.PostAsync(Proven(connection), deadline.Token).ConfigureAwait(false))
+            else if (!await _authenticated.PostAsync(OnAuthenticated(connection), deadline.Token).ConfigureAwait(false))
                 connection.Abort(CloseCode.None, "");
         }
         catch (Exception e) when (e is TransportException or OperationCanceledException)
@@ -167,23 +167,23 @@ internal sealed partial class KeyedTransport(ITransport below, NetworkKey key, L
         {
             lock (_lock)
             {
-                if (place.List is not null)
-                    _unproven.Remove(place);
+                if (listNode.List is not null)
+                    _unauthenticated.Remove(listNode);
             }
         }
     }
 
     /// <returns>The reason for rejecting the client, or null if its proof was valid and the response was sent.</returns>
-    private async ValueTask<string?> CheckAsync(ITransportConnection connection, CancellationToken token)
+    private async ValueTask<string?> VerifyClientAsync(ITransportConnection connection, CancellationToken token)
     {
         var offer = new byte[NetworkKey.OfferLength];
         var stream = await connection.AcceptStreamAsync(TransportStreamDirection.Bidirectional, token).ConfigureAwait(false);
-        if (!await FillAsync(stream, offer.AsMemory(..NetworkKey.MarkLength), token).ConfigureAwait(false) || !NetworkKey.IsMark(offer))
+        if (!await FillAsync(stream, offer.AsMemory(..NetworkKey.MarkerLength), token).ConfigureAwait(false) || !NetworkKey.StartsWithMarker(offer))
             return NoKey;
-        if (!await ReadLastAsync(stream, offer.AsMemory(NetworkKey.MarkLength), token).ConfigureAwait(false)
-            || key.Answer(BindingOf(connection), offer) is not { } answer)
+        if (!await ReadToEndAsync(stream, offer.AsMemory(NetworkKey.MarkerLength), token).ConfigureAwait(false)
+            || key.CreateAnswer(GetChannelBinding(connection), offer) is not { } answer)
         {
-            return OtherKey;
+            return DifferentKey;
         }
 
         await stream.WriteAsync(answer, completeWrites: true, token).ConfigureAwait(false);
@@ -200,25 +200,25 @@ internal sealed partial class KeyedTransport(ITransport below, NetworkKey key, L
         return null;
     }
 
-    private byte[] BindingOf(ITransportConnection connection)
+    private byte[] GetChannelBinding(ITransportConnection connection)
     {
         Span<byte> exported = stackalloc byte[NetworkKey.ExportedLength];
         connection.ExportKeyingMaterial(NetworkKey.Label, [], exported);
         return connection.IsDialler
-            ? NetworkKey.Binding(exported, LocalId, connection.RemoteId)
-            : NetworkKey.Binding(exported, connection.RemoteId, LocalId);
+            ? NetworkKey.CreateBinding(exported, LocalId, connection.RemoteId)
+            : NetworkKey.CreateBinding(exported, connection.RemoteId, LocalId);
     }
 
     /// <summary>
     /// Clears the peer's key faults. Also matches by address, because a node restarted with the right key may have a new identity.
     /// </summary>
-    private ITransportConnection Proven(ITransportConnection connection)
+    private ITransportConnection OnAuthenticated(ITransportConnection connection)
     {
         faults.Clear(fault => fault.IsKeyFault && (fault.Peer == connection.RemoteId || fault.Target == connection.RemoteAddress.ToString()));
         return connection;
     }
 
-    private TransportException Failure(ITransportConnection connection, string problem)
+    private TransportException RefuseWithException(ITransportConnection connection, string problem)
     {
         Refuse(connection, problem);
         return new TransportException(

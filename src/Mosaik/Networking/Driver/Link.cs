@@ -20,15 +20,15 @@ internal sealed class Link : IAsyncDisposable
     private static readonly TimeSpan AcknowledgementWait = TimeSpan.FromSeconds(1);
 
     private readonly LinkState _state;
-    private readonly Task _watch;
+    private readonly Task _extraStreamMonitor;
 
     private Link(LinkState state, int maxInboundPayload)
     {
         _state = state;
         Sender = new LinkSender(state, int.MaxValue);
         Receiver = new LinkReceiver(state, maxInboundPayload);
-        _watch = Task.WhenAll(
-            WatchAsync(TransportStreamDirection.Bidirectional), WatchAsync(TransportStreamDirection.Unidirectional));
+        _extraStreamMonitor = Task.WhenAll(
+            RejectExtraStreamsAsync(TransportStreamDirection.Bidirectional), RejectExtraStreamsAsync(TransportStreamDirection.Unidirectional));
     }
 
     public PeerId RemoteId => _state.RemoteId;
@@ -73,7 +73,7 @@ internal sealed class Link : IAsyncDisposable
         }
         catch (TransportException e)
         {
-            throw Failed(LinkPhase.Open, connection, e);
+            throw CreateIoException(LinkPhase.Open, connection, e);
         }
     }
 
@@ -118,7 +118,7 @@ internal sealed class Link : IAsyncDisposable
         }
         catch (TransportException e)
         {
-            throw Failed(LinkPhase.Accept, connection, e);
+            throw CreateIoException(LinkPhase.Accept, connection, e);
         }
     }
 
@@ -177,7 +177,7 @@ internal sealed class Link : IAsyncDisposable
         if (!_state.TryStartClose(code))
             throw AlreadyClosed(await Connection.WaitClosedAsync().ConfigureAwait(false));
         await Connection.CloseAsync(code, code.Name).ConfigureAwait(false);
-        await _watch.ConfigureAwait(false);
+        await _extraStreamMonitor.ConfigureAwait(false);
     }
 
     /// <summary>Waits until the peer has acknowledged everything written so far.</summary>
@@ -206,7 +206,7 @@ internal sealed class Link : IAsyncDisposable
             return;
         if (info.Kind == TransportCloseKind.Application && (!info.IsRemote || info.Code == CloseCode.Success))
             return;
-        throw _state.OfEnd(LinkPhase.Close, info);
+        throw _state.CreateClosedException(LinkPhase.Close, info);
     }
 
     /// <summary>Derives a 32-byte shared secret with the TLS exporter, using the ALPN as context.</summary>
@@ -225,12 +225,12 @@ internal sealed class Link : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         _state.Abort(CloseCode.Cancelled);
-        await _watch.ConfigureAwait(false);
+        await _extraStreamMonitor.ConfigureAwait(false);
         Sender.Dispose();
         Receiver.Dispose();
     }
 
-    private static LinkException Failed(LinkPhase phase, ITransportConnection connection, TransportException e) =>
+    private static LinkException CreateIoException(LinkPhase phase, ITransportConnection connection, TransportException e) =>
         new(
             phase,
             LinkErrorKind.Io,
@@ -247,7 +247,7 @@ internal sealed class Link : IAsyncDisposable
         info.RemoteCode);
 
     /// <summary>Treats any additional stream from the peer as a protocol violation. Completes when the connection closes.</summary>
-    private async Task WatchAsync(TransportStreamDirection direction)
+    private async Task RejectExtraStreamsAsync(TransportStreamDirection direction)
     {
         try
         {

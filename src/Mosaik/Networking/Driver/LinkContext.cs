@@ -15,7 +15,7 @@ internal sealed class LinkContext
     private readonly FrameBudget _sync;
     private readonly FrameBudget _streams;
     private readonly FrameBudget _groups;
-    private readonly FrameBudget _own;
+    private readonly FrameBudget _customProtocols;
 
     public LinkContext(
         TimeProvider timeProvider,
@@ -32,8 +32,8 @@ internal sealed class LinkContext
         _limiter = new LogLimiter(timeProvider);
         _sync = new FrameBudget(SyncBudget, scheduler);
         _streams = new FrameBudget(LargeBudget, scheduler);
-        _groups = new FrameBudget(LargeBudget, scheduler, share: LargeBudget / 2); // a bond whose reads are paused would appear to have failed
-        _own = new FrameBudget(LargeBudget, scheduler);
+        _groups = new FrameBudget(LargeBudget, scheduler, perPeerShare: LargeBudget / 2); // a bond whose reads are paused would appear to have failed
+        _customProtocols = new FrameBudget(LargeBudget, scheduler);
     }
 
     public TimeProvider TimeProvider { get; }
@@ -56,7 +56,7 @@ internal sealed class LinkContext
         protocol == WireProtocol.Sync ? _sync
         : protocol == WireProtocol.Streams ? _streams
         : protocol == WireProtocol.Groups ? _groups
-        : protocol.IsOwn ? _own
+        : protocol.IsCustom ? _customProtocols
         : null;
 
     /// <summary>Counts a connection that was refused or closed because of a limit or a violation, and logs it with rate limiting.</summary>

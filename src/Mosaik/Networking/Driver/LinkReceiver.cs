@@ -12,12 +12,12 @@ namespace Mosaik.Networking.Driver;
 /// </remarks>
 internal sealed class LinkReceiver : IDisposable
 {
-    private static readonly TimeSpan PermitStall = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan PermitTotal = TimeSpan.FromDays(1);
+    private static readonly TimeSpan LargeFrameStallTimeout = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan LargeFrameTotalTimeout = TimeSpan.FromDays(1);
 
     private readonly FrameBuffer _frames = new();
     private FrameBudget.Permit? _permit;
-    private long _received;
+    private long _unreportedBytes;
     private long _lastReadAt;
     private long _readBytes;
     private int _busy;
@@ -89,7 +89,7 @@ internal sealed class LinkReceiver : IDisposable
             ReleasePermit();
             if (_frames.TryRead(MaxPayload, out payload) != FrameStatus.Complete)
                 return false;
-            _received += payload.Length;
+            _unreportedBytes += payload.Length;
             return true;
         }
         finally
@@ -117,11 +117,11 @@ internal sealed class LinkReceiver : IDisposable
     {
         if (codec.TryDecode(payload.Span, out var value, out var error))
             return value;
-        throw Undecodable(error);
+        throw AbortUndecodable(error);
     }
 
     /// <summary>Closes the link because a payload cannot be decoded, and returns the exception to throw.</summary>
-    public LinkException Undecodable(DecodeError error)
+    public LinkException AbortUndecodable(DecodeError error)
     {
         State.AbortForViolation("undecodable message", State.ViolationCode);
         var cause = new MosaikDecodeException(error.Reason, error.Offset);
@@ -147,7 +147,7 @@ internal sealed class LinkReceiver : IDisposable
         ReleasePermit();
         if (token.IsCancellationRequested || _frames.TryRead(MaxPayload, out var payload) != FrameStatus.Complete)
             return ReadAsync(deadline, token);
-        _received += payload.Length;
+        _unreportedBytes += payload.Length;
         Leave();
         return new ValueTask<ReadOnlyMemory<byte>>(payload);
     }
@@ -155,19 +155,19 @@ internal sealed class LinkReceiver : IDisposable
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<ReadOnlyMemory<byte>> ReadAsync(Deadline? deadline, CancellationToken token)
     {
-        Deadline? permitted = null;
-        long unwanted = 0;
+        Deadline? largeFrameDeadline = null;
+        long bytesToSkip = 0;
         try
         {
             token.ThrowIfCancellationRequested();
             while (true)
             {
-                unwanted -= _frames.Discard(unwanted);
+                bytesToSkip -= _frames.Discard(bytesToSkip);
                 var payload = default(ReadOnlyMemory<byte>);
-                var status = unwanted > 0 ? FrameStatus.Incomplete : _frames.TryRead(MaxPayload, out payload);
+                var status = bytesToSkip > 0 ? FrameStatus.Incomplete : _frames.TryRead(MaxPayload, out payload);
                 if (status == FrameStatus.Complete)
                 {
-                    _received += payload.Length;
+                    _unreportedBytes += payload.Length;
                     FlushMetrics();
                     State.SampleRtt();
                     return payload;
@@ -175,30 +175,30 @@ internal sealed class LinkReceiver : IDisposable
 
                 if (status == FrameStatus.TooLarge)
                 {
-                    if (TooLargeSkipped is null || _frames.Claim is not { } size)
-                        throw TooLarge();
+                    if (TooLargeSkipped is null || _frames.DeclaredLength is not { } size)
+                        throw AbortTooLarge();
                     TooLargeSkipped(size);
-                    unwanted = FrameBuffer.HeaderLength + (long)size;
+                    bytesToSkip = FrameBuffer.HeaderLength + (long)size;
                     continue;
                 }
 
                 var memory = _frames.GetMemory();
-                if (_permit is null && _frames.Claim is { } claim and > FrameBudget.FreeBytes
+                if (_permit is null && _frames.DeclaredLength is { } declaredLength and > FrameBudget.PermitThreshold
                     && State.Context.BudgetOf(State.Protocol) is { } budget)
                 {
-                    var free = FrameBudget.FreeBytes - _frames.Buffered;
+                    var free = FrameBudget.PermitThreshold - _frames.Buffered;
                     if (free > 0)
                     {
                         memory = memory[..Math.Min(free, memory.Length)];
                     }
                     else
                     {
-                        _permit = await budget.AcquireAsync(State.RemoteId, claim, token).ConfigureAwait(false);
+                        _permit = await budget.AcquireAsync(State.RemoteId, declaredLength, token).ConfigureAwait(false);
                         if (deadline is null)
                         {
-                            deadline = permitted = new Deadline(
-                                State.Context.TimeProvider, PermitTotal, "Receiving a large message", State.RemoteId, PermitStall, token);
-                            token = permitted.Token;
+                            deadline = largeFrameDeadline = new Deadline(
+                                State.Context.TimeProvider, LargeFrameTotalTimeout, "Receiving a large message", State.RemoteId, LargeFrameStallTimeout, token);
+                            token = largeFrameDeadline.Token;
                         }
                     }
                 }
@@ -206,13 +206,13 @@ internal sealed class LinkReceiver : IDisposable
                 var read = await State.Stream.ReadAsync(memory, token).ConfigureAwait(false);
                 PoolTurn.QueueNext(); // if reads keep completing synchronously, a waiter that the caller has woken needs another thread
                 if (read == 0)
-                    throw Finished();
+                    throw AbortUnexpectedFin();
                 _frames.Advance(read);
                 Volatile.Write(ref _readBytes, _readBytes + read);
                 Volatile.Write(ref _lastReadAt, State.Context.TimeProvider.GetTimestamp());
                 deadline?.OnProgress(read);
-                if (PartReceived is { } told && _frames.Claim > _frames.Buffered - FrameBuffer.HeaderLength)
-                    told();
+                if (PartReceived is { } onPartReceived && _frames.DeclaredLength > _frames.Buffered - FrameBuffer.HeaderLength)
+                    onPartReceived();
             }
         }
         catch (Exception e) when (e is not LinkException)
@@ -222,23 +222,23 @@ internal sealed class LinkReceiver : IDisposable
         }
         finally
         {
-            permitted?.Dispose();
+            largeFrameDeadline?.Dispose();
             Leave();
         }
     }
 
-    private LinkException TooLarge()
+    private LinkException AbortTooLarge()
     {
-        var claim = _frames.Claim;
+        var declaredLength = _frames.DeclaredLength;
         State.AbortForViolation("oversized frame", State.ViolationCode);
         return new LinkException(
             LinkPhase.Receive,
             LinkErrorKind.FrameTooLarge,
             State.RemoteId,
-            $"{State.RemoteId:N} tried to send a message of {claim} bytes, which exceeds the limit of {MaxPayload} bytes.");
+            $"{State.RemoteId:N} tried to send a message of {declaredLength} bytes, which exceeds the limit of {MaxPayload} bytes.");
     }
 
-    private LinkException Finished()
+    private LinkException AbortUnexpectedFin()
     {
         State.Abort(CloseCode.UnexpectedClose);
         return new LinkException(
@@ -256,10 +256,10 @@ internal sealed class LinkReceiver : IDisposable
 
     private void FlushMetrics()
     {
-        if (_received == 0)
+        if (_unreportedBytes == 0)
             return;
-        State.Context.Metrics.OnReceived(_received);
-        _received = 0;
+        State.Context.Metrics.OnReceived(_unreportedBytes);
+        _unreportedBytes = 0;
     }
 
     private void Enter()

@@ -121,9 +121,9 @@ internal sealed class LinkSender : IDisposable
             }
             else
             {
-                for (var at = 0; at < frames.Length; at += SliceBytes)
+                for (var offset = 0; offset < frames.Length; offset += SliceBytes)
                 {
-                    var slice = frames.Slice(at, Math.Min(SliceBytes, frames.Length - at));
+                    var slice = frames.Slice(offset, Math.Min(SliceBytes, frames.Length - offset));
                     await State.Stream.WriteAsync(slice, false, token).ConfigureAwait(false);
                     deadline.OnProgress(slice.Length);
                 }

@@ -150,16 +150,16 @@ internal sealed class LinkState
                 phase, LinkErrorKind.UnexpectedClose, RemoteId, $"{RemoteId:N} aborted its side of the link.", null, error);
         }
 
-        return OfEnd(phase, transport.CloseInfo ?? Connection.CloseInfo, error);
+        return CreateClosedException(phase, transport.CloseInfo ?? Connection.CloseInfo, error);
     }
 
-    public Exception OfEnd(LinkPhase phase, TransportCloseInfo? info, Exception? cause = null)
+    public Exception CreateClosedException(LinkPhase phase, TransportCloseInfo? info, Exception? cause = null)
     {
         if (info is { Kind: TransportCloseKind.Local } && Context.Termination.IsCancellationRequested)
             return new NetworkClosedException(cause);
-        var how = info?.ToString() ?? "lost";
+        var description = info?.ToString() ?? "lost";
         return new LinkException(
-            phase, LinkErrorKind.Io, RemoteId, $"The link to {RemoteId:N} was {how}.", info?.RemoteCode, cause);
+            phase, LinkErrorKind.Io, RemoteId, $"The link to {RemoteId:N} was {description}.", info?.RemoteCode, cause);
     }
 
     private void OnOwnerCancelled()

@@ -29,7 +29,7 @@ internal sealed class LiveConnections
     }
 
     /// <summary>Returns the directly connected peers and their addresses, ordered by id.</summary>
-    public IReadOnlyList<(PeerId Peer, TransportAddress.Ip At)> Direct() =>
+    public IReadOnlyList<(PeerId Peer, TransportAddress.Ip At)> GetDirectPeers() =>
     [
         .. _byPeer.OrderBy(static p => p.Key)
             .Select(static p => (p.Key, At: p.Value.Select(static c => c.RemoteAddress).OfType<TransportAddress.Ip>().LastOrDefault()))
@@ -38,10 +38,10 @@ internal sealed class LiveConnections
     ];
 
     /// <summary>Returns the peers that have a matching connection, ordered by id.</summary>
-    public IReadOnlyList<PeerId> PeersWith(Predicate<ITransportConnection> isWanted) =>
-        [.. _byPeer.Where(p => p.Value.Exists(isWanted)).Select(static p => p.Key).Order()];
+    public IReadOnlyList<PeerId> PeersWith(Predicate<ITransportConnection> predicate) =>
+        [.. _byPeer.Where(p => p.Value.Exists(predicate)).Select(static p => p.Key).Order()];
 
-    public bool ComesByRelay(PeerId peer) =>
+    public bool HasRelayedInbound(PeerId peer) =>
         _byPeer.TryGetValue(peer, out var connections)
         && connections.Exists(static c => !c.IsDialler && c.RemoteAddress is TransportAddress.Relay);
 

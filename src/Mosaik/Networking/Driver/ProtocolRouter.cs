@@ -25,7 +25,7 @@ internal sealed class ProtocolRouter : IAsyncDisposable
     private readonly CancellationTokenSource _accepting = new();
     private readonly Dictionary<WireProtocol, IProtocolHandler> _handlers = [];
     private readonly TaskSet _serving;
-    private readonly List<string> _names = []; // in the order passed to the transport
+    private readonly List<string> _acceptedAlpn = []; // in the order passed to the transport
     private volatile FrozenDictionary<string, Route> _routes = FrozenDictionary<string, Route>.Empty;
     private Task _loop = Task.CompletedTask;
 
@@ -51,7 +51,7 @@ internal sealed class ProtocolRouter : IAsyncDisposable
     }
 
     /// <summary>The number of inbound connections being served.</summary>
-    public int Serving => _serving.Count;
+    public int ActiveConnections => _serving.Count;
 
     /// <summary>Registers a protocol's handler. Must be called before <see cref="Start"/>.</summary>
     public void Register(WireProtocol protocol, IProtocolHandler handler)
@@ -71,8 +71,8 @@ internal sealed class ProtocolRouter : IAsyncDisposable
                 return h.Key.AcceptedAlpn.Select(alpn => KeyValuePair.Create(alpn, route));
             })
             .ToFrozenDictionary(StringComparer.Ordinal);
-        _names.AddRange(WireProtocol.All.Where(_handlers.ContainsKey).SelectMany(p => p.AcceptedAlpn));
-        _transport.SetAcceptedAlpn([.. _names]);
+        _acceptedAlpn.AddRange(WireProtocol.All.Where(_handlers.ContainsKey).SelectMany(p => p.AcceptedAlpn));
+        _transport.SetAcceptedAlpn([.. _acceptedAlpn]);
         _loop = _context.Scheduler.Start(AcceptAsync);
     }
 
@@ -83,14 +83,14 @@ internal sealed class ProtocolRouter : IAsyncDisposable
     {
         lock (_lock)
         {
-            if (_names.Count == 0)
+            if (_acceptedAlpn.Count == 0)
                 throw new NetworkClosedException();
             if (_routes.ContainsKey(protocol.Alpn))
                 return false;
             var route = new Route(protocol, handler, new ConnectionSlots(protocol, _context.Scheduler));
             _routes = _routes.Concat(protocol.AcceptedAlpn.Select(alpn => KeyValuePair.Create(alpn, route))).ToFrozenDictionary(StringComparer.Ordinal);
-            _names.AddRange(protocol.AcceptedAlpn.Reverse()); // a peer that offers several names gets the first in this list
-            _transport.SetAcceptedAlpn([.. _names]);
+            _acceptedAlpn.AddRange(protocol.AcceptedAlpn.Reverse()); // a peer that offers several names gets the first in this list
+            _transport.SetAcceptedAlpn([.. _acceptedAlpn]);
             return true;
         }
     }
@@ -101,8 +101,8 @@ internal sealed class ProtocolRouter : IAsyncDisposable
         lock (_lock)
         {
             _routes = _routes.Where(route => route.Value.Protocol != protocol).ToFrozenDictionary(StringComparer.Ordinal);
-            if (_names.RemoveAll(protocol.AcceptedAlpn.Contains) > 0)
-                _transport.SetAcceptedAlpn([.. _names]);
+            if (_acceptedAlpn.RemoveAll(protocol.AcceptedAlpn.Contains) > 0)
+                _transport.SetAcceptedAlpn([.. _acceptedAlpn]);
         }
     }
 
@@ -111,7 +111,7 @@ internal sealed class ProtocolRouter : IAsyncDisposable
     {
         lock (_lock)
         {
-            _names.Clear();
+            _acceptedAlpn.Clear();
             _transport.SetAcceptedAlpn([]);
         }
 
@@ -154,7 +154,7 @@ internal sealed class ProtocolRouter : IAsyncDisposable
         var (peer, address) = (connection.RemoteId, connection.RemoteAddress);
         _opened(connection, address);
         NetworkLog.Accepted(_context.Logger, peer, address, connection.Alpn);
-        Route? entered = null;
+        Route? admittedRoute = null;
         try
         {
             if (!_routes.TryGetValue(connection.Alpn, out var route))
@@ -164,9 +164,9 @@ internal sealed class ProtocolRouter : IAsyncDisposable
             }
 
             var inbound = new InboundConnection(_context, route.Protocol, connection, acceptedAt);
-            if (!await EnterAsync(route, inbound).ConfigureAwait(false))
+            if (!await AcquireSlotAsync(route, inbound).ConfigureAwait(false))
                 return;
-            entered = route;
+            admittedRoute = route;
             await route.Handler.ServeAsync(inbound, _context.Termination).ConfigureAwait(false);
             await connection.WaitClosedAsync(_context.Termination).ConfigureAwait(false);
         }
@@ -182,12 +182,12 @@ internal sealed class ProtocolRouter : IAsyncDisposable
         }
         finally
         {
-            entered?.Slots.Leave(connection);
+            admittedRoute?.Slots.Leave(connection);
             _closed(connection, address);
         }
     }
 
-    private async ValueTask<bool> EnterAsync(Route route, InboundConnection inbound)
+    private async ValueTask<bool> AcquireSlotAsync(Route route, InboundConnection inbound)
     {
         var connection = inbound.Connection;
         using var deadline = inbound.StartDeadline(_context.Termination);

@@ -14,7 +14,7 @@ namespace Mosaik.Networking.Frames;
 internal sealed class FrameBatch
 {
     private readonly List<(ReadOnlyMemory<byte> Bytes, SharedFrame? Frame)> _parts = [];
-    private readonly List<SharedFrame> _unused = [];
+    private readonly List<SharedFrame> _unreferenced = [];
     private byte[]? _joined;
 
     /// <summary>The number of frames.</summary>
@@ -48,14 +48,14 @@ internal sealed class FrameBatch
         if (_parts.Count == 1)
             return _parts[0].Bytes; // avoid copying a single frame, which may be very large
         _joined ??= ArrayPool<byte>.Shared.Rent(Length);
-        var at = 0;
+        var offset = 0;
         foreach (var (bytes, _) in CollectionsMarshal.AsSpan(_parts))
         {
-            bytes.Span.CopyTo(_joined.AsSpan(at));
-            at += bytes.Length;
+            bytes.Span.CopyTo(_joined.AsSpan(offset));
+            offset += bytes.Length;
         }
 
-        return _joined.AsMemory(0, at);
+        return _joined.AsMemory(0, offset);
     }
 
     /// <summary>Releases the frames and the buffer after the write, and resets the batch.</summary>
@@ -66,15 +66,15 @@ internal sealed class FrameBatch
         _joined = null;
         foreach (var (_, frame) in CollectionsMarshal.AsSpan(_parts))
         {
-            if (_unused is [var first, ..] && first.Pool != frame?.Pool)
+            if (_unreferenced is [var first, ..] && first.Pool != frame?.Pool)
                 frame?.Release();
             else if (frame?.RemoveReference() == true)
-                _unused.Add(frame);
+                _unreferenced.Add(frame);
         }
 
-        if (_unused.Count > 0)
-            _unused[0].Pool.Return(CollectionsMarshal.AsSpan(_unused));
-        _unused.Clear();
+        if (_unreferenced.Count > 0)
+            _unreferenced[0].Pool.Return(CollectionsMarshal.AsSpan(_unreferenced));
+        _unreferenced.Clear();
         _parts.Clear();
         (Count, Length) = (0, 0);
     }

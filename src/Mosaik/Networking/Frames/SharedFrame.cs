@@ -50,7 +50,7 @@ internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
     public int PayloadLength => _length - HeaderLength;
 
     /// <summary>The unused part of the buffer, after the bytes written so far.</summary>
-    public Span<byte> Room => _buffer.AsSpan(_length);
+    public Span<byte> FreeSpan => _buffer.AsSpan(_length);
 
     /// <summary>
     /// The maximum payload length. The buffer stops growing once the payload exceeds it, which bounds the memory that a runaway codec can
@@ -61,11 +61,11 @@ internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
     int ILimitedOutput.MaxValueBytes => MaxPayload;
 
     /// <summary>Rents a frame from the process-wide pool.</summary>
-    /// <param name="room">The maximum length that the payload will have.</param>
-    public static SharedFrame Rent(int room)
+    /// <param name="capacity">The maximum length that the payload will have.</param>
+    public static SharedFrame Rent(int capacity)
     {
         var frame = FramePool.Shared.Rent();
-        frame.EnsureRoom(room);
+        frame.EnsureFreeSpace(capacity);
         return frame;
     }
 
@@ -79,7 +79,7 @@ internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
     /// <summary>Writes the length in front of the payload. No byte may be added afterwards.</summary>
     public void Seal() => BinaryPrimitives.WriteUInt32BigEndian(_buffer, (uint)PayloadLength);
 
-    /// <summary>Commits the bytes written to <see cref="Room"/>, and seals the frame.</summary>
+    /// <summary>Commits the bytes written to <see cref="FreeSpan"/>, and seals the frame.</summary>
     /// <param name="written">The number of bytes written.</param>
     public void Seal(int written)
     {
@@ -121,18 +121,18 @@ internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
     /// <inheritdoc/>
     public Memory<byte> GetMemory(int sizeHint = 0)
     {
-        EnsureRoom(Math.Max(sizeHint, 1));
+        EnsureFreeSpace(Math.Max(sizeHint, 1));
         return _buffer.AsMemory(_length);
     }
 
     /// <inheritdoc/>
     public Span<byte> GetSpan(int sizeHint = 0)
     {
-        EnsureRoom(Math.Max(sizeHint, 1));
+        EnsureFreeSpace(Math.Max(sizeHint, 1));
         return _buffer.AsSpan(_length);
     }
 
-    private void EnsureRoom(int size)
+    private void EnsureFreeSpace(int size)
     {
         if (_buffer.Length - _length >= size)
             return;
@@ -140,8 +140,8 @@ internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
             throw DatumTooLargeException.AtLeast(PayloadLength, MaxPayload);
         if ((long)_length + size > Array.MaxLength)
             throw new InvalidOperationException($"A message must be at most {Array.MaxLength - HeaderLength} bytes.");
-        var wanted = Math.Max((long)_buffer.Length * 2, (long)_length + size);
-        var larger = _largeBuffers.Rent((int)Math.Min(wanted, Array.MaxLength));
+        var newSize = Math.Max((long)_buffer.Length * 2, (long)_length + size);
+        var larger = _largeBuffers.Rent((int)Math.Min(newSize, Array.MaxLength));
         _buffer.AsSpan(0, _length).CopyTo(larger);
         if (_buffer != _small)
             _largeBuffers.Return(_buffer);

@@ -34,19 +34,19 @@ internal sealed class AddressBook
     /// <summary>The maximum number of changes between sweeps.</summary>
     internal const int SweepEvery = 4096;
 
-    private const int Path = -1;
+    private const int OutboundPathSource = -1;
 
     private static readonly TimeSpan SweepInterval = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan Never = TimeSpan.MaxValue;
-    private static readonly TimeSpan AfterCatalog = TimeSpan.FromMinutes(5);
-    private static readonly TimeSpan AfterConnection = TimeSpan.FromMinutes(10);
-    private static readonly TimeSpan AfterRelayedConnection = TimeSpan.FromSeconds(50);
+    private static readonly TimeSpan RetainedEntryLifetime = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan PathLifetime = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan RelayedPathLifetime = TimeSpan.FromSeconds(50);
     private static readonly TimeSpan GossipLifetime = TimeSpan.FromMinutes(5);
-    private static readonly TimeSpan LongestMdns = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan MaxMdnsLifetime = TimeSpan.FromMinutes(5);
     private static readonly TimeSpan DhtLifetime = TimeSpan.FromSeconds(600);
 
     private readonly Dictionary<PeerId, Peer> _peers = [];
-    private readonly LinkedList<PeerId> _hintPeers = [];
+    private readonly LinkedList<PeerId> _evictionOrder = [];
     private TimeSpan _sweptAt;
     private int _changes;
 
@@ -75,7 +75,7 @@ internal sealed class AddressBook
         var expiry = source switch
         {
             AddressSource.Explicit => Never,
-            AddressSource.Mdns => now + Min(announced ?? LongestMdns, LongestMdns),
+            AddressSource.Mdns => now + Min(announced ?? MaxMdnsLifetime, MaxMdnsLifetime),
             AddressSource.Gossip => now + GossipLifetime,
             AddressSource.Dht => now + DhtLifetime,
             _ => throw new ArgumentOutOfRangeException(nameof(source)),
@@ -88,15 +88,15 @@ internal sealed class AddressBook
     /// <summary>
     /// Keeps the addresses of a peer entry that is not, or no longer, in the catalog for five minutes, because they may still work.
     /// </summary>
-    public void Recall(PeerId peer, IEnumerable<TransportAddress> addresses, TimeSpan now) =>
-        Merge(peer, (int)AddressSource.Signed, addresses, now + AfterCatalog, now);
+    public void RetainSigned(PeerId peer, IEnumerable<TransportAddress> addresses, TimeSpan now) =>
+        Merge(peer, (int)AddressSource.Signed, addresses, now + RetainedEntryLifetime, now);
 
     /// <summary>Records an open connection to the peer at this address.</summary>
     public void OnConnected(PeerId peer, TransportAddress address, bool isDialler, TimeSpan now)
     {
         var entry = GetOrAdd(peer);
         var item = Put(entry, SourceOf(isDialler), address, now + LifetimeOf(address, isDialler), now);
-        item.Open++;
+        item.OpenConnections++;
         OnChanged(peer, entry, now);
     }
 
@@ -106,27 +106,27 @@ internal sealed class AddressBook
         if (!_peers.TryGetValue(peer, out var entry))
             return;
         var item = entry.Items.Find(i => i.Source == SourceOf(isDialler) && i.Address == address);
-        if (item is null || item.Open == 0)
+        if (item is null || item.OpenConnections == 0)
             return;
-        item.Open--;
+        item.OpenConnections--;
         item.Expiry = now + LifetimeOf(address, isDialler);
         OnChanged(peer, entry, now);
     }
 
     /// <summary>Returns the most recent unexpired path to the peer, preferring open connections.</summary>
     public TransportAddress? LastPath(PeerId peer, TimeSpan now) => !_peers.TryGetValue(peer, out var entry) ? null : entry.Items
-        .Where(i => i.Source is Path or (int)AddressSource.Inbound && i.IsAlive(now))
-        .OrderByDescending(static i => i.Open > 0).ThenByDescending(static i => i.Updated)
+        .Where(i => i.Source is OutboundPathSource or (int)AddressSource.Inbound && i.IsAlive(now))
+        .OrderByDescending(static i => i.OpenConnections > 0).ThenByDescending(static i => i.Updated)
         .FirstOrDefault()?.Address;
 
     /// <summary>Returns at most <see cref="MaxResolved"/> addresses of the peer, best first.</summary>
     public IReadOnlyList<TransportAddress> Resolve(PeerId peer, TimeSpan now)
     {
-        var held = Catalog(peer).Where(IsUsable).Select(static a => (Source: (int)AddressSource.Signed, Updated: Never, Address: a));
-        var kept = !_peers.TryGetValue(peer, out var entry) ? [] : entry.Items
+        var fromCatalog = Catalog(peer).Where(IsUsable).Select(static a => (Source: (int)AddressSource.Signed, Updated: Never, Address: a));
+        var stored = !_peers.TryGetValue(peer, out var entry) ? [] : entry.Items
             .Where(i => i.IsAlive(now))
-            .Select(static i => (Source: i.Source == Path || i.Open > 0 ? Path : i.Source, i.Updated, i.Address));
-        return [.. held.Concat(kept)
+            .Select(static i => (Source: i.Source == OutboundPathSource || i.OpenConnections > 0 ? OutboundPathSource : i.Source, i.Updated, i.Address));
+        return [.. fromCatalog.Concat(stored)
             .OrderBy(static i => i.Source)
             .ThenByDescending(static i => i.Updated)
             .Select(static i => i.Address)
@@ -138,9 +138,9 @@ internal sealed class AddressBook
     /// An inbound relayed path expires early, because a peer disconnects from a relay other than its home relay after a minute.
     /// </summary>
     private static TimeSpan LifetimeOf(TransportAddress address, bool isDialler) =>
-        address is TransportAddress.Relay && !isDialler ? AfterRelayedConnection : AfterConnection;
+        address is TransportAddress.Relay && !isDialler ? RelayedPathLifetime : PathLifetime;
 
-    private static int SourceOf(bool isDialler) => isDialler ? Path : (int)AddressSource.Inbound;
+    private static int SourceOf(bool isDialler) => isDialler ? OutboundPathSource : (int)AddressSource.Inbound;
 
     private static bool IsHint(int source) =>
         source is (int)AddressSource.Mdns or (int)AddressSource.Gossip or (int)AddressSource.Dht;
@@ -183,7 +183,7 @@ internal sealed class AddressBook
                 if (item.Source != source || item.Address is TransportAddress.Relay != relays)
                     continue;
                 count++;
-                if (item.Open == 0 && (oldest is null || item.Updated < oldest.Updated))
+                if (item.OpenConnections == 0 && (oldest is null || item.Updated < oldest.Updated))
                     oldest = item;
             }
 
@@ -218,26 +218,26 @@ internal sealed class AddressBook
     /// <summary>Updates the eviction order, evicts peers above the limit, and sweeps expired addresses if a sweep is due.</summary>
     private void OnChanged(PeerId peer, Peer entry, TimeSpan now)
     {
-        if (!Settle(peer, entry, now))
+        if (!Prune(peer, entry, now))
             return;
-        if (entry.Hint is not null)
+        if (entry.EvictionNode is not null)
         {
-            _hintPeers.Remove(entry.Hint);
-            _hintPeers.AddLast(entry.Hint);
+            _evictionOrder.Remove(entry.EvictionNode);
+            _evictionOrder.AddLast(entry.EvictionNode);
         }
 
-        while (_hintPeers.Count > MaxHintPeers)
-            Remove(_hintPeers.First!.Value); // the list is not empty
+        while (_evictionOrder.Count > MaxHintPeers)
+            Remove(_evictionOrder.First!.Value); // the list is not empty
         if (++_changes < SweepEvery && now - _sweptAt < SweepInterval)
             return;
         _changes = 0;
         _sweptAt = now;
-        foreach (var (other, its) in _peers.ToArray())
-            Settle(other, its, now);
+        foreach (var (other, otherEntry) in _peers.ToArray())
+            Prune(other, otherEntry, now);
     }
 
     /// <summary>Removes the peer's expired addresses and updates whether it is evictable. Returns false if the peer was removed.</summary>
-    private bool Settle(PeerId peer, Peer entry, TimeSpan now)
+    private bool Prune(PeerId peer, Peer entry, TimeSpan now)
     {
         entry.Items.RemoveAll(i => !i.IsAlive(now));
         if (entry.Items.Count == 0)
@@ -246,13 +246,13 @@ internal sealed class AddressBook
             return false;
         }
 
-        var isHint = entry.Items.TrueForAll(static i => i.Open == 0 && i.Expiry != Never);
-        if (isHint && entry.Hint is null)
-            entry.Hint = _hintPeers.AddLast(peer);
-        else if (!isHint && entry.Hint is not null)
+        var isEvictable = entry.Items.TrueForAll(static i => i.OpenConnections == 0 && i.Expiry != Never);
+        if (isEvictable && entry.EvictionNode is null)
+            entry.EvictionNode = _evictionOrder.AddLast(peer);
+        else if (!isEvictable && entry.EvictionNode is not null)
         {
-            _hintPeers.Remove(entry.Hint);
-            entry.Hint = null;
+            _evictionOrder.Remove(entry.EvictionNode);
+            entry.EvictionNode = null;
         }
 
         return true;
@@ -260,8 +260,8 @@ internal sealed class AddressBook
 
     private void Remove(PeerId peer)
     {
-        if (_peers.Remove(peer, out var entry) && entry.Hint is not null)
-            _hintPeers.Remove(entry.Hint);
+        if (_peers.Remove(peer, out var entry) && entry.EvictionNode is not null)
+            _evictionOrder.Remove(entry.EvictionNode);
     }
 
     private sealed class Peer
@@ -269,7 +269,7 @@ internal sealed class AddressBook
         public List<Item> Items { get; } = [];
 
         /// <summary>The peer's node in the eviction list, or null if the peer cannot be evicted.</summary>
-        public LinkedListNode<PeerId>? Hint { get; set; }
+        public LinkedListNode<PeerId>? EvictionNode { get; set; }
     }
 
     private sealed class Item(int source, TransportAddress address)
@@ -283,8 +283,8 @@ internal sealed class AddressBook
         public TimeSpan Updated { get; set; }
 
         /// <summary>The number of open connections that use this address.</summary>
-        public int Open { get; set; }
+        public int OpenConnections { get; set; }
 
-        public bool IsAlive(TimeSpan now) => Open > 0 || now < Expiry;
+        public bool IsAlive(TimeSpan now) => OpenConnections > 0 || now < Expiry;
     }
 }

@@ -21,66 +21,66 @@ internal sealed class DialBudget
     internal const double Burst = 200;
 
     /// <summary>The burst size for one peer.</summary>
-    internal const int PerPeer = 15;
+    internal const int PeerBurst = 15;
 
-    private const int SweepAbove = 4096;
+    private const int SweepThreshold = 4096;
 
     /// <summary>The interval between attempts to an unresponsive peer once its burst is used up.</summary>
     internal static readonly TimeSpan PeerInterval = TimeSpan.FromSeconds(4);
 
-    private static readonly TimeSpan SeenInterval = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan MinResetInterval = TimeSpan.FromMinutes(1);
 
-    private readonly Dictionary<PeerId, Count> _counts = [];
+    private readonly Dictionary<PeerId, PeerLimit> _peerLimits = [];
     private double _tokens = Burst;
     private TimeSpan _refilledAt;
 
     /// <summary>Returns the time until the next attempt to a peer is allowed, or zero if it is allowed now.</summary>
-    public TimeSpan PauseOf(PeerId peer, TimeSpan now)
+    public TimeSpan GetPeerDelay(PeerId peer, TimeSpan now)
     {
-        var pause = RestOf(peer, now) - (PeerInterval * (PerPeer - 1));
-        return pause > TimeSpan.Zero ? pause : TimeSpan.Zero;
+        var delay = GetTimeUntilRestored(peer, now) - (PeerInterval * (PeerBurst - 1));
+        return delay > TimeSpan.Zero ? delay : TimeSpan.Zero;
     }
 
-    /// <summary>Reserves an attempt. The peer's <see cref="PauseOf"/> must be zero.</summary>
+    /// <summary>Reserves an attempt. The peer's <see cref="GetPeerDelay"/> must be zero.</summary>
     /// <returns>The time to wait before connecting.</returns>
     public TimeSpan Reserve(PeerId peer, TimeSpan now)
     {
         Refill(now);
-        Take(peer, now);
+        Consume(peer, now);
         return _tokens >= 0 ? TimeSpan.Zero : TimeSpan.FromSeconds(-_tokens / Rate);
     }
 
     /// <summary>Tries to reserve an additional attempt in parallel with a pending one. Half of the burst is kept for other peers.</summary>
-    public bool TryReserveAgain(PeerId peer, TimeSpan now)
+    public bool TryReserveAdditional(PeerId peer, TimeSpan now)
     {
         Refill(now);
-        if (PauseOf(peer, now) > TimeSpan.Zero || _tokens <= Burst / 2)
+        if (GetPeerDelay(peer, now) > TimeSpan.Zero || _tokens <= Burst / 2)
             return false;
-        Take(peer, now);
+        Consume(peer, now);
         return true;
     }
 
     /// <summary>Resets all per-peer limits, because failures from the previous local address are no longer meaningful.</summary>
-    public void OnAddressChanged() => _counts.Clear();
+    public void OnAddressChanged() => _peerLimits.Clear();
 
     /// <summary>Resets a peer's limit after a successful attempt.</summary>
-    public void OnSuccess(PeerId peer) => _counts.Remove(peer);
+    public void OnSuccess(PeerId peer) => _peerLimits.Remove(peer);
 
     /// <summary>Resets a peer's limit after an inbound connection, at most once a minute.</summary>
     public void OnSeen(PeerId peer, TimeSpan now)
     {
-        if (_counts.TryGetValue(peer, out var count) && now >= count.SeenAgainAt)
-            _counts[peer] = new Count(now, now + SeenInterval);
+        if (_peerLimits.TryGetValue(peer, out var limit) && now >= limit.NextResetAt)
+            _peerLimits[peer] = new PeerLimit(now, now + MinResetInterval);
     }
 
-    private TimeSpan RestOf(PeerId peer, TimeSpan now) =>
-        _counts.TryGetValue(peer, out var count) && count.RestedAt > now ? count.RestedAt - now : TimeSpan.Zero;
+    private TimeSpan GetTimeUntilRestored(PeerId peer, TimeSpan now) =>
+        _peerLimits.TryGetValue(peer, out var limit) && limit.RestoredAt > now ? limit.RestoredAt - now : TimeSpan.Zero;
 
-    private void Take(PeerId peer, TimeSpan now)
+    private void Consume(PeerId peer, TimeSpan now)
     {
-        if (_counts.Count >= SweepAbove)
+        if (_peerLimits.Count >= SweepThreshold)
             Sweep(now);
-        _counts[peer] = _counts.GetValueOrDefault(peer) with { RestedAt = now + RestOf(peer, now) + PeerInterval };
+        _peerLimits[peer] = _peerLimits.GetValueOrDefault(peer) with { RestoredAt = now + GetTimeUntilRestored(peer, now) + PeerInterval };
         _tokens--; // a negative balance borrows future tokens, in call order
     }
 
@@ -92,15 +92,15 @@ internal sealed class DialBudget
 
     private void Sweep(TimeSpan now)
     {
-        foreach (var (peer, count) in _counts.ToArray())
+        foreach (var (peer, limit) in _peerLimits.ToArray())
         {
-            if (count.RestedAt <= now && count.SeenAgainAt <= now)
-                _counts.Remove(peer);
+            if (limit.RestoredAt <= now && limit.NextResetAt <= now)
+                _peerLimits.Remove(peer);
         }
     }
 
-    /// <param name="RestedAt">The time at which the peer's burst is fully restored. Each attempt adds one interval.</param>
-    /// <param name="SeenAgainAt">The earliest time at which <see cref="OnSeen"/> resets the limit again.</param>
+    /// <param name="RestoredAt">The time at which the peer's burst is fully restored. Each attempt adds one interval.</param>
+    /// <param name="NextResetAt">The earliest time at which <see cref="OnSeen"/> resets the limit again.</param>
     [StructLayout(LayoutKind.Auto)]
-    private readonly record struct Count(TimeSpan RestedAt, TimeSpan SeenAgainAt);
+    private readonly record struct PeerLimit(TimeSpan RestoredAt, TimeSpan NextResetAt);
 }

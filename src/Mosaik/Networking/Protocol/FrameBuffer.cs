@@ -17,11 +17,11 @@ internal sealed class FrameBuffer : IDisposable
     internal const int InitialCapacity = 4 * 1024;
 
     /// <summary>The largest buffer that is retained while empty. A read of this size can hold a whole batch.</summary>
-    internal const int KeptCapacity = 64 * 1024;
+    internal const int MaxRetainedCapacity = 64 * 1024;
 
     private readonly ArrayPool<byte> _pool;
     private readonly int _initialCapacity;
-    private readonly int _keptCapacity;
+    private readonly int _maxRetainedCapacity;
     private byte[] _buffer = [];
     private int _start;
     private int _end;
@@ -30,13 +30,13 @@ internal sealed class FrameBuffer : IDisposable
     /// <summary>Creates an empty buffer. No memory is rented until it is used.</summary>
     /// <param name="pool">The pool to rent from. Null means the shared pool.</param>
     /// <param name="initialCapacity">The size of the first buffer.</param>
-    /// <param name="keptCapacity">The size up to which an empty buffer is retained, and grows after a read fills it.</param>
+    /// <param name="maxRetainedCapacity">The size up to which an empty buffer is retained, and grows after a read fills it.</param>
     public FrameBuffer(
-        ArrayPool<byte>? pool = null, int initialCapacity = InitialCapacity, int keptCapacity = KeptCapacity)
+        ArrayPool<byte>? pool = null, int initialCapacity = InitialCapacity, int maxRetainedCapacity = MaxRetainedCapacity)
     {
         _pool = pool ?? ArrayPool<byte>.Shared;
         _initialCapacity = initialCapacity;
-        _keptCapacity = keptCapacity;
+        _maxRetainedCapacity = maxRetainedCapacity;
     }
 
     /// <summary>The number of bytes received but not yet consumed.</summary>
@@ -45,7 +45,7 @@ internal sealed class FrameBuffer : IDisposable
     public int Capacity => _buffer.Length;
 
     /// <summary>The payload length in the next frame's header, or null if the header is incomplete.</summary>
-    public uint? Claim => Buffered < HeaderLength
+    public uint? DeclaredLength => Buffered < HeaderLength
         ? null
         : BinaryPrimitives.ReadUInt32BigEndian(_buffer.AsSpan(_start));
 
@@ -55,11 +55,11 @@ internal sealed class FrameBuffer : IDisposable
     public FrameStatus TryRead(int limit, out ReadOnlyMemory<byte> payload)
     {
         payload = default;
-        if (Claim is not { } claim)
+        if (DeclaredLength is not { } declaredLength)
             return FrameStatus.Incomplete;
-        if (claim > (uint)limit)
+        if (declaredLength > (uint)limit)
             return FrameStatus.TooLarge;
-        var length = (int)claim;
+        var length = (int)declaredLength;
         if (length > Buffered - HeaderLength)
             return FrameStatus.Incomplete;
         payload = _buffer.AsMemory(_start + HeaderLength, length);
@@ -78,9 +78,9 @@ internal sealed class FrameBuffer : IDisposable
     /// <summary>Shrinks the buffer after a large frame was read. Invalidates earlier payloads.</summary>
     public void Shrink()
     {
-        var needed = Math.Max(_keptCapacity, Buffered);
+        var needed = Math.Max(_maxRetainedCapacity, Buffered);
         if (_buffer.Length / 2 >= needed)
-            Replace(needed);
+            Resize(needed);
     }
 
     /// <summary>Returns space for at least one more byte. Invalidates earlier payloads.</summary>
@@ -90,12 +90,12 @@ internal sealed class FrameBuffer : IDisposable
         if (pending == 0)
         {
             _start = _end = 0;
-            if (_buffer.Length > _keptCapacity)
-                Replace(_keptCapacity);
+            if (_buffer.Length > _maxRetainedCapacity)
+                Resize(_maxRetainedCapacity);
             else if (_buffer.Length == 0)
-                Replace(_initialCapacity);
-            else if (_wasFilled && _buffer.Length < _keptCapacity)
-                Replace(2 * _buffer.Length); // the last read filled the buffer, so allow larger reads
+                Resize(_initialCapacity);
+            else if (_wasFilled && _buffer.Length < _maxRetainedCapacity)
+                Resize(2 * _buffer.Length); // the last read filled the buffer, so allow larger reads
             _wasFilled = false;
         }
         else if (_buffer.Length - _end < _buffer.Length / 4 && pending <= _buffer.Length / 2)
@@ -104,7 +104,7 @@ internal sealed class FrameBuffer : IDisposable
         }
         else if (_end == _buffer.Length)
         {
-            Replace((int)Math.Min(Array.MaxLength, 2L * _buffer.Length)); // the buffer is full of received data
+            Resize((int)Math.Min(Array.MaxLength, 2L * _buffer.Length)); // the buffer is full of received data
         }
 
         return _buffer.AsMemory(_end);
@@ -135,14 +135,14 @@ internal sealed class FrameBuffer : IDisposable
         _start = 0;
     }
 
-    private void Replace(int capacity)
+    private void Resize(int capacity)
     {
-        var larger = _pool.Rent(capacity);
-        _buffer.AsSpan(_start, Buffered).CopyTo(larger);
+        var resized = _pool.Rent(capacity);
+        _buffer.AsSpan(_start, Buffered).CopyTo(resized);
         _end = Buffered;
         _start = 0;
         if (_buffer.Length > 0)
             _pool.Return(_buffer);
-        _buffer = larger;
+        _buffer = resized;
     }
 }

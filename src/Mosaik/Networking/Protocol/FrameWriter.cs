@@ -12,14 +12,14 @@ namespace Mosaik.Networking.Protocol;
 internal sealed class FrameWriter : IBufferWriter<byte>, ILimitedOutput, IDisposable
 {
     /// <summary>A buffer up to this size is kept between writes.</summary>
-    internal const int KeptCapacity = 64 * 1024;
+    internal const int MaxRetainedCapacity = 64 * 1024;
 
-    private const int SmallestBuffer = 256;
+    private const int MinCapacity = 256;
 
     private readonly ArrayPool<byte> _pool;
     private byte[] _buffer = [];
     private int _end;
-    private int _frame;
+    private int _frameStart;
 
     /// <summary>Creates an empty writer. No memory is rented until it is used.</summary>
     public FrameWriter(ArrayPool<byte>? pool = null) => _pool = pool ?? ArrayPool<byte>.Shared;
@@ -33,7 +33,7 @@ internal sealed class FrameWriter : IBufferWriter<byte>, ILimitedOutput, IDispos
     /// <summary>Starts a frame.</summary>
     public void Begin()
     {
-        _frame = _end;
+        _frameStart = _end;
         Reserve(FrameBuffer.HeaderLength);
         _end += FrameBuffer.HeaderLength;
     }
@@ -43,25 +43,25 @@ internal sealed class FrameWriter : IBufferWriter<byte>, ILimitedOutput, IDispos
     /// <param name="length">The payload length, even if it exceeds the limit.</param>
     public bool TryEnd(int limit, out int length)
     {
-        length = _end - _frame - FrameBuffer.HeaderLength;
+        length = _end - _frameStart - FrameBuffer.HeaderLength;
         if (length > limit)
         {
             Cancel();
             return false;
         }
 
-        BinaryPrimitives.WriteUInt32BigEndian(_buffer.AsSpan(_frame), (uint)length);
+        BinaryPrimitives.WriteUInt32BigEndian(_buffer.AsSpan(_frameStart), (uint)length);
         return true;
     }
 
     /// <summary>Removes the current frame.</summary>
-    public void Cancel() => _end = _frame;
+    public void Cancel() => _end = _frameStart;
 
     /// <summary>Discards all frames, and returns a large buffer to the pool.</summary>
     public void Clear()
     {
-        _end = _frame = 0;
-        if (_buffer.Length > KeptCapacity)
+        _end = _frameStart = 0;
+        if (_buffer.Length > MaxRetainedCapacity)
             Dispose();
     }
 
@@ -87,7 +87,7 @@ internal sealed class FrameWriter : IBufferWriter<byte>, ILimitedOutput, IDispos
     {
         var buffer = _buffer;
         _buffer = [];
-        _end = _frame = 0;
+        _end = _frameStart = 0;
         if (buffer.Length > 0)
             _pool.Return(buffer);
     }
@@ -97,7 +97,7 @@ internal sealed class FrameWriter : IBufferWriter<byte>, ILimitedOutput, IDispos
         if (count <= _buffer.Length - _end)
             return;
         var larger = _pool.Rent((int)Math.Min(
-            Array.MaxLength, Math.Max(Math.Max(SmallestBuffer, checked((long)_end + count)), 2L * _buffer.Length)));
+            Array.MaxLength, Math.Max(Math.Max(MinCapacity, checked((long)_end + count)), 2L * _buffer.Length)));
         _buffer.AsSpan(0, _end).CopyTo(larger);
         if (_buffer.Length > 0)
             _pool.Return(_buffer);

@@ -14,14 +14,14 @@ internal sealed class HomeRelays
     internal const int MaxFailures = 2;
 
     private readonly Relay[] _relays;
-    private Relay? _first;
-    private Relay? _second;
+    private Relay? _primary;
+    private Relay? _standby;
     private Relay? _published;
 
     public HomeRelays(IEnumerable<string> urls) => _relays = [.. urls.Distinct(StringComparer.Ordinal).Select(static u => new Relay(u))];
 
     /// <summary>The relays to stay connected to: the primary, then the standby, if they exist.</summary>
-    public IReadOnlyList<string> Chosen => [.. new[] { _first, _second }.OfType<Relay>().Select(static r => r.Url)];
+    public IReadOnlyList<string> Chosen => [.. new[] { _primary, _standby }.OfType<Relay>().Select(static r => r.Url)];
 
     /// <summary>The relay that the node publishes to peers, or null.</summary>
     public string? Published => _published?.Url;
@@ -33,21 +33,21 @@ internal sealed class HomeRelays
     {
         var relay = Find(url);
         relay.OnProbed(latency);
-        if (latency is null || relay == _first || relay == _second)
+        if (latency is null || relay == _primary || relay == _standby)
             return;
-        if (_first is null)
-            _first = relay;
+        if (_primary is null)
+            _primary = relay;
         else
-            _second ??= relay;
+            _standby ??= relay;
     }
 
     /// <summary>Re-evaluates the selection after all relays have been probed.</summary>
     public void OnRoundEnded()
     {
-        var first = Better(_first, except: null);
-        if (first != _first)
-            (_first, _second) = (first, _first);
-        _second = Better(_second == _first ? null : _second, except: _first);
+        var primary = SelectRelay(_primary, except: null);
+        if (primary != _primary)
+            (_primary, _standby) = (primary, _primary);
+        _standby = SelectRelay(_standby == _primary ? null : _standby, except: _primary);
         Publish();
     }
 
@@ -61,12 +61,12 @@ internal sealed class HomeRelays
     }
 
     /// <summary>Returns the current relay, unless it has failed or another relay is much faster.</summary>
-    private Relay? Better(Relay? present, Relay? except)
+    private Relay? SelectRelay(Relay? current, Relay? except)
     {
         var best = _relays.Where(r => r != except && r.Failures == 0 && r.Latency is not null).MinBy(static r => r.Latency);
-        if (present?.Latency is not { } latency || present.Failures >= MaxFailures)
+        if (current?.Latency is not { } latency || current.Failures >= MaxFailures)
             return best;
-        return best?.Latency * 3 < latency * 2 ? best : present;
+        return best?.Latency * 3 < latency * 2 ? best : current;
     }
 
     /// <summary>
@@ -75,10 +75,10 @@ internal sealed class HomeRelays
     /// </summary>
     private void Publish()
     {
-        if (_first is not { IsConnected: true } && _second is { IsConnected: true })
-            (_first, _second) = (_second, _first);
-        if (_first is { IsConnected: true })
-            _published = _first;
+        if (_primary is not { IsConnected: true } && _standby is { IsConnected: true })
+            (_primary, _standby) = (_standby, _primary);
+        if (_primary is { IsConnected: true })
+            _published = _primary;
         else if (_published is { Failures: >= MaxFailures })
             _published = null;
     }
@@ -105,9 +105,9 @@ internal sealed class HomeRelays
         public void OnProbed(TimeSpan? latency)
         {
             Failures = latency is null ? Failures + 1 : 0;
-            if (latency is not { } answered)
+            if (latency is not { } sample)
                 return;
-            _latencies.Enqueue(answered);
+            _latencies.Enqueue(sample);
             if (_latencies.Count > Window)
                 _latencies.Dequeue();
         }

@@ -90,7 +90,7 @@ internal sealed class WireProtocol
         };
 
     /// <summary>Status reports for monitoring tools. Rust nodes do not support it.</summary>
-    public static WireProtocol Figures { get; } =
+    public static WireProtocol Status { get; } =
         new("figures", "/mosaik/figures/1")
         {
             MaxInboundPayload = 256 * 1024,
@@ -127,7 +127,7 @@ internal sealed class WireProtocol
         };
 
     /// <summary>All built-in protocols, in order of preference for ALPN negotiation.</summary>
-    public static ImmutableArray<WireProtocol> All { get; } = [Announce, Sync, Ping, Streams, SharedGroups, Groups, Figures, Traces, Address, Cluster];
+    public static ImmutableArray<WireProtocol> All { get; } = [Announce, Sync, Ping, Streams, SharedGroups, Groups, Status, Traces, Address, Cluster];
 
     private const int MiB = 1024 * 1024;
 
@@ -165,14 +165,14 @@ internal sealed class WireProtocol
     public CloseCode RefusalCode { get; private init; } = CloseCode.Cancelled;
 
     /// <summary>Whether the application defined this protocol.</summary>
-    public bool IsOwn { get; private init; }
+    public bool IsCustom { get; private init; }
 
     /// <summary>Creates an application-defined protocol with the given limits.</summary>
-    public static WireProtocol Own(
+    public static WireProtocol Custom(
         string alpn, int maxPayload, int connectionsPerPeer = 0, int connectionsInTotal = 0, params ImmutableArray<string> alsoAccepted) =>
         new(alpn, alpn, alsoAccepted)
         {
-            IsOwn = true,
+            IsCustom = true,
             MaxInboundPayload = maxPayload,
             ConnectionsPerPeer = connectionsPerPeer,
             ConnectionsInTotal = connectionsInTotal,

@@ -15,7 +15,7 @@ internal sealed class AddressRace
     internal static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
 
     /// <summary>The number of direct addresses tried before the first relay, which gives direct paths a head start.</summary>
-    private const int DirectFirst = 2;
+    private const int DirectHeadStart = 2;
 
     private readonly Lock _lock = new();
     private readonly Func<IPEndPoint, CancellationToken, ValueTask<QuicConnection>> _connect;
@@ -24,7 +24,7 @@ internal sealed class AddressRace
     private QuicConnection? _winner;
     private Exception? _error;
     private int _running;
-    private bool _over;
+    private bool _isFinished;
 
     public AddressRace(
         Func<IPEndPoint, CancellationToken, ValueTask<QuicConnection>> connect,
@@ -41,11 +41,11 @@ internal sealed class AddressRace
     {
         if (relays.Count == 0)
             return direct;
-        var order = new List<IPEndPoint>(direct.Take(DirectFirst));
-        for (var i = 0; i < Math.Max(relays.Count, direct.Count - DirectFirst); i++)
+        var order = new List<IPEndPoint>(direct.Take(DirectHeadStart));
+        for (var i = 0; i < Math.Max(relays.Count, direct.Count - DirectHeadStart); i++)
         {
             order.AddRange(relays.Skip(i).Take(1));
-            order.AddRange(direct.Skip(DirectFirst + i).Take(1));
+            order.AddRange(direct.Skip(DirectHeadStart + i).Take(1));
         }
 
         return order;
@@ -61,7 +61,7 @@ internal sealed class AddressRace
             var startedAt = _timeProvider.GetTimestamp();
             while (true)
             {
-                var (winner, running, error) = Look();
+                var (winner, running, error) = ReadState();
                 if (winner is not null)
                     return winner;
                 var next = attempts.Count;
@@ -89,7 +89,7 @@ internal sealed class AddressRace
         finally
         {
             lock (_lock)
-                _over = true;
+                _isFinished = true;
             stop.Cancel();
             await Task.WhenAll(attempts).ConfigureAwait(false);
         }
@@ -97,11 +97,11 @@ internal sealed class AddressRace
 
     /// <summary>Returns the delay before an attempt. The first relay waits two intervals even if there is only one direct address.</summary>
     private static TimeSpan IntervalBefore(IReadOnlyList<IPEndPoint> addresses, int next) =>
-        addresses[next] is RelayEndPoint && addresses[next - 1] is not RelayEndPoint && next < DirectFirst
-            ? DirectFirst * Interval
+        addresses[next] is RelayEndPoint && addresses[next - 1] is not RelayEndPoint && next < DirectHeadStart
+            ? DirectHeadStart * Interval
             : Interval;
 
-    private (QuicConnection? Winner, int Running, Exception? Error) Look()
+    private (QuicConnection? Winner, int Running, Exception? Error) ReadState()
     {
         lock (_lock)
             return (_winner, _running, _error);
@@ -125,7 +125,7 @@ internal sealed class AddressRace
             _running--;
             if (error is not null)
                 _error = error;
-            else if (_winner is null && !_over)
+            else if (_winner is null && !_isFinished)
                 (_winner, connection) = (connection, null);
         }
 

@@ -23,7 +23,7 @@ internal static class DialOrder
             .Select(static e => e.Address.IsIPv4MappedToIPv6 ? new IPEndPoint(e.Address.MapToIPv4(), e.Port) : e)
             .Where(e => e.AddressFamily == AddressFamily.InterNetwork ? hasIpv4 : hasIpv6)
             .Distinct()
-            .OrderBy(e => Group(e.Address, local))];
+            .OrderBy(e => Rank(e.Address, local))];
 
     /// <summary>Returns whether the address is not publicly routable.</summary>
     public static bool IsPrivate(IPAddress address)
@@ -41,15 +41,15 @@ internal static class DialOrder
             || (o[0] == 100 && o[1] is >= 64 and < 128);
     }
 
-    private static int Group(IPAddress address, IReadOnlyList<(IPAddress Address, int PrefixLength)> local)
+    private static int Rank(IPAddress address, IReadOnlyList<(IPAddress Address, int PrefixLength)> local)
     {
         if (!IsPrivate(address))
             return address.AddressFamily == AddressFamily.InterNetworkV6 ? 1 : 2;
         if (IPAddress.IsLoopback(address))
             return 0; // a peer publishes loopback only if it has no other address, so it is on this host
-        foreach (var (own, prefixLength) in local)
+        foreach (var (localAddress, prefixLength) in local)
         {
-            if (SharesPrefix(address, own, prefixLength))
+            if (SharesPrefix(address, localAddress, prefixLength))
                 return 0;
         }
 
@@ -62,10 +62,10 @@ internal static class DialOrder
         if (!x.TryWriteBytes(a, out var length) || !y.TryWriteBytes(b, out var other) || length != other)
             return false;
         bits = Math.Min(bits, 8 * length);
-        var whole = bits / 8;
-        if (!a[..whole].SequenceEqual(b[..whole]))
+        var wholeBytes = bits / 8;
+        if (!a[..wholeBytes].SequenceEqual(b[..wholeBytes]))
             return false;
-        var rest = bits % 8;
-        return rest == 0 || (a[whole] ^ b[whole]) >> (8 - rest) == 0;
+        var remainingBits = bits % 8;
+        return remainingBits == 0 || (a[wholeBytes] ^ b[wholeBytes]) >> (8 - remainingBits) == 0;
     }
 }

@@ -27,9 +27,9 @@ internal static class LocalInterfaces
                 var isBridge = !hasGateway && IsBridge(nic);
                 foreach (var family in properties.UnicastAddresses.GroupBy(static u => u.Address.AddressFamily))
                 {
-                    var turn = 0;
+                    var index = 0;
                     foreach (var unicast in family)
-                        found.Add((isBridge, turn++, !hasGateway, unicast.Address, unicast.PrefixLength));
+                        found.Add((isBridge, index++, !hasGateway, unicast.Address, unicast.PrefixLength));
                 }
             }
         }
@@ -62,17 +62,17 @@ internal static class LocalInterfaces
     /// Returns the local source address and gateway for an IPv4 destination, without sending anything. Returns null if the interface has no
     /// gateway, as with a tunnel.
     /// </summary>
-    public static (IPAddress Own, IPAddress Gateway)? WayOutTo(IPAddress remote)
+    public static (IPAddress Own, IPAddress Gateway)? FindRouteTo(IPAddress remote)
     {
-        if (UdpSocketDriver.FindSource(new IPEndPoint(remote, IPEndPoint.MaxPort)) is not { } own)
+        if (UdpSocketDriver.FindSource(new IPEndPoint(remote, IPEndPoint.MaxPort)) is not { } source)
             return null;
         try
         {
             var gateway = NetworkInterface.GetAllNetworkInterfaces().Select(static nic => nic.GetIPProperties())
-                .Where(properties => properties.UnicastAddresses.Any(unicast => unicast.Address.Equals(own)))
+                .Where(properties => properties.UnicastAddresses.Any(unicast => unicast.Address.Equals(source)))
                 .SelectMany(static properties => properties.GatewayAddresses).Select(static g => g.Address)
                 .FirstOrDefault(static a => a.AddressFamily == AddressFamily.InterNetwork && !a.Equals(IPAddress.Any));
-            return gateway is null ? null : (own, gateway);
+            return gateway is null ? null : (source, gateway);
         }
         catch (Exception e) when (e is NetworkInformationException or PlatformNotSupportedException)
         {

@@ -13,25 +13,25 @@ namespace Mosaik.Networking.Transport;
 /// <content>Path discovery and connection migration.</content>
 public sealed partial class QuicTransport
 {
-    private readonly HashSet<PathKeeper> _keepers = [];
+    private readonly HashSet<PathMigrator> _migrators = [];
     private readonly CancellationTokenSource _stop = new();
-    private readonly TaskSet _keeping;
+    private readonly TaskSet _migrationTasks;
     private readonly AddressProbe _addressProbe;
-    private readonly Lock _telling = new();
-    private readonly Traversal? _traversal;     // null unless the node has both relays and a UDP socket
-    private IReadOnlyList<IPEndPoint>? _told;
+    private readonly Lock _advertiseLock = new();
+    private readonly NatTraverser? _traversal;     // null unless the node has both relays and a UDP socket
+    private IReadOnlyList<IPEndPoint>? _advertised;
 
     /// <summary>Returns a peer's currently known addresses, as candidates for path migration.</summary>
     internal Func<PeerId, IReadOnlyList<TransportAddress>> KnownAddresses { get; set; } = static _ => [];
 
     /// <summary>Called on any thread when a connection migrates to another address. Must not block or throw.</summary>
-    internal Action<PeerId, TransportAddress>? Moved { get; set; }
+    internal Action<PeerId, TransportAddress>? PathMigrated { get; set; }
 
     /// <summary>Returns the directly connected peers, which can report this node's observed address.</summary>
     internal Func<IReadOnlyList<(PeerId Peer, TransportAddress.Ip At)>> DirectPeers { get; set; } = static () => [];
 
     /// <summary>The transport used to query <see cref="DirectPeers"/>: this instance, or the node's network key wrapper around it.</summary>
-    internal ITransport Guarded
+    internal ITransport AuthenticatedTransport
     {
         get => field ?? this;
         set;
@@ -41,25 +41,25 @@ public sealed partial class QuicTransport
     internal Func<PeerId, bool> IsAdmitted { get; set; } = static _ => true;
 
     /// <summary>This node's external (NAT) addresses. <see cref="LocalAddressesChanged"/> is raised when they change.</summary>
-    internal IReadOnlyList<IPEndPoint> OutsideAddresses => _traversal?.Addresses ?? [];
+    internal IReadOnlyList<IPEndPoint> ExternalAddresses => _traversal?.Addresses ?? [];
 
     /// <summary>Queries the relays for this node's observed address.</summary>
     /// <param name="stop">Cancels the queries.</param>
     /// <returns>One address for each relay that responded.</returns>
-    internal async Task<IReadOnlyList<IPEndPoint>> AskRelaysAsync(CancellationToken stop)
+    internal async Task<IReadOnlyList<IPEndPoint>> QueryRelaysAsync(CancellationToken stop)
     {
         if (_relays is null || _options.RelayOnly)
             return [];
         var answers = await Task.WhenAll(
             _relays.AddressServers.Select(s => s.IsQuic
-                ? _addressProbe.AskByQuicAsync(_endpoint, s.Host, s.Port, Logger, stop)
-                : _addressProbe.AskAsync(_endpoint, s.Host, s.Port, stop))).ConfigureAwait(false);
+                ? _addressProbe.QueryQuicAsync(_endpoint, s.Host, s.Port, Logger, stop)
+                : _addressProbe.QueryStunAsync(_endpoint, s.Host, s.Port, stop))).ConfigureAwait(false);
         return [.. answers.OfType<IPEndPoint>()];
     }
 
-    private void OnOutsideChanged()
+    private void OnExternalAddressesChanged()
     {
-        TellAddresses();
+        AdvertiseAddresses();
         LocalAddressesChanged?.Invoke(this, EventArgs.Empty);
     }
 
@@ -72,23 +72,23 @@ public sealed partial class QuicTransport
     /// <summary>
     /// Passes this node's direct addresses to the QUIC endpoint. Calls are serialized, so that the newest list is applied last.
     /// </summary>
-    private void TellAddresses()
+    private void AdvertiseAddresses()
     {
         if (_relays is null)
             return;
-        lock (_telling)
+        lock (_advertiseLock)
         {
-            var own = LocalAddresses;
-            var isLoopbackOnly = own.All(static e => IPAddress.IsLoopback(e.Address));
+            var local = LocalAddresses;
+            var isLoopbackOnly = local.All(static e => IPAddress.IsLoopback(e.Address));
             IPEndPoint[] all =
             [
-                .. OutsideAddresses,
-                .. own.Where(e => !e.Address.IsIPv6LinkLocal && (isLoopbackOnly || !IPAddress.IsLoopback(e.Address)))
+                .. ExternalAddresses,
+                .. local.Where(e => !e.Address.IsIPv6LinkLocal && (isLoopbackOnly || !IPAddress.IsLoopback(e.Address)))
                     .OrderBy(static e => DialOrder.IsPrivate(e.Address)),
             ];
             // Skip an unchanged list, which would make relayed connections probe again.
-            if (_told is null || !all.SequenceEqual(_told))
-                _endpoint.SetDirectAddresses(_told = all);
+            if (_advertised is null || !all.SequenceEqual(_advertised))
+                _endpoint.SetDirectAddresses(_advertised = all);
         }
     }
 
@@ -97,7 +97,7 @@ public sealed partial class QuicTransport
     private static ILogger LoggerOf(TransportOptions options) =>
         (ILogger?)options.LoggerFactory?.CreateLogger("Mosaik.Networking") ?? NullLogger.Instance;
 
-    private (IReadOnlyList<IPEndPoint> Direct, IReadOnlyList<IPEndPoint> Relayed) WaysTo(
+    private (IReadOnlyList<IPEndPoint> Direct, IReadOnlyList<IPEndPoint> Relayed) GetPathsTo(
         PeerId peer, IReadOnlyList<TransportAddress> addresses)
     {
         IReadOnlyList<(IPAddress, int)> networks;
@@ -112,38 +112,38 @@ public sealed partial class QuicTransport
             hasIpv4,
             hasIpv6);
         var relayed = _relays?.PathsTo(peer, addresses.OfType<TransportAddress.Relay>().Select(static a => a.Url)) ?? [];
-        return (_traversal?.Guesser?.WayTo(peer) is { } guessed ? [guessed, .. direct.Except([guessed])] : direct, relayed);
+        return (_traversal?.Guesser?.PathTo(peer) is { } guessed ? [guessed, .. direct.Except([guessed])] : direct, relayed);
     }
 
     /// <summary>Starts migrating a connection to the best available path, for as long as it is open.</summary>
-    private void Keep(QuicConnection connection, PeerId peer, IReadOnlyList<TransportAddress> addresses)
+    private void StartMigrator(QuicConnection connection, PeerId peer, IReadOnlyList<TransportAddress> addresses)
     {
         // With TLS key logging, each connection has a dedicated socket that supports either relays or direct addresses, but not both.
         if (_options.AllowKeyLogFromEnvironment && Environment.GetEnvironmentVariable("SSLKEYLOGFILE") is { Length: > 0 })
             return;
-        var keeper = new PathKeeper(
-            connection, peer, () => WaysTo(peer, [.. KnownAddresses(peer).Union(addresses)]), _options, Logger)
+        var migrator = new PathMigrator(
+            connection, peer, () => GetPathsTo(peer, [.. KnownAddresses(peer).Union(addresses)]), _options, Logger)
         {
-            Moved = () => Moved?.Invoke(peer, QuicTransportConnection.AddressOf(connection.RemoteEndPoint)),
+            Migrated = () => PathMigrated?.Invoke(peer, QuicTransportConnection.AddressOf(connection.RemoteEndPoint)),
             StillRelayed = _traversal?.Guesser is { } guesser ? guesser.OnStillRelayed : null,
         };
         lock (_lock)
-            _keepers.Add(keeper);
-        _keeping.Start(async () =>
+            _migrators.Add(migrator);
+        _migrationTasks.Start(async () =>
         {
-            await keeper.RunAsync(_stop.Token).ConfigureAwait(false);
+            await migrator.RunAsync(_stop.Token).ConfigureAwait(false);
             lock (_lock)
-                _keepers.Remove(keeper);
+                _migrators.Remove(migrator);
         });
     }
 
     /// <summary>Restarts the path search for one peer, or for all if null, because an unreachable address may have become reachable.</summary>
-    private void RestartKeepers(PeerId? peer)
+    private void RestartMigrators(PeerId? peer)
     {
-        PathKeeper[] keepers;
+        PathMigrator[] migrators;
         lock (_lock)
-            keepers = [.. _keepers.Where(keeper => peer is null || keeper.Peer == peer)];
-        foreach (var keeper in keepers)
-            keeper.Restart();
+            migrators = [.. _migrators.Where(migrator => peer is null || migrator.Peer == peer)];
+        foreach (var migrator in migrators)
+            migrator.Restart();
     }
 }

@@ -28,12 +28,12 @@ public sealed partial class QuicTransport : ITransport
         _options = options;
         _addressProbe = new AddressProbe(options);
         _endpoint = endpoint;
-        _keeping = new TaskSet(options.Scheduler);
+        _migrationTasks = new TaskSet(options.Scheduler);
         _relays = relays;
         LocalEndPoints = [.. endpoint.LocalEndPoints.Where(static e => e is not RelayEndPoint)];
         _hasInterfaces = options.SocketFactory is null && !options.RelayOnly;
         if (relays is not null && !options.RelayOnly)
-            _traversal = new Traversal(this, endpoint, options, OnOutsideChanged, peer => RestartKeepers(peer), Logger);
+            _traversal = new NatTraverser(this, endpoint, options, OnExternalAddressesChanged, peer => RestartMigrators(peer), Logger);
         ReadAddresses();
         if (relays is not null)
         {
@@ -114,7 +114,7 @@ public sealed partial class QuicTransport : ITransport
         CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(addresses);
-        var (direct, relayed) = WaysTo(peer, addresses);
+        var (direct, relayed) = GetPathsTo(peer, addresses);
         var candidates = AddressRace.Merge(direct, relayed);
         if (candidates.Count == 0)
             throw new TransportException(TransportErrorKind.ConnectFailed, $"No usable address is known for {peer:S}.");
@@ -126,7 +126,7 @@ public sealed partial class QuicTransport : ITransport
         try
         {
             var connection = await race.RunAsync(candidates, cancellationToken).ConfigureAwait(false);
-            Keep(connection, peer, addresses);
+            StartMigrator(connection, peer, addresses);
             return new QuicTransportConnection(connection);
         }
         catch (QuicException e)
@@ -139,7 +139,7 @@ public sealed partial class QuicTransport : ITransport
     public async ValueTask<PeerId> IdentifyAsync(IPEndPoint at, string alpn, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(at);
-        if (WaysTo(LocalId, [new TransportAddress.Ip(at)]).Direct is not [var remote])
+        if (GetPathsTo(LocalId, [new TransportAddress.Ip(at)]).Direct is not [var remote])
             throw new TransportException(TransportErrorKind.ConnectFailed, "None of this node's sockets can send to that address.");
         try
         {
@@ -187,7 +187,7 @@ public sealed partial class QuicTransport : ITransport
         _watch?.Dispose();
         _stop.Cancel();
         _traversal?.Stop();
-        await _keeping.WhenEmptyAsync().ConfigureAwait(false);
+        await _migrationTasks.WhenEmptyAsync().ConfigureAwait(false);
         await _endpoint.DisposeAsync().ConfigureAwait(false);
         if (_relays is not null)
             await _relays.DisposeAsync().ConfigureAwait(false); // after the connections have sent their close frames
@@ -206,7 +206,7 @@ public sealed partial class QuicTransport : ITransport
         }
         catch (SocketException e)
         {
-            throw new NetworkBindException(FindCulprit(options, endPoints), e);
+            throw new NetworkBindException(FindUnbindableAddress(options, endPoints), e);
         }
     }
 
@@ -218,7 +218,7 @@ public sealed partial class QuicTransport : ITransport
     }
 
     /// <summary>Finds the address that cannot be bound, by binding each one separately.</summary>
-    private static IPEndPoint FindCulprit(TransportOptions options, IReadOnlyList<IPEndPoint> endPoints)
+    private static IPEndPoint FindUnbindableAddress(TransportOptions options, IReadOnlyList<IPEndPoint> endPoints)
     {
         foreach (var endPoint in endPoints)
         {
@@ -244,7 +244,7 @@ public sealed partial class QuicTransport : ITransport
             Scheduler = options.Scheduler,
             Random = options.Random,
             LoggerFactory = options.LoggerFactory,
-            SocketFactory = relays is null ? options.SocketFactory : RelaySocket.Beside(options.SocketFactory, relays),
+            SocketFactory = relays is null ? options.SocketFactory : RelaySocket.WrapFactory(options.SocketFactory, relays),
             AllowKeyLogFromEnvironment = options.AllowKeyLogFromEnvironment,
             BusyPolling = options.BusyPolling,
             MaxDatagramSize = options.MaxDatagramSize,
@@ -254,12 +254,12 @@ public sealed partial class QuicTransport : ITransport
 
     private void OnNetworkChanged()
     {
-        lock (_telling)
-            _told = null; // the same addresses may now belong to another network
+        lock (_advertiseLock)
+            _advertised = null; // the same addresses may now belong to another network
         ReadAddresses();
         _endpoint.NotifyNetworkChanged();
         _relays?.OnNetworkChanged();
-        RestartKeepers(peer: null);
+        RestartMigrators(peer: null);
         _traversal?.OnNetworkChanged();
         LocalAddressesChanged?.Invoke(this, EventArgs.Empty);
     }
@@ -270,26 +270,26 @@ public sealed partial class QuicTransport : ITransport
         var networks = _hasInterfaces
             ? LocalInterfaces.Read()
             : [.. bound.Select(static e => (e.Address, HostPrefix))];
-        var addresses = Listening(bound, [.. networks.Select(static n => n.Address)]);
+        var addresses = ExpandWildcards(bound, [.. networks.Select(static n => n.Address)]);
         lock (_lock)
         {
             _networks = networks;
             _addresses = addresses;
         }
 
-        TellAddresses();
+        AdvertiseAddresses();
     }
 
     /// <summary>
     /// Expands wildcard endpoints to the host's addresses. An IPv6 socket also covers IPv4, unless there is a separate IPv4 socket.
     /// </summary>
-    internal static IPEndPoint[] Listening(IReadOnlyList<IPEndPoint> bound, IReadOnlyList<IPAddress> addresses)
+    internal static IPEndPoint[] ExpandWildcards(IReadOnlyList<IPEndPoint> bound, IReadOnlyList<IPAddress> addresses)
     {
-        var isDual = bound.All(static e => e.AddressFamily != AddressFamily.InterNetwork);
+        var isDualStack = bound.All(static e => e.AddressFamily != AddressFamily.InterNetwork);
         return
         [
             .. bound.SelectMany(e => IsWildcard(e)
-                ? addresses.Where(a => isDual || a.AddressFamily == e.AddressFamily).Select(a => new IPEndPoint(a, e.Port))
+                ? addresses.Where(a => isDualStack || a.AddressFamily == e.AddressFamily).Select(a => new IPEndPoint(a, e.Port))
                 : [e]).Distinct(),
         ];
     }

@@ -14,7 +14,7 @@ namespace Mosaik.Protocols.Driver;
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "The source has no timer, and handlers may use its token after shutdown.")]
 internal sealed class Acceptor(
-    ProtocolsSubsystem room,
+    ProtocolsSubsystem subsystem,
     WireProtocol protocol,
     LinkLayouts? layouts,
     ListenerOptions options,
@@ -22,12 +22,12 @@ internal sealed class Acceptor(
     Func<OpenLink, CancellationToken, Task> serve) : IProtocolHandler
 {
     private readonly Lock _lock = new();
-    private readonly Gate _gate = new(room, protocol.Alpn, options.AcceptIf, options.Tickets);
+    private readonly Gate _gate = new(subsystem, protocol.Alpn, options.AcceptIf, options.Tickets);
     private readonly LinkedList<OpenLink> _links = [];
     private readonly CancellationTokenSource _closing = new(); // cancels connections that are not yet admitted
-    private readonly CancellationTokenSource _overdue = new(); // cancels running handlers
-    private readonly Completion _drained = new(room.Scheduler);
-    private readonly Completion _stopped = new(room.Scheduler);
+    private readonly CancellationTokenSource _handlerCancellation = new(); // cancels running handlers
+    private readonly Completion _drained = new(subsystem.Scheduler);
+    private readonly Completion _stopped = new(subsystem.Scheduler);
     private bool _isStopping;
 
     public WireProtocol Protocol => protocol;
@@ -68,8 +68,8 @@ internal sealed class Acceptor(
             if (!_isStopping)
             {
                 _isStopping = true;
-                room.Node.Router.Remove(protocol);
-                room.Scheduler.Post(DrainAsync);
+                subsystem.Node.Router.Remove(protocol);
+                subsystem.Scheduler.Post(DrainAsync);
             }
         }
 
@@ -81,11 +81,11 @@ internal sealed class Acceptor(
     {
         try
         {
-            _overdue.Cancel();
+            _handlerCancellation.Cancel();
         }
         catch (AggregateException e)
         {
-            ProtocolsLog.CancellingFailed(room.Logger, e, protocol.Alpn);
+            ProtocolsLog.CancellingFailed(subsystem.Logger, e, protocol.Alpn);
         }
     }
 
@@ -118,12 +118,12 @@ internal sealed class Acceptor(
     {
         // A link whose deadline expires closes without an explanation. Give it an infinite deadline, and close with a reason here instead.
         var connection = inbound.Connection;
-        using var never = inbound.StartDeadline(TimeSpan.MaxValue, termination);
-        using var first = inbound.StartDeadline(options.FirstMessageTimeout, _closing.Token);
-        using var late = first.Token.UnsafeRegister(
+        using var infinite = inbound.StartDeadline(TimeSpan.MaxValue, termination);
+        using var firstMessage = inbound.StartDeadline(options.FirstMessageTimeout, _closing.Token);
+        using var registration = firstMessage.Token.UnsafeRegister(
             _ =>
             {
-                if (first.IsExpired)
+                if (firstMessage.IsExpired)
                     _gate.Refuse(connection, CloseCode.Cancelled, "it has sent nothing; the end that dials sends the first message");
                 else
                     connection.Abort(CloseCode.GracefulShutdown, CloseCode.GracefulShutdown.Name);
@@ -132,10 +132,10 @@ internal sealed class Acceptor(
         Link? link = null;
         try
         {
-            link = await inbound.AcceptLinkAsync(never, termination).ConfigureAwait(false);
+            link = await inbound.AcceptLinkAsync(infinite, termination).ConfigureAwait(false);
             if (link.Alpn == layouts?.Alpn)
             {
-                if (await layouts.ExchangeAsync(link, never).ConfigureAwait(false) is { } conflict)
+                if (await layouts.ExchangeAsync(link, infinite).ConfigureAwait(false) is { } conflict)
                 {
                     await RefuseTypesAsync(link, conflict).ConfigureAwait(false);
                     return null;
@@ -144,12 +144,12 @@ internal sealed class Acceptor(
                 await link.Receiver.WaitForBytesAsync(termination).ConfigureAwait(false);
             }
 
-            (var open, link) = (new OpenLink(room, link, protocol.MaxInboundPayload, drainTimeout), null);
+            (var open, link) = (new OpenLink(subsystem, link, protocol.MaxInboundPayload, drainTimeout), null);
             return open;
         }
         catch (LinkException e)
         {
-            ProtocolsLog.LinkEnded(room.Logger, protocol.Alpn, inbound.RemoteId, e.Message);
+            ProtocolsLog.LinkEnded(subsystem.Logger, protocol.Alpn, inbound.RemoteId, e.Message);
             return null;
         }
         finally
@@ -162,48 +162,48 @@ internal sealed class Acceptor(
     /// <summary>Closes the link once the peer has this node's layouts, from which it derives the same explanation.</summary>
     private ValueTask RefuseTypesAsync(Link link, string conflict)
     {
-        if (room.LogLimiter.TryPass(nameof(ProtocolsLog.TypesRefused), out var suppressed))
-            ProtocolsLog.TypesRefused(room.Logger, protocol.Alpn, link.RemoteId, conflict, suppressed);
+        if (subsystem.LogLimiter.TryPass(nameof(ProtocolsLog.TypesRefused), out var suppressed))
+            ProtocolsLog.TypesRefused(subsystem.Logger, protocol.Alpn, link.RemoteId, conflict, suppressed);
         return link.CloseAsync(CloseCode.ProtocolViolation, options.FirstMessageTimeout);
     }
 
     private async Task HandleAsync(OpenLink link)
     {
-        LinkedListNode<OpenLink>? place;
+        LinkedListNode<OpenLink>? listNode;
         lock (_lock)
-            place = _isStopping ? null : _links.AddLast(link);
+            listNode = _isStopping ? null : _links.AddLast(link);
         var peer = link.Connection.RemoteId;
         try
         {
-            if (place is null)
+            if (listNode is null)
                 await link.DrainAsync().ConfigureAwait(false);
             else
-                await serve(link, _overdue.Token).ConfigureAwait(false);
+                await serve(link, _handlerCancellation.Token).ConfigureAwait(false);
         }
         catch (Exception e) when (link.Connection.CloseInfo is not null
             && e is OperationCanceledException or NetworkClosedException or LinkException { Kind: not LinkErrorKind.Encode })
         {
-            ProtocolsLog.LinkEnded(room.Logger, protocol.Alpn, peer, e.Message);
+            ProtocolsLog.LinkEnded(subsystem.Logger, protocol.Alpn, peer, e.Message);
         }
         catch (Exception e)
         {
-            if (room.LogLimiter.TryPass(nameof(ProtocolsLog.HandlerFailed), out var suppressed))
-                ProtocolsLog.HandlerFailed(room.Logger, e, protocol.Alpn, peer, suppressed);
+            if (subsystem.LogLimiter.TryPass(nameof(ProtocolsLog.HandlerFailed), out var suppressed))
+                ProtocolsLog.HandlerFailed(subsystem.Logger, e, protocol.Alpn, peer, suppressed);
             await link.CloseAsync(CloseCode.Cancelled, "the handler has failed; the log of that node says why").ConfigureAwait(false);
         }
         finally
         {
             await link.DisposeAsync().ConfigureAwait(false);
-            Leave(place);
+            RemoveLink(listNode);
         }
     }
 
-    private void Leave(LinkedListNode<OpenLink>? place)
+    private void RemoveLink(LinkedListNode<OpenLink>? listNode)
     {
         lock (_lock)
         {
-            if (place is not null)
-                _links.Remove(place);
+            if (listNode is not null)
+                _links.Remove(listNode);
             if (!_isStopping || _links.Count > 0)
                 return;
         }
@@ -211,7 +211,7 @@ internal sealed class Acceptor(
         _drained.TrySetResult();
     }
 
-    private OpenLink[] Links()
+    private OpenLink[] SnapshotLinks()
     {
         lock (_lock)
             return [.. _links];
@@ -219,19 +219,19 @@ internal sealed class Acceptor(
 
     private async Task DrainAsync()
     {
-        using var deadline = new Deadline(room.Time, drainTimeout, "Draining");
-        var closes = Array.ConvertAll(Links(), static link => link.DrainAsync().AsTask());
+        using var deadline = new Deadline(subsystem.Time, drainTimeout, "Draining");
+        var closes = Array.ConvertAll(SnapshotLinks(), static link => link.DrainAsync().AsTask());
         _closing.Cancel();
-        Leave(null);
+        RemoveLink(null);
         try
         {
             await _drained.WaitAsync(deadline.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
-            var left = Links();
-            ProtocolsLog.NotDrained(room.Logger, protocol.Alpn, left.Length, drainTimeout);
-            foreach (var link in left)
+            var remaining = SnapshotLinks();
+            ProtocolsLog.NotDrained(subsystem.Logger, protocol.Alpn, remaining.Length, drainTimeout);
+            foreach (var link in remaining)
                 link.Connection.Abort(CloseCode.GracefulShutdown, CloseCode.GracefulShutdown.Name);
         }
 
@@ -242,7 +242,7 @@ internal sealed class Acceptor(
         }
         finally
         {
-            room.Forget(this);
+            subsystem.Remove(this);
             _stopped.TrySetResult();
         }
     }

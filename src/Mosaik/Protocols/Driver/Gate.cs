@@ -12,9 +12,9 @@ namespace Mosaik.Protocols.Driver;
 /// A peer that leaves the catalog is evaluated against its last known peer entry. Rules are user code, so no lock is held while they run.
 /// </remarks>
 internal sealed class Gate(
-    ProtocolsSubsystem room, string protocol, Func<PeerInfo, bool>? rule, IReadOnlyList<ITicketValidator> tickets)
+    ProtocolsSubsystem subsystem, string protocol, Func<PeerInfo, bool>? rule, IReadOnlyList<ITicketValidator> tickets)
 {
-    private readonly ITicketValidator[] _tickets = [.. tickets.LogWarnings(room.Logger)];
+    private readonly ITicketValidator[] _tickets = [.. tickets.LogWarnings(subsystem.Logger)];
 
     /// <summary>
     /// Evaluates a peer's catalog entry. Before rejecting the peer, fetches its current entry, because a new ticket may not have arrived by
@@ -23,14 +23,14 @@ internal sealed class Gate(
     /// <exception cref="MosaikException">The peer is not in the catalog and could not be verified as a node of this network.</exception>
     public async ValueTask<Verdict> AdmitAsync(EndpointAddress peer, CancellationToken cancellationToken)
     {
-        var known = room.Discovery.Catalog.GetKnown(peer.Id) is { } listed ? Judge(listed.Entry) : (Verdict?)null;
+        var known = subsystem.Discovery.Catalog.GetKnown(peer.Id) is { } listed ? Evaluate(listed.Entry) : (Verdict?)null;
         if (known is { Refusal: null } allowed)
             return allowed;
         try
         {
-            var answer = await room.Discovery.PingAsync(peer, cancellationToken).ConfigureAwait(false);
-            await room.Discovery.FeedAsync(answer.Entry, cancellationToken).ConfigureAwait(false);
-            return Judge(answer.Entry.Entry);
+            var answer = await subsystem.Discovery.PingAsync(peer, cancellationToken).ConfigureAwait(false);
+            await subsystem.Discovery.FeedAsync(answer.Entry, cancellationToken).ConfigureAwait(false);
+            return Evaluate(answer.Entry.Entry);
         }
         catch (MosaikException) when (known is { } refused)
         {
@@ -43,36 +43,36 @@ internal sealed class Gate(
     {
         if (rule is null && _tickets.Length == 0)
             return;
-        var signal = new Signal(room.Scheduler, room.Time);
-        var closed = WakeAtEndAsync();
-        using (var follower = room.Discovery.FollowPeers(signal))
+        var signal = new Signal(subsystem.Scheduler, subsystem.Time);
+        var closed = WakeOnCloseAsync();
+        using (var follower = subsystem.Discovery.FollowPeers(signal))
         {
             follower.Follow(connection.RemoteId); // subscribe before reading the catalog, so that no update is missed
-            var entry = Newer(verdict.Entry, room.Discovery.Catalog.GetKnown(connection.RemoteId)?.Entry);
+            var entry = Newer(verdict.Entry, subsystem.Discovery.Catalog.GetKnown(connection.RemoteId)?.Entry);
             while (connection.CloseInfo is null)
             {
-                var isDue = verdict.Until.IsExpired(room.Time.GetUtcNow());
-                while (follower.TryTake(out var news))
+                var isDue = verdict.ValidUntil.IsExpired(subsystem.Time.GetUtcNow());
+                while (follower.TryTake(out var update))
                 {
-                    entry = Newer(entry, news.Entry);
-                    isDue |= news.RttChanged && verdict.AskedForRtt;
+                    entry = Newer(entry, update.Entry);
+                    isDue |= update.RttChanged && verdict.DependsOnRtt;
                 }
 
                 if (isDue || !ReferenceEquals(entry, verdict.Entry))
-                    verdict = Judge(entry);
+                    verdict = Evaluate(entry);
                 if (verdict.Refusal is { } refusal)
                 {
                     Refuse(connection, CloseCode.NotAllowed, refusal);
                     break;
                 }
 
-                await signal.WaitAsync(verdict.Until.Remaining(room.Time.GetUtcNow()) ?? Timeout.InfiniteTimeSpan).ConfigureAwait(false);
+                await signal.WaitAsync(verdict.ValidUntil.Remaining(subsystem.Time.GetUtcNow()) ?? Timeout.InfiniteTimeSpan).ConfigureAwait(false);
             }
         }
 
         await closed.ConfigureAwait(false);
 
-        async Task WakeAtEndAsync()
+        async Task WakeOnCloseAsync()
         {
             await connection.WaitClosedAsync().ConfigureAwait(false);
             signal.Set();
@@ -82,39 +82,39 @@ internal sealed class Gate(
     /// <summary>Closes the connection with a reason, and logs the rejection.</summary>
     public void Refuse(ITransportConnection connection, CloseCode code, string reason)
     {
-        connection.Abort(code, OpenLink.Shorten(reason));
-        if (room.LogLimiter.TryPass(nameof(Refuse), out var suppressed))
-            ProtocolsLog.Refused(room.Logger, protocol, connection.RemoteId, reason, suppressed);
+        connection.Abort(code, OpenLink.TruncateReason(reason));
+        if (subsystem.LogLimiter.TryPass(nameof(Refuse), out var suppressed))
+            ProtocolsLog.Refused(subsystem.Logger, protocol, connection.RemoteId, reason, suppressed);
     }
 
     private static PeerEntry Newer(PeerEntry entry, PeerEntry? other) => other is not null && other.IsNewerThan(entry) ? other : entry;
 
-    private Verdict Judge(PeerEntry entry)
+    private Verdict Evaluate(PeerEntry entry)
     {
-        var peer = new PeerInfo(entry, room.Discovery.RttWith(entry.Id, sample: null));
-        var (now, until) = (room.Time.GetUtcNow(), Expiration.Never);
+        var peer = new PeerInfo(entry, subsystem.Discovery.RttWith(entry.Id, sample: null));
+        var (now, validUntil) = (subsystem.Time.GetUtcNow(), Expiration.Never);
         string? refusal;
         try
         {
             refusal = rule?.Invoke(peer) == false ? "the rule for peers says no"
-                : entry.ValidateTickets(_tickets, now, out until) ? null
+                : entry.ValidateTickets(_tickets, now, out validUntil) ? null
                 : entry.ExplainTickets(_tickets, now) ?? "a required ticket was invalid when it was checked";
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
             refusal = "the rule for peers has failed";
-            if (room.LogLimiter.TryPass(nameof(Judge), out _))
-                ProtocolsLog.RuleFailed(room.Logger, error, protocol, entry.Id);
+            if (subsystem.LogLimiter.TryPass(nameof(Evaluate), out _))
+                ProtocolsLog.RuleFailed(subsystem.Logger, error, protocol, entry.Id);
         }
 
-        return new Verdict(entry, refusal, until, peer.RttWasRead);
+        return new Verdict(entry, refusal, validUntil, peer.RttWasRead);
     }
 
     /// <summary>The result of authorizing a peer.</summary>
     /// <param name="Entry">The peer entry that was evaluated.</param>
     /// <param name="Refusal">The reason for the rejection, or null if the peer is authorized.</param>
-    /// <param name="Until">The earliest expiration of the required tickets.</param>
-    /// <param name="AskedForRtt">Whether the rule read the round-trip time.</param>
+    /// <param name="ValidUntil">The earliest expiration of the required tickets.</param>
+    /// <param name="DependsOnRtt">Whether the rule read the round-trip time.</param>
     [StructLayout(LayoutKind.Auto)]
-    internal readonly record struct Verdict(PeerEntry Entry, string? Refusal, Expiration Until, bool AskedForRtt);
+    internal readonly record struct Verdict(PeerEntry Entry, string? Refusal, Expiration ValidUntil, bool DependsOnRtt);
 }

@@ -49,7 +49,7 @@ internal sealed class LinkLayouts
     {
         var reader = new PostcardReader(frame);
         if (!reader.TryReadBytes(out var sent) || !reader.TryReadBytes(out var received))
-            throw link.Receiver.Undecodable(new("The layouts of the message types are malformed.", reader.Position));
+            throw link.Receiver.AbortUndecodable(new("The layouts of the message types are malformed.", reader.Position));
         return FindConflict(Layout.Decode(sent), Layout.Decode(received));
     }
 

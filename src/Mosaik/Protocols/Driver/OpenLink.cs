@@ -16,27 +16,27 @@ internal sealed class OpenLink : IAsyncDisposable
     private const int MaxReasonBytes = 256;
 
     private readonly Lock _lock = new();
-    private readonly ProtocolsSubsystem _room;
+    private readonly ProtocolsSubsystem _subsystem;
     private readonly Link _link;
     private readonly TimeSpan _drainTimeout;
-    private readonly Mailbox<bool> _sender; // a one-slot mailbox, used as an async FIFO lock
-    private int _users = 1; // pending calls, plus one for the owner until it disposes
+    private readonly Mailbox<bool> _sendLock; // a one-slot mailbox, used as an async FIFO lock
+    private int _references = 1; // pending calls, plus one for the owner until it disposes
     private bool _isDisposed;
     private bool _isReceiving;
     private bool _isDraining;
     private volatile bool _isClosing;
 
-    public OpenLink(ProtocolsSubsystem room, Link link, int maxPayload, TimeSpan drainTimeout)
+    public OpenLink(ProtocolsSubsystem subsystem, Link link, int maxPayload, TimeSpan drainTimeout)
     {
-        (_room, _link, _drainTimeout) = (room, link, drainTimeout);
-        _sender = new Mailbox<bool>(1, room.Scheduler);
+        (_subsystem, _link, _drainTimeout) = (subsystem, link, drainTimeout);
+        _sendLock = new Mailbox<bool>(1, subsystem.Scheduler);
         link.Sender.MaxPayload = maxPayload;
     }
 
     public ITransportConnection Connection => _link.Connection;
 
     /// <summary>Truncates a close reason so that it fits in the close packet.</summary>
-    public static string Shorten(string reason)
+    public static string TruncateReason(string reason)
     {
         Span<byte> bytes = stackalloc byte[MaxReasonBytes];
         Utf8.FromUtf16(reason, bytes, out _, out var written);
@@ -51,15 +51,15 @@ internal sealed class OpenLink : IAsyncDisposable
         try
         {
             if (_isClosing)
-                throw Ended(LinkPhase.Send);
-            await _sender.PostAsync(true, cancellationToken).ConfigureAwait(false);
+                throw CreateClosedException(LinkPhase.Send);
+            await _sendLock.PostAsync(true, cancellationToken).ConfigureAwait(false);
             try
             {
                 await _link.SendAsync(message, codec, cancellationToken).ConfigureAwait(false);
             }
             finally
             {
-                _sender.TryRead(out _);
+                _sendLock.TryRead(out _);
             }
         }
         finally
@@ -77,7 +77,7 @@ internal sealed class OpenLink : IAsyncDisposable
             if (isDraining)
             {
                 await CloseAsync(CloseCode.GracefulShutdown, "").ConfigureAwait(false);
-                throw Ended(LinkPhase.Receive);
+                throw CreateClosedException(LinkPhase.Receive);
             }
 
             var payload = await _link.ReceiveAsync(cancellationToken).ConfigureAwait(false);
@@ -99,7 +99,7 @@ internal sealed class OpenLink : IAsyncDisposable
     }
 
     /// <summary>Returns whether a receive failed because of a graceful close that lost no data that this side still expected.</summary>
-    public bool IsOrderly(LinkException end) => end.Kind is LinkErrorKind.Io or LinkErrorKind.AlreadyClosed
+    public bool IsGracefulClose(LinkException error) => error.Kind is LinkErrorKind.Io or LinkErrorKind.AlreadyClosed
         && Connection.CloseInfo is { Kind: TransportCloseKind.Application } info
         && (info.IsRemote ? info.Code == CloseCode.Success && _link.Receiver.Buffered == 0 : _isClosing);
 
@@ -123,13 +123,13 @@ internal sealed class OpenLink : IAsyncDisposable
         if (Connection.CloseInfo is not null)
             return false;
         _isClosing = true;
-        var (hasTurn, hasArrived) = (false, false);
-        using var deadline = new Deadline(_room.Time, _drainTimeout, "Closing", Connection.RemoteId);
+        var (holdsLock, isAcknowledged) = (false, false);
+        using var deadline = new Deadline(_subsystem.Time, _drainTimeout, "Closing", Connection.RemoteId);
         try
         {
-            hasTurn = await _sender.PostAsync(true, deadline.Token).ConfigureAwait(false);
+            holdsLock = await _sendLock.PostAsync(true, deadline.Token).ConfigureAwait(false);
             await _link.WaitAllAcknowledgedAsync(deadline.Token).ConfigureAwait(false);
-            hasArrived = true;
+            isAcknowledged = true;
         }
         catch (OperationCanceledException) when (deadline.IsExpired)
         {
@@ -142,10 +142,10 @@ internal sealed class OpenLink : IAsyncDisposable
             // The link closed meanwhile, so the result is false.
         }
 
-        await Connection.CloseAsync(code, reason.Length == 0 ? code.Name : Shorten(reason)).ConfigureAwait(false);
-        if (hasTurn)
-            _sender.TryRead(out _);
-        return hasArrived;
+        await Connection.CloseAsync(code, reason.Length == 0 ? code.Name : TruncateReason(reason)).ConfigureAwait(false);
+        if (holdsLock)
+            _sendLock.TryRead(out _);
+        return isAcknowledged;
     }
 
     /// <inheritdoc/>
@@ -168,32 +168,32 @@ internal sealed class OpenLink : IAsyncDisposable
     {
         lock (_lock)
         {
-            if (_users > 0)
+            if (_references > 0)
             {
                 if (phase == LinkPhase.Receive && _isReceiving)
                     throw new InvalidOperationException(
                         "A link allows only one receive at a time. Await the pending receive before starting another.");
                 _isReceiving |= phase == LinkPhase.Receive;
-                _users++;
+                _references++;
                 return _isDraining;
             }
         }
 
-        throw Ended(phase);
+        throw CreateClosedException(phase);
     }
 
     private ValueTask LeaveAsync()
     {
         lock (_lock)
         {
-            if (--_users > 0)
+            if (--_references > 0)
                 return default;
         }
 
         return _link.DisposeAsync();
     }
 
-    private LinkException Ended(LinkPhase phase)
+    private LinkException CreateClosedException(LinkPhase phase)
     {
         var (peer, info) = (Connection.RemoteId, Connection.CloseInfo);
         var how = info is null ? "is being closed" : $"was {info}";

@@ -22,7 +22,7 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
 
     private readonly Lock _lock = new();
     private readonly List<Acceptor> _acceptors = [];
-    private readonly LinkedList<OpenLink> _dialled = [];
+    private readonly LinkedList<OpenLink> _outboundLinks = [];
     private readonly TaskSet _watches = new(node.Links.Scheduler);
     private bool _isLeaving;
 
@@ -60,7 +60,7 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
     }
 
     /// <summary>Removes a listener that has stopped.</summary>
-    public void Forget(Acceptor acceptor)
+    public void Remove(Acceptor acceptor)
     {
         lock (_lock)
             _acceptors.Remove(acceptor);
@@ -75,7 +75,7 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
 
         // Introduce this node to an unknown peer first, so that the peer need not connect back to identify it.
         if (discovery.Catalog.GetKnown(peer.Id) is null)
-            await discovery.MeetAsync(peer, cancellationToken).ConfigureAwait(false);
+            await discovery.SyncIgnoringClockSkewAsync(peer, cancellationToken).ConfigureAwait(false);
         var verdict = await gate.AdmitAsync(peer, cancellationToken).ConfigureAwait(false);
         if (verdict.Refusal is { } refusal)
             throw new LinkException(LinkPhase.Open, LinkErrorKind.Unknown, peer.Id,
@@ -88,8 +88,8 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
         {
             if (!_isLeaving)
             {
-                var place = _dialled.AddLast(link);
-                _watches.Start(() => WatchAsync(place, gate, verdict));
+                var listNode = _outboundLinks.AddLast(link);
+                _watches.Start(() => WatchAsync(listNode, gate, verdict));
                 return link;
             }
         }
@@ -105,7 +105,7 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
         await Task.WhenAll(BeginLeaving().Select(static a => a.StopAsync().AsTask())).ConfigureAwait(false);
         OpenLink[] links;
         lock (_lock)
-            links = [.. _dialled];
+            links = [.. _outboundLinks];
         await Task.WhenAll(links.Select(static l => l.CloseAsync(CloseCode.GracefulShutdown, "").AsTask())).ConfigureAwait(false);
     }
 
@@ -135,8 +135,8 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
     {
         try
         {
-            var checking = layouts is null ? null : WireProtocol.Own(layouts.Alpn, protocol.MaxInboundPayload);
-            return await node.OpenLinkAsync(protocol, peer, checking, node.Termination, cancellationToken).ConfigureAwait(false);
+            var withLayouts = layouts is null ? null : WireProtocol.Custom(layouts.Alpn, protocol.MaxInboundPayload);
+            return await node.OpenLinkAsync(protocol, peer, withLayouts, node.Termination, cancellationToken).ConfigureAwait(false);
         }
         catch (LinkException e) when (
             e.InnerException is TransportException { CloseInfo: { Kind: TransportCloseKind.Protocol, Code.Value: NoApplicationProtocol } })
@@ -172,12 +172,12 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
         }
     }
 
-    private async Task WatchAsync(LinkedListNode<OpenLink> place, Gate gate, Gate.Verdict verdict)
+    private async Task WatchAsync(LinkedListNode<OpenLink> listNode, Gate gate, Gate.Verdict verdict)
     {
-        var connection = place.Value.Connection;
+        var connection = listNode.Value.Connection;
         await gate.WatchAsync(connection, verdict).ConfigureAwait(false);
         await connection.WaitClosedAsync().ConfigureAwait(false);
         lock (_lock)
-            _dialled.Remove(place);
+            _outboundLinks.Remove(listNode);
     }
 }

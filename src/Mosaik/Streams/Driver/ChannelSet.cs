@@ -19,7 +19,7 @@ internal sealed class ChannelSet
     private readonly List<WeakReference<ChannelCondition>> _conditions = [];
     private readonly HashSet<ChannelCondition> _awaited = [];
     private ImmutableArray<ChannelInfo>? _snapshot = [];
-    private ChannelTally? _ownTally;
+    private ChannelTally? _ownerTally;
     private Action? _observer;
     private int _pruneAt = 16;
     private bool _notifying;
@@ -59,7 +59,7 @@ internal sealed class ChannelSet
     {
         lock (_lock)
         {
-            _ownTally = tally;
+            _ownerTally = tally;
             _observer = observer;
             Seed(tally);
             observer();
@@ -91,7 +91,7 @@ internal sealed class ChannelSet
             if (_channels.ContainsKey(channel.Generation))
             {
                 if (state == ChannelState.Terminated)
-                    Forget(channel);
+                    Remove(channel);
                 Notify(channel, before);
             }
 
@@ -100,7 +100,7 @@ internal sealed class ChannelSet
     }
 
     /// <summary>Updates the peer entry that conditions evaluate for a channel, unless a newer entry is already known.</summary>
-    public void Renew(ChannelInfo channel, PeerEntry peer)
+    public void UpdatePeer(ChannelInfo channel, PeerEntry peer)
     {
         lock (_lock)
         {
@@ -109,7 +109,7 @@ internal sealed class ChannelSet
                 return;
             channel.CurrentPeer = peer;
             if (!known.ContentEquals(peer) && _channels.ContainsKey(channel.Generation))
-                Notify(tally => tally.OnRenewed(channel));
+                Notify(tally => tally.OnPeerUpdated(channel));
         }
     }
 
@@ -124,12 +124,12 @@ internal sealed class ChannelSet
             {
                 var before = channel.State;
                 channel.SetState(ChannelState.Terminated, reason);
-                Forget(channel);
+                Remove(channel);
                 Notify(channel, before);
             }
 
             ClosedWith = error;
-            foreach (var condition in Living(_conditions.Count))
+            foreach (var condition in LiveConditions(_conditions.Count))
                 condition.OnClosed(error);
             _conditions.Clear();
         }
@@ -166,7 +166,7 @@ internal sealed class ChannelSet
     public void Hold(ChannelCondition condition) => _awaited.Add(condition);
 
     /// <summary>Undoes <see cref="Hold"/>. The caller must hold the lock.</summary>
-    public void LetGo(ChannelCondition condition) => _awaited.Remove(condition);
+    public void Release(ChannelCondition condition) => _awaited.Remove(condition);
 
     private static void Apply(ChannelTally tally, ChannelInfo channel, bool wasConnected)
     {
@@ -179,7 +179,7 @@ internal sealed class ChannelSet
             tally.OnRemoved(channel);
     }
 
-    private void Forget(ChannelInfo channel)
+    private void Remove(ChannelInfo channel)
     {
         _channels.Remove(channel.Generation);
         _snapshot = null;
@@ -199,12 +199,12 @@ internal sealed class ChannelSet
         // conditions registered so far.
         var known = _conditions.Count;
         _notifying = true;
-        if (_ownTally is { } own)
-            count(own);
+        if (_ownerTally is { } ownerTally)
+            count(ownerTally);
         _observer?.Invoke();
 
         // A condition may complete waits here: their continuations are posted, so none of them runs under the lock.
-        foreach (var condition in Living(known))
+        foreach (var condition in LiveConditions(known))
         {
             count(condition.Tally!); // a registered condition has a tally
             condition.OnChanged();
@@ -213,7 +213,7 @@ internal sealed class ChannelSet
         _notifying = false;
     }
 
-    private IEnumerable<ChannelCondition> Living(int count)
+    private IEnumerable<ChannelCondition> LiveConditions(int count)
     {
         for (var i = 0; i < count && i < _conditions.Count; i++) // by index: the list may grow meanwhile
             if (_conditions[i].TryGetTarget(out var condition))

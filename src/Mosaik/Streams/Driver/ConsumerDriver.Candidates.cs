@@ -13,7 +13,7 @@ namespace Mosaik.Streams.Driver;
 /// </content>
 internal sealed partial class ConsumerDriver<T>
 {
-    private static readonly TimeSpan TellingInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan ProgressReportInterval = TimeSpan.FromSeconds(1);
 
     private readonly Dictionary<PeerId, IncomingSubscription<T>?> _candidates = [];
     private readonly ReevaluationCore<PeerId> _due = new();
@@ -22,9 +22,9 @@ internal sealed partial class ConsumerDriver<T>
     private readonly HashSet<PeerId> _mismatched = [];
     private readonly Signal _signal;
     private int _reevaluateAll;
-    private TimeSpan _tellAt;
-    private volatile bool _wasTaken;
-    private bool _hasToldOfOwnNode;
+    private TimeSpan _nextReportAt;
+    private volatile bool _hasUnreportedProgress;
+    private bool _hasLoggedOwnNode;
 
     /// <summary>Whether the application or the network has asked the consumer to stop.</summary>
     public bool IsStopping => _stop.IsCancellationRequested;
@@ -46,11 +46,11 @@ internal sealed partial class ConsumerDriver<T>
     /// <summary>
     /// Called when the application frees queue space that a subscription was waiting for. Producers are notified at most once a second.
     /// </summary>
-    public void OnRoomMade()
+    public void OnQueueSpaceFreed()
     {
-        if (!_wasTaken && Options.QueueFullMode == QueueFullMode.Wait)
+        if (!_hasUnreportedProgress && Options.QueueFullMode == QueueFullMode.Wait)
         {
-            _wasTaken = true;
+            _hasUnreportedProgress = true;
             _signal.Set();
         }
     }
@@ -61,7 +61,7 @@ internal sealed partial class ConsumerDriver<T>
         {
             await FollowAsync().ConfigureAwait(false);
             foreach (var subscription in _candidates.Values)
-                Leave(subscription);
+                StopSubscription(subscription);
             await Task.WhenAll(_leaving.Values).ConfigureAwait(false);
         }
         finally
@@ -80,17 +80,17 @@ internal sealed partial class ConsumerDriver<T>
         {
             try
             {
-                LookAtOwnNode(rtts);
+                EvaluateOwnNode(rtts);
                 while (!_stop.IsCancellationRequested)
                 {
                     while (producers.TryTake(out var delta))
                         Apply(delta!, rtts); // not null if TryTake succeeds
                     while (mismatched is not null && mismatched.TryTake(out var delta))
                         ReportMismatch(delta!, Options.Mismatch!); // as above; the follower exists only if Mismatch is set
-                    JudgeDue(rtts);
+                    EvaluateDue(rtts);
                     if (producers.IsEnded)
                         break;
-                    var next = TellTaken() is { } telling && !(_due.NextDue < telling) ? telling : _due.NextDue;
+                    var next = ReportProgress() is { } reportAt && !(_due.NextDue < reportAt) ? reportAt : _due.NextDue;
                     await _signal.WaitAsync(Context.TimeUntil(next), _stop.Token).ConfigureAwait(false);
                 }
             }
@@ -102,38 +102,38 @@ internal sealed partial class ConsumerDriver<T>
     }
 
     /// <summary>Reports pending read progress to the producers. If it is too early, returns the time at which the report is due.</summary>
-    private TimeSpan? TellTaken()
+    private TimeSpan? ReportProgress()
     {
-        if (!_wasTaken)
+        if (!_hasUnreportedProgress)
             return null;
-        if (Context.Now < _tellAt)
-            return _tellAt;
-        _wasTaken = false;
-        _tellAt = Context.Now + TellingInterval;
+        if (Context.Now < _nextReportAt)
+            return _nextReportAt;
+        _hasUnreportedProgress = false;
+        _nextReportAt = Context.Now + ProgressReportInterval;
         foreach (var subscription in _candidates.Values)
-            subscription?.TellTaken();
+            subscription?.ReportProgress();
         return null;
     }
 
-    private void JudgeDue(PeerFollower rtts)
+    private void EvaluateDue(PeerFollower rtts)
     {
-        while (rtts.TryTake(out var news))
-            if (news.RttChanged)
-                _due.OnRttChanged(news.PeerId);
+        while (rtts.TryTake(out var update))
+            if (update.RttChanged)
+                _due.OnRttChanged(update.PeerId);
         while (_unsuitable.TryDequeue(out var subscription))
         {
             // A subscription that was replaced meanwhile has already been stopped.
             if (_candidates.TryGetValue(subscription.ProducerId, out var current) && current == subscription)
             {
                 _candidates[subscription.ProducerId] = null;
-                Leave(subscription);
+                StopSubscription(subscription);
             }
         }
 
         if (Interlocked.Exchange(ref _reevaluateAll, 0) != 0)
             _due.MarkAll();
         while (_due.TryTakeDue(Context.Now, out var id))
-            Judge(id, contentChanged: false, restarted: false, rtts);
+            Evaluate(id, contentChanged: false, restarted: false, rtts);
     }
 
     private void Apply(StreamPeerDelta delta, PeerFollower rtts)
@@ -144,17 +144,17 @@ internal sealed partial class ConsumerDriver<T>
                 // Producers may authorize by this node's tags and tickets, so retry those that refused.
                 foreach (var waiting in _candidates.Values)
                     waiting?.Trigger();
-                LookAtOwnNode(rtts);
+                EvaluateOwnNode(rtts);
                 break;
             case StreamPeerDeltaKind.Removed:
                 if (_candidates.Remove(delta.PeerId, out var gone))
-                    Leave(gone, Context.Options.DrainTimeout);
-                _due.Forget(delta.PeerId);
+                    StopSubscription(gone, Context.Options.DrainTimeout);
+                _due.Remove(delta.PeerId);
                 rtts.Unfollow(delta.PeerId);
                 break;
             default:
                 _candidates.TryAdd(delta.PeerId, null);
-                Judge(delta.PeerId, delta.ContentChanged, delta.Restarted, rtts);
+                Evaluate(delta.PeerId, delta.ContentChanged, delta.Restarted, rtts);
                 break;
         }
     }
@@ -164,68 +164,68 @@ internal sealed partial class ConsumerDriver<T>
     {
         if (delta.Kind == StreamPeerDeltaKind.Removed)
             _mismatched.Remove(delta.PeerId);
-        if (delta.Kind == StreamPeerDeltaKind.OwnEntryChanged || delta.Entry is not { } entry || entry.Lists(StreamId) || !_mismatched.Add(delta.PeerId))
+        if (delta.Kind == StreamPeerDeltaKind.OwnEntryChanged || delta.Entry is not { } entry || entry.HasStream(StreamId) || !_mismatched.Add(delta.PeerId))
             return;
         StreamsLog.OtherFormat(Context.Logger, Name, delta.PeerId, mismatch.Theirs, mismatch.Ours);
-        TellLoss(delta.PeerId, DatumLossCause.Undecodable, $"The producer uses the format {mismatch.Theirs}, and this consumer uses {mismatch.Ours}.");
+        ReportLoss(delta.PeerId, DatumLossCause.Undecodable, $"The producer uses the format {mismatch.Theirs}, and this consumer uses {mismatch.Ours}.");
     }
 
     /// <summary>
     /// Treats this node as a candidate while it produces the stream, if IncludeOwnNode is set. The catalog contains only other nodes.
     /// </summary>
-    private void LookAtOwnNode(PeerFollower rtts)
+    private void EvaluateOwnNode(PeerFollower rtts)
     {
-        if (_hasToldOfOwnNode || Options.Reading is not null)
+        if (_hasLoggedOwnNode || Options.ReceiveHooks is not null)
             return;
-        var own = Context.Discovery.Driver.Local.Entry;
-        var isProduced = own.Lists(StreamId) || (_alias is { } alias && own.Lists(alias));
+        var localEntry = Context.Discovery.Driver.Local.Entry;
+        var isProduced = localEntry.HasStream(StreamId) || (_alias is { } alias && localEntry.HasStream(alias));
         if (Options.IncludeOwnNode)
         {
             var kind = isProduced ? StreamPeerDeltaKind.Current : StreamPeerDeltaKind.Removed;
-            Apply(new StreamPeerDelta(kind, own.Id, own, ContentChanged: true, Restarted: false), rtts);
+            Apply(new StreamPeerDelta(kind, localEntry.Id, localEntry, ContentChanged: true, Restarted: false), rtts);
         }
         else if (isProduced)
         {
-            _hasToldOfOwnNode = true;
+            _hasLoggedOwnNode = true;
             StreamsLog.NotFromOwnNode(Context.Logger, Name);
         }
     }
 
     /// <summary>Evaluates a candidate's current peer entry and round-trip time, and starts, updates or stops its subscription.</summary>
-    private void Judge(PeerId id, bool contentChanged, bool restarted, PeerFollower rtts)
+    private void Evaluate(PeerId id, bool contentChanged, bool restarted, PeerFollower rtts)
     {
         // A known peer that the catalog hides exceeds the round-trip time limit. An unknown peer is stale, and its removal will be
         // reported.
         var peer = Context.Find(id);
-        var isNear = id == Context.LocalId || Context.Discovery.Catalog.Get(id) is not null;
-        var verdict = peer is null ? default : Rules.Judge(peer.Entry, peer.Rtt);
-        var watchesRtt = verdict.AskedForRtt || Context.MaxRtt is not null;
+        var isWithinRttLimit = id == Context.LocalId || Context.Discovery.Catalog.Get(id) is not null;
+        var verdict = peer is null ? default : Rules.Evaluate(peer.Entry, peer.Rtt);
+        var watchesRtt = verdict.DependsOnRtt || Context.MaxRtt is not null;
         if (watchesRtt)
             rtts.Follow(id);
         else
             rtts.Unfollow(id);
-        _due.Judged(id, Context.Now, watchesRtt, Context.MonotonicOf(verdict.Expiration));
+        _due.OnEvaluated(id, Context.Now, watchesRtt, Context.MonotonicOf(verdict.Expiration));
 
         var subscription = _candidates[id];
-        if (peer is not null && isNear && verdict.IsAllowed)
+        if (peer is not null && isWithinRttLimit && verdict.IsAllowed)
         {
             // An apparent restart usually means a new process, so the old connection is dead. But the same process also appears restarted
             // after a clock jump. In that case the entry's content is unchanged and the connection answers a liveness check.
-            if (subscription is not null && (!restarted || (!contentChanged && !peer.Entry.IsPlain && subscription.TryAsk())))
+            if (subscription is not null && (!restarted || (!contentChanged && !peer.Entry.IsRustPeer && subscription.TryCheckLiveness())))
             {
                 subscription.Update(peer.Entry, contentChanged);
                 return;
             }
 
-            Leave(subscription);
+            StopSubscription(subscription);
             var previous = _leaving.GetValueOrDefault(id, Task.CompletedTask);
-            var checksRtt = verdict.AskedForRtt && peer.Rtt is null;
+            var checksRtt = verdict.DependsOnRtt && peer.Rtt is null;
             _candidates[id] = new IncomingSubscription<T>(this, peer.Entry, previous, checksRtt);
         }
         else if (subscription is not null)
         {
             _candidates[id] = null;
-            Leave(subscription);
+            StopSubscription(subscription);
         }
     }
 
@@ -234,17 +234,17 @@ internal sealed partial class ConsumerDriver<T>
     /// the same producer waits for it.
     /// </summary>
     /// <param name="subscription">The subscription, or null to do nothing.</param>
-    /// <param name="patience">
+    /// <param name="gracePeriod">
     /// How long a connected subscription keeps receiving. A producer that withdraws its stream still sends its accepted messages, and its
     /// updated peer entry may arrive before they do.
     /// </param>
-    private void Leave(IncomingSubscription<T>? subscription, TimeSpan patience = default)
+    private void StopSubscription(IncomingSubscription<T>? subscription, TimeSpan gracePeriod = default)
     {
         if (subscription is null)
             return;
-        foreach (var (id, end) in _leaving)
-            if (end.IsCompletedSuccessfully)
+        foreach (var (id, task) in _leaving)
+            if (task.IsCompletedSuccessfully)
                 _leaving.Remove(id);
-        _leaving[subscription.ProducerId] = subscription.LeaveAsync(patience, _stop.Token); // completes after its predecessor
+        _leaving[subscription.ProducerId] = subscription.LeaveAsync(gracePeriod, _stop.Token); // completes after its predecessor
     }
 }

@@ -23,7 +23,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     private readonly ConditionSource _onlineSource;
     private readonly Completion _drained;
     private readonly CancellationTokenSource _stop = new();
-    private readonly Action<IConsumerWorker> _forget;
+    private readonly Action<IConsumerWorker> _unregister;
     private readonly Task _loop;
     private readonly StreamId? _alias;
     private readonly TagList _labels;
@@ -32,12 +32,12 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     private long _connectedSince = NotConnected;
     private long _datums;
     private long _bytes;
-    private long _aheadBytes;
+    private long _readAheadBytes;
 
     public ConsumerDriver(
-        StreamContext context, StreamId streamId, StreamId? alias, ConsumerOptions<T> options, Action<IConsumerWorker> forget)
+        StreamContext context, StreamId streamId, StreamId? alias, ConsumerOptions<T> options, Action<IConsumerWorker> unregister)
     {
-        _forget = forget;
+        _unregister = unregister;
         Context = context;
         StreamId = streamId;
         Name = streamId.Describe();
@@ -68,7 +68,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     public string Name { get; }
 
     /// <summary>Returns the stream id to request from a producer: the alias if the producer lists only that.</summary>
-    public StreamId IdAt(PeerEntry producer) =>
+    public StreamId StreamIdFor(PeerEntry producer) =>
         _alias is { } alias && !producer.Streams.Contains(StreamId) && producer.Streams.Contains(alias) ? alias : StreamId;
 
     public ConsumerOptions<T> Options { get; }
@@ -170,10 +170,10 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
             return true;
         if (!readsAhead || Options.QueueFullMode != QueueFullMode.Wait)
             return false;
-        if (Interlocked.Add(ref _aheadBytes, delivery.Cost) <= Options.MaxReadAheadBytes
-            && Queue.TryPostBeyond(delivery with { IsAhead = true }))
+        if (Interlocked.Add(ref _readAheadBytes, delivery.Cost) <= Options.MaxReadAheadBytes
+            && Queue.TryPostBeyond(delivery with { IsReadAhead = true }))
             return true;
-        Interlocked.Add(ref _aheadBytes, -delivery.Cost);
+        Interlocked.Add(ref _readAheadBytes, -delivery.Cost);
         return false;
     }
 
@@ -199,7 +199,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     }
 
     /// <summary>Invokes the application's loss callback.</summary>
-    public void TellLoss(PeerId producer, DatumLossCause cause, string message)
+    public void ReportLoss(PeerId producer, DatumLossCause cause, string message)
     {
         try
         {
@@ -208,7 +208,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         catch (Exception error) when (error is not OutOfMemoryException)
         {
             // The callback is user code, and its failure must not stop the subscription.
-            if (Context.LogLimiter.TryPass(nameof(TellLoss), out _))
+            if (Context.LogLimiter.TryPass(nameof(ReportLoss), out _))
                 StreamsLog.LossCallbackFailed(Context.Logger, Name, error);
         }
     }
@@ -256,8 +256,8 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
             // Discard the message.
         }
 
-        NoteDrained();
-        _forget(this);
+        CompleteIfDrained();
+        _unregister(this);
         _stop.Dispose();
     }
 
@@ -277,14 +277,14 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         Context.Metrics.Received(Labels, delivery.Bytes);
         if (Tracing.IsOn)
             StreamTrace.Consume(Context.NetworkId, StreamId, typeof(T), delivery.Bytes);
-        if (delivery.IsAhead)
-            Interlocked.Add(ref _aheadBytes, -delivery.Cost);
+        if (delivery.IsReadAhead)
+            Interlocked.Add(ref _readAheadBytes, -delivery.Cost);
         if (_closed)
-            NoteDrained();
+            CompleteIfDrained();
         return delivery.Datum;
     }
 
-    private void NoteDrained()
+    private void CompleteIfDrained()
     {
         if (!Queue.IsCompleted)
             return;
@@ -312,7 +312,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         _onlineSource.Set(false);
         _onlineSource.Fail(ClosedException);
         Queue.Complete(Context.Failure() is null ? null : ClosedException()); // a failure must not look like a normal end
-        NoteDrained();
+        CompleteIfDrained();
         Context.Metrics.ConsumerClosed(Labels);
     }
 }

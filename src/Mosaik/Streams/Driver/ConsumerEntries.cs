@@ -8,7 +8,7 @@ namespace Mosaik.Streams.Driver;
 /// <summary>Keeps the peer entries of a producer's consumers current for its channel conditions. Thread-safe.</summary>
 /// <param name="context">The node's stream context.</param>
 /// <param name="channels">The producer's channels.</param>
-/// <param name="signal">Signaled when <see cref="Renew"/> has updates to apply.</param>
+/// <param name="signal">Signaled when <see cref="ApplyUpdates"/> has updates to apply.</param>
 internal sealed class ConsumerEntries(StreamContext context, ChannelSet channels, Signal signal) : IDisposable
 {
     private readonly Lock _lock = new();
@@ -26,7 +26,7 @@ internal sealed class ConsumerEntries(StreamContext context, ChannelSet channels
         }
 
         if (context.Find(peer) is { } known)
-            channels.Renew(channel, known.Entry); // the entry may have changed since the handshake
+            channels.UpdatePeer(channel, known.Entry); // the entry may have changed since the handshake
     }
 
     /// <summary>Stops tracking a terminated channel.</summary>
@@ -43,14 +43,14 @@ internal sealed class ConsumerEntries(StreamContext context, ChannelSet channels
     }
 
     /// <summary>Applies the pending peer entry updates to the channels. Calls must not overlap.</summary>
-    public void Renew()
+    public void ApplyUpdates()
     {
-        while (_follower.TryTake(out var news))
+        while (_follower.TryTake(out var update))
         {
-            if (news.Entry is not { } entry)
+            if (update.Entry is not { } entry)
                 continue;
             foreach (var channel in ChannelsOf(entry))
-                channels.Renew(channel, entry);
+                channels.UpdatePeer(channel, entry);
         }
     }
 

@@ -23,7 +23,7 @@ internal sealed class ConsumerGate
     private readonly Signal _signal;
     private readonly PeerFollower _follower;
     private readonly ReevaluationCore<PeerId> _due = new();
-    private readonly Dictionary<PeerId, Inside> _inside = [];
+    private readonly Dictionary<PeerId, TrackedPeer> _peers = [];
     private readonly Task _loop;
     private bool _stopped;
 
@@ -43,14 +43,14 @@ internal sealed class ConsumerGate
     {
         lock (_lock)
         {
-            if (_inside.TryGetValue(peer.Id, out var inside))
-                inside.Subscriptions++;
+            if (_peers.TryGetValue(peer.Id, out var tracked))
+                tracked.Subscriptions++;
             else
-                _inside[peer.Id] = new Inside { Entry = peer.Entry, Subscriptions = 1 };
+                _peers[peer.Id] = new TrackedPeer { Entry = peer.Entry, Subscriptions = 1 };
         }
 
         _follower.Follow(peer.Id); // subscribe before reading the entry, so that no update is missed
-        if (Judge(peer.Id, _context.Find(peer.Id)?.Entry ?? peer.Entry, peer.Rtt))
+        if (Evaluate(peer.Id, _context.Find(peer.Id)?.Entry ?? peer.Entry, peer.Rtt))
             return true;
         lock (_lock)
             _due.Mark(peer.Id); // the rejection also applies to the peer's existing subscriptions
@@ -63,7 +63,7 @@ internal sealed class ConsumerGate
     public bool IsRevoked(PeerId id)
     {
         lock (_lock)
-            return _inside.TryGetValue(id, out var inside) && inside.IsRevoked;
+            return _peers.TryGetValue(id, out var tracked) && tracked.IsRevoked;
     }
 
     /// <summary>Called when one of the peer's subscriptions closes.</summary>
@@ -71,10 +71,10 @@ internal sealed class ConsumerGate
     {
         lock (_lock)
         {
-            if (!_inside.TryGetValue(id, out var inside) || --inside.Subscriptions > 0)
+            if (!_peers.TryGetValue(id, out var tracked) || --tracked.Subscriptions > 0)
                 return;
-            _inside.Remove(id);
-            _due.Forget(id);
+            _peers.Remove(id);
+            _due.Remove(id);
             _follower.Unfollow(id);
         }
     }
@@ -100,10 +100,10 @@ internal sealed class ConsumerGate
         {
             while (!Volatile.Read(ref _stopped))
             {
-                TakeNews();
+                ApplyUpdates();
                 while (TakeDue() is { } due)
                 {
-                    if (!Judge(due.Id, due.Entry, _context.Discovery.RttWith(due.Id, sample: null)))
+                    if (!Evaluate(due.Id, due.Entry, _context.Discovery.RttWith(due.Id, sample: null)))
                         _revoke(due.Id);
                 }
 
@@ -112,22 +112,22 @@ internal sealed class ConsumerGate
         }
     }
 
-    private void TakeNews()
+    private void ApplyUpdates()
     {
-        while (_follower.TryTake(out var news))
+        while (_follower.TryTake(out var update))
         {
             lock (_lock)
             {
-                if (!_inside.TryGetValue(news.PeerId, out var inside))
+                if (!_peers.TryGetValue(update.PeerId, out var tracked))
                     continue;
-                if (news.Entry is not null)
+                if (update.Entry is not null)
                 {
-                    inside.Entry = news.Entry;
-                    _due.Mark(news.PeerId);
+                    tracked.Entry = update.Entry;
+                    _due.Mark(update.PeerId);
                 }
 
-                if (news.RttChanged)
-                    _due.OnRttChanged(news.PeerId);
+                if (update.RttChanged)
+                    _due.OnRttChanged(update.PeerId);
             }
         }
     }
@@ -135,7 +135,7 @@ internal sealed class ConsumerGate
     private (PeerId Id, PeerEntry Entry)? TakeDue()
     {
         lock (_lock)
-            return _due.TryTakeDue(_context.Now, out var id) ? (id, _inside[id].Entry) : null; // only tracked peers become due
+            return _due.TryTakeDue(_context.Now, out var id) ? (id, _peers[id].Entry) : null; // only tracked peers become due
     }
 
     private TimeSpan TimeToNext()
@@ -144,16 +144,16 @@ internal sealed class ConsumerGate
             return _context.TimeUntil(_due.NextDue);
     }
 
-    private bool Judge(PeerId id, PeerEntry entry, TimeSpan? rtt)
+    private bool Evaluate(PeerId id, PeerEntry entry, TimeSpan? rtt)
     {
-        var verdict = _rules.Judge(entry, rtt);
+        var verdict = _rules.Evaluate(entry, rtt);
         lock (_lock)
         {
-            if (!_inside.TryGetValue(id, out var inside))
+            if (!_peers.TryGetValue(id, out var tracked))
                 return verdict.IsAllowed;
-            inside.IsRevoked = !verdict.IsAllowed;
-            _due.Judged(id, _context.Now, verdict.AskedForRtt, _context.MonotonicOf(verdict.Expiration));
-            if (inside.Entry.IsNewerThan(entry))
+            tracked.IsRevoked = !verdict.IsAllowed;
+            _due.OnEvaluated(id, _context.Now, verdict.DependsOnRtt, _context.MonotonicOf(verdict.Expiration));
+            if (tracked.Entry.IsNewerThan(entry))
                 _due.Mark(id); // a newer entry arrived during the evaluation
         }
 
@@ -161,7 +161,7 @@ internal sealed class ConsumerGate
         return verdict.IsAllowed;
     }
 
-    private sealed class Inside
+    private sealed class TrackedPeer
     {
         /// <summary>The newest known peer entry. It is retained if the peer leaves the catalog.</summary>
         public required PeerEntry Entry { get; set; }

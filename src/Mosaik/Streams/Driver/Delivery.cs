@@ -10,7 +10,7 @@ internal readonly record struct Delivery<T>(T Datum, int Bytes)
     private const int Overhead = 64;
 
     /// <summary>Whether the message was queued beyond the queue's size limit.</summary>
-    public bool IsAhead { get; init; }
+    public bool IsReadAhead { get; init; }
 
     /// <summary>The bytes charged against the read-ahead limit.</summary>
     public long Cost => Bytes + Overhead;

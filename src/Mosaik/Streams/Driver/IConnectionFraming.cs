@@ -14,8 +14,8 @@ internal interface IConnectionFraming
     /// <param name="link">The consumer's link.</param>
     /// <param name="backlog">Identifies the subscription as a recipient.</param>
     /// <param name="isAddressable">Whether the consumer has announced <see cref="StreamHandshake.AddressedMark"/>.</param>
-    /// <param name="first">Receives the connection's preamble messages.</param>
-    IFramedConnection Open(Link link, Backlog backlog, bool isAddressable, Queue<byte[]> first);
+    /// <param name="preamble">Receives the connection's preamble messages.</param>
+    IFramedConnection Open(Link link, Backlog backlog, bool isAddressable, Queue<byte[]> preamble);
 }
 
 /// <summary>One connection of an <see cref="IConnectionFraming"/>.</summary>

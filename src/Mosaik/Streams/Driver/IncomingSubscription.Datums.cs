@@ -16,46 +16,46 @@ internal sealed partial class IncomingSubscription<T>
     /// The amount of data that decodes in about the time needed to wake a thread. If more is buffered, the application starts reading in
     /// parallel.
     /// </summary>
-    private const int FewBytes = 4 * 1024;
+    private const int SmallBatchBytes = 4 * 1024;
 
-    /// <summary>The maximum number of messages queued per lock acquisition. A batch also stops at <see cref="FewBytes"/>.</summary>
+    /// <summary>The maximum number of messages queued per lock acquisition. A batch also stops at <see cref="SmallBatchBytes"/>.</summary>
     private const int MaxBatch = 64;
 
     /// <summary>The time within which a producer must acknowledge a liveness check.</summary>
-    private static readonly TimeSpan AnswerTimeout = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan LivenessTimeout = TimeSpan.FromSeconds(1);
 
     private readonly List<Delivery<T>> _batch = [];
-    private readonly Signal _word; // set when there is a message for the producer
-    private int _isInDoubt;
-    private int _owesEmptyFrame;
-    private long _refused;
-    private int _waits; // incremented before and after each wait for queue space, so it is odd during a wait
-    private int _toldWaits;
+    private readonly Signal _sendSignal; // set when there is a message for the producer
+    private int _isLivenessCheckPending;
+    private int _isProgressReportPending;
+    private long _undecodable;
+    private int _waitSequence; // incremented before and after each wait for queue space, so it is odd during a wait
+    private int _reportedWaitSequence;
 
     /// <summary>
     /// Notifies the producer that the application is reading, if its messages had to wait for queue space. Flow control would reveal this
     /// only after a large amount was read. Only the consumer's loop calls this method.
     /// </summary>
-    public void TellTaken()
+    public void ReportProgress()
     {
-        var waits = Volatile.Read(ref _waits);
-        if (!_isHeard || (waits == _toldWaits && waits % 2 == 0))
+        var waitSequence = Volatile.Read(ref _waitSequence);
+        if (!_acceptsProgressReports || (waitSequence == _reportedWaitSequence && waitSequence % 2 == 0))
             return; // the producer does not accept reports, or nothing has waited since the last one
-        _toldWaits = waits;
-        Volatile.Write(ref _owesEmptyFrame, 1);
-        _word.Set();
+        _reportedWaitSequence = waitSequence;
+        Volatile.Write(ref _isProgressReportPending, 1);
+        _sendSignal.Set();
     }
 
     /// <summary>
     /// Starts checking that the connected producer process is still alive. If it is not, the subscription reconnects immediately. Returns
     /// false if there is no connection.
     /// </summary>
-    public bool TryAsk()
+    public bool TryCheckLiveness()
     {
         if (_connected is null)
             return false;
-        Volatile.Write(ref _isInDoubt, 1);
-        _word.Set();
+        Volatile.Write(ref _isLivenessCheckPending, 1);
+        _sendSignal.Set();
         return true;
     }
 
@@ -63,18 +63,18 @@ internal sealed partial class IncomingSubscription<T>
     private async ValueTask ReceiveAsync(Link link, ChannelInfo channel)
     {
         using var ended = new CancellationTokenSource();
-        var back = _consumer.Options.Reading?.OnConnected(link, _word);
-        var speaking = _context.Scheduler.Start(() => SpeakAsync(link, back, ended.Token));
-        var watching = WatchAsync(link, channel, ended.Token);
+        var backChannel = _consumer.Options.ReceiveHooks?.OnConnected(link, _sendSignal);
+        var sending = _context.Scheduler.Start(() => SendControlAsync(link, backChannel, ended.Token));
+        var watching = WatchForTooSlowAsync(link, channel, ended.Token);
         try
         {
             await ReceiveAsync(link.Receiver, channel).ConfigureAwait(false);
         }
         finally
         {
-            back?.OnEnded();
+            backChannel?.OnEnded();
             ended.Cancel();
-            await speaking.ConfigureAwait(false);
+            await sending.ConfigureAwait(false);
             await watching.ConfigureAwait(false);
         }
     }
@@ -82,15 +82,15 @@ internal sealed partial class IncomingSubscription<T>
     /// <summary>
     /// Reports a TooSlow disconnect immediately. Otherwise, the application would learn of it only after reading all buffered messages.
     /// </summary>
-    private async Task WatchAsync(Link link, ChannelInfo channel, CancellationToken ended)
+    private async Task WatchForTooSlowAsync(Link link, ChannelInfo channel, CancellationToken ended)
     {
         try
         {
             if ((await link.Connection.WaitClosedAsync(ended).ConfigureAwait(false)).RemoteCode != CloseCode.TooSlow)
                 return;
-            _hasToldTooSlow = true;
+            _hasReportedTooSlow = true;
             _consumer.SetState(channel, ChannelState.Connecting);
-            TellTooSlow();
+            ReportTooSlow();
         }
         catch (OperationCanceledException)
         {
@@ -98,31 +98,31 @@ internal sealed partial class IncomingSubscription<T>
         }
     }
 
-    private async Task SpeakAsync(Link link, IBackChannel? back, CancellationToken ended)
+    private async Task SendControlAsync(Link link, IBackChannel? backChannel, CancellationToken ended)
     {
-        var inDoubt = false;
+        var isCheckingLiveness = false;
         try
         {
-            while (await _word.WaitAsync(ended).ConfigureAwait(false))
+            while (await _sendSignal.WaitAsync(ended).ConfigureAwait(false))
             {
-                while (back?.TakeMessage() is { } message)
+                while (backChannel?.TakeMessage() is { } message)
                     await link.SendRawAsync(message, ended).ConfigureAwait(false);
-                inDoubt = Interlocked.Exchange(ref _isInDoubt, 0) != 0;
-                if (Interlocked.Exchange(ref _owesEmptyFrame, 0) == 0 && !inDoubt)
+                isCheckingLiveness = Interlocked.Exchange(ref _isLivenessCheckPending, 0) != 0;
+                if (Interlocked.Exchange(ref _isProgressReportPending, 0) == 0 && !isCheckingLiveness)
                     continue;
                 await link.SendRawAsync(ReadOnlyMemory<byte>.Empty, ended).ConfigureAwait(false);
-                if (!inDoubt)
+                if (!isCheckingLiveness)
                     continue;
                 using var deadline = new Deadline(
-                    _context.TimeProvider, AnswerTimeout, "Checking liveness", ProducerId, cancellationToken: ended);
+                    _context.TimeProvider, LivenessTimeout, "Checking liveness", ProducerId, cancellationToken: ended);
                 await link.WaitAllAcknowledgedAsync(deadline.Token).ConfigureAwait(false);
-                inDoubt = false;
+                isCheckingLiveness = false;
             }
         }
         catch (Exception error) when (error is OperationCanceledException or MosaikException)
         {
             // The link closed, or the liveness check timed out.
-            _endedInDoubt = inDoubt;
+            _livenessCheckFailed = isCheckingLiveness;
             link.Abort(CloseCode.Cancelled);
         }
     }
@@ -139,16 +139,16 @@ internal sealed partial class IncomingSubscription<T>
             try
             {
                 DecodeBatch(receiver, channel, payload);
-                for (var i = _consumer.Queue.PostMany(CollectionsMarshal.AsSpan(_batch), receiver.Buffered <= FewBytes); i < _batch.Count; i++)
+                for (var i = _consumer.Queue.PostMany(CollectionsMarshal.AsSpan(_batch), receiver.Buffered <= SmallBatchBytes); i < _batch.Count; i++)
                 {
                     if (_consumer.TryDeliver(_batch[i], _readsAhead))
                         continue;
                     receiver.ReleasePayload(); // the wait for the application may be long
-                    Volatile.Write(ref _waits, _waits + 1);
+                    Volatile.Write(ref _waitSequence, _waitSequence + 1);
                     if (!await _consumer.DeliverAsync(_batch[i], _stop.Token).ConfigureAwait(false))
                         return;
-                    Volatile.Write(ref _waits, _waits + 1);
-                    _consumer.OnRoomMade();
+                    Volatile.Write(ref _waitSequence, _waitSequence + 1);
+                    _consumer.OnQueueSpaceFreed();
                 }
             }
             finally
@@ -172,7 +172,7 @@ internal sealed partial class IncomingSubscription<T>
                 if (TryDecode(receiver, payload.Span, out var datum) && _filter?.Matches(datum) != false)
                     _batch.Add(new Delivery<T>(datum, payload.Length));
             }
-            while (count < limit && bytes < FewBytes && receiver.TryReceive(out payload));
+            while (count < limit && bytes < SmallBatchBytes && receiver.TryReceive(out payload));
         }
         catch
         {
@@ -209,13 +209,13 @@ internal sealed partial class IncomingSubscription<T>
         }
 
         datum = default;
-        _refused++;
+        _undecodable++;
         FlushBatch();
         if (!_consumer.Options.SkipUndecodable)
         {
             var reason = ReasonOf(failure, payload);
-            _consumer.TellLoss(ProducerId, DatumLossCause.Undecodable, reason);
-            throw receiver.Undecodable(new DecodeError(reason, 0));
+            _consumer.ReportLoss(ProducerId, DatumLossCause.Undecodable, reason);
+            throw receiver.AbortUndecodable(new DecodeError(reason, 0));
         }
 
         _context.Metrics.Undecodable(_consumer.Labels);
@@ -225,15 +225,15 @@ internal sealed partial class IncomingSubscription<T>
         var problem = ReasonOf(failure, payload);
         if (isLogged)
         {
-            StreamsLog.UndecodableSkipped(_context.Logger, _consumer.Name, ProducerId, problem, _refused, _received, suppressed);
-            NoteUndecodable();
+            StreamsLog.UndecodableSkipped(_context.Logger, _consumer.Name, ProducerId, problem, _undecodable, _received, suppressed);
+            RecordUndecodable();
         }
 
-        _consumer.TellLoss(ProducerId, DatumLossCause.Undecodable, problem);
+        _consumer.ReportLoss(ProducerId, DatumLossCause.Undecodable, problem);
         return false;
     }
 
-    private void NoteUndecodable() => _context.Note(
+    private void RecordUndecodable() => _context.RecordEvent(
         new NodeEvent(NodeEventKind.Undecodable, ProducerId) { Subject = _consumer.StreamId, SubjectName = _consumer.StreamId.Name ?? "" });
 
     /// <summary>Describes why a message could not be decoded, using the codec's own explanation if it has one.</summary>
@@ -250,18 +250,38 @@ internal sealed partial class IncomingSubscription<T>
         _context.Metrics.Undecodable(_consumer.Labels);
         if (_undecodableLog.TryPass(nameof(OnTooLarge), out var suppressed))
             StreamsLog.TooLargeSkipped(_context.Logger, _consumer.Name, ProducerId, problem, suppressed);
-        _consumer.TellLoss(ProducerId, DatumLossCause.TooLarge, problem);
-        if (_consumer.Options.Reading is { } reading)
-            Mark(reading.LossOf(ProducerId));
+        _consumer.ReportLoss(ProducerId, DatumLossCause.TooLarge, problem);
+        if (_consumer.Options.ReceiveHooks is { } hooks)
+            EnqueueMarker(hooks.CreateLossMarker(ProducerId));
     }
 
-    private void TellTooSlow()
+    private void ReportTooSlow()
     {
         const string problem = "The producer disconnected this consumer because it read too slowly. Messages sent before it "
             + "resubscribes are lost. Read faster, raise QueueSize or MaxReadAheadBytes, or make the producer wait "
             + "(LagPolicy.SlowProducer).";
-        if (_undecodableLog.TryPass(nameof(TellTooSlow), out _))
+        if (_undecodableLog.TryPass(nameof(ReportTooSlow), out _))
             StreamsLog.DroppedAsTooSlow(_context.Logger, _consumer.Name, ProducerId);
-        _consumer.TellLoss(ProducerId, DatumLossCause.TooSlow, problem);
+        _consumer.ReportLoss(ProducerId, DatumLossCause.TooSlow, problem);
     }
+
+    /// <summary>Called when an established connection has closed and all messages received on it are queued.</summary>
+    private void OnDisconnected(CloseCode? code)
+    {
+        if (_consumer.Options.ReceiveHooks is { } hooks)
+            EnqueueMarker(hooks.CreateDisconnectMarker(ProducerId));
+
+        // TooSlow is reported separately.
+        if (_consumer.Options.ReportDisconnects && code != CloseCode.GracefulShutdown && code != CloseCode.TooSlow && !_consumer.IsStopping)
+        {
+            _consumer.ReportLoss(
+                ProducerId, DatumLossCause.Disconnected,
+                    "The connection to the producer was lost. Messages that it sends before this consumer reconnects are lost.");
+        }
+    }
+
+    /// <summary>
+    /// Queues a marker even if the queue is full. Markers cannot pile up, because the producer's next message waits for space.
+    /// </summary>
+    private void EnqueueMarker(T marker) => _consumer.Queue.TryPostBeyond(new Delivery<T>(marker, 0));
 }

@@ -20,7 +20,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
 
     private readonly ConsumerDriver<T> _consumer;
     private readonly StreamContext _context;
-    private readonly IDatumCodec<T> _ownCodec;
+    private readonly IDatumCodec<T> _defaultCodec;
     private readonly ReconnectCore _schedule;
     private readonly Signal _trigger;
     private readonly CancellationTokenSource _stop = new();
@@ -36,10 +36,10 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     private bool _isRepeatedFailure;
     private bool _checksRtt;
     private bool _readsAhead;
-    private bool _isHeard;
-    private bool _endedInDoubt;
-    private bool _hasToldTooSlow; // reset after each attempt
-    private StreamId _asked;
+    private bool _acceptsProgressReports;
+    private bool _livenessCheckFailed;
+    private bool _hasReportedTooSlow; // reset after each attempt
+    private StreamId _requestedStreamId;
     private volatile Signal? _connected; // non-null while connected; signaled on disconnect
     private volatile bool _isLeaving;
 
@@ -56,10 +56,10 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         _consumer = consumer;
         _context = consumer.Context;
         _entry = entry;
-        _codec = _ownCodec = consumer.Options.Reading?.CodecOf(entry.Id) ?? consumer.Codec;
+        _codec = _defaultCodec = consumer.Options.ReceiveHooks?.CodecOf(entry.Id) ?? consumer.Codec;
         _schedule = new ReconnectCore(consumer.NewBackoff(), _context.Random);
         _trigger = new Signal(_context.Scheduler, _context.TimeProvider);
-        _word = new Signal(_context.Scheduler, _context.TimeProvider);
+        _sendSignal = new Signal(_context.Scheduler, _context.TimeProvider);
         _loop = _context.Scheduler.Start(RunAsync);
     }
 
@@ -68,7 +68,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     {
         Interlocked.Exchange(ref _entry, entry); // a concurrently created channel that is missed here reads the new entry itself
         if (_channel is { } channel)
-            _consumer.Channels.Renew(channel, entry);
+            _consumer.Channels.UpdatePeer(channel, entry);
         if (contentChanged)
             Trigger();
     }
@@ -80,15 +80,15 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     /// Stops reconnecting, gives the producer time to close the current connection, and then stops permanently. Call this once, instead of
     /// <see cref="DisposeAsync"/>.
     /// </summary>
-    /// <param name="patience">How long to wait for the producer.</param>
+    /// <param name="gracePeriod">How long to wait for the producer.</param>
     /// <param name="consumerStops">Cancels the wait.</param>
-    public async Task LeaveAsync(TimeSpan patience, CancellationToken consumerStops)
+    public async Task LeaveAsync(TimeSpan gracePeriod, CancellationToken consumerStops)
     {
         _isLeaving = true;
         try
         {
-            if (_connected is { } connected && patience > TimeSpan.Zero)
-                await connected.WaitAsync(patience, consumerStops).ConfigureAwait(false);
+            if (_connected is { } connected && gracePeriod > TimeSpan.Zero)
+                await connected.WaitAsync(gracePeriod, consumerStops).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
@@ -115,7 +115,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         // The first channel is listed immediately, unless the round-trip time check may still reject the producer. Channels of the slow
         // retry schedule are listed only once connected, so that refusing producers do not flap in the list.
         if (!_stop.IsCancellationRequested && !_checksRtt)
-            ShowChannel();
+            GetOrAddChannel();
         while (!_stop.IsCancellationRequested)
         {
             await _trigger.WaitAsync(TimeSpan.Zero).ConfigureAwait(false); // clear earlier triggers, which this attempt covers
@@ -127,23 +127,23 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
                 OnDisconnected(code);
             if (_isLeaving)
             {
-                HideChannel(code ?? CloseCode.Cancelled);
+                TerminateChannel(code ?? CloseCode.Cancelled);
                 return;
             }
 
             if (_stop.IsCancellationRequested || end == AttemptEnd.Unsuitable)
                 break;
             var next = Decide(() => _schedule.OnEnded(_context.Now, end, code, healthy));
-            if (_endedInDoubt)
+            if (_livenessCheckFailed)
                 next = next with { Delay = TimeSpan.Zero }; // the producer has restarted
-            _endedInDoubt = false;
+            _livenessCheckFailed = false;
             StreamsLog.ProducerLost(
                 _context.Logger, _isRepeatedFailure ? LogLevel.Debug : LogLevel.Information, _consumer.Name, ProducerId,
                 end, code, next.Delay);
             _isRepeatedFailure = true;
-            if (code == CloseCode.TooSlow && !_hasToldTooSlow)
-                TellTooSlow();
-            _hasToldTooSlow = false;
+            if (code == CloseCode.TooSlow && !_hasReportedTooSlow)
+                ReportTooSlow();
+            _hasReportedTooSlow = false;
             EndConnection(next.Terminated, code);
             if (next.SyncFirst && !await SyncAsync().ConfigureAwait(false))
             {
@@ -154,7 +154,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
             await WaitAsync(next).ConfigureAwait(false);
         }
 
-        HideChannel(CloseCode.Cancelled);
+        TerminateChannel(CloseCode.Cancelled);
     }
 
     /// <summary>Runs a scheduling decision. The backoff may be user code, and if it throws, it is treated as exhausted.</summary>
@@ -188,19 +188,19 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
                 return (AttemptEnd.Unsuitable, null, false);
             }
 
-            _asked = _consumer.IdAt(Volatile.Read(ref _entry));
+            _requestedStreamId = _consumer.StreamIdFor(Volatile.Read(ref _entry));
             var handshake = StreamHandshake.Encode(
-                _context.NetworkId, _asked,
-                _consumer.Options.Reading is null || _context.Options.IsPlain ? _consumer.Options.Criteria.Encoded.Span : StreamHandshake.AddressedMark);
+                _context.NetworkId, _requestedStreamId,
+                _consumer.Options.ReceiveHooks is null || _context.Options.IsPlain ? _consumer.Options.Criteria.Encoded.Span : StreamHandshake.AddressedMark);
             await link.SendRawAsync(handshake, _stop.Token).ConfigureAwait(false);
-            if (await ReadStartAsync(link).ConfigureAwait(false) is { } wrong)
+            if (await ReadStartAsync(link).ConfigureAwait(false) is { } errorCode)
             {
-                await link.CloseAsync(wrong).ConfigureAwait(false);
-                return (AttemptEnd.Refused, wrong, false);
+                await link.CloseAsync(errorCode).ConfigureAwait(false);
+                return (AttemptEnd.Refused, errorCode, false);
             }
 
             connectedAt = _context.TimeProvider.GetTimestamp();
-            var channel = ShowChannel();
+            var channel = GetOrAddChannel();
             _isRepeatedFailure = false;
             _connected = new Signal(_context.Scheduler, _context.TimeProvider);
             _consumer.SetState(channel, ChannelState.Connected);
@@ -217,7 +217,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
             // A message could not be decoded, and the link has closed with code 400.
             _context.Metrics.Undecodable(_consumer.Labels);
             StreamsLog.Undecodable(_context.Logger, _consumer.Name, ProducerId, error.Message);
-            NoteUndecodable();
+            RecordUndecodable();
             return (AttemptEnd.Refused, CloseCode.ProtocolViolation, IsHealthy());
         }
         catch (MosaikException error)
@@ -237,7 +237,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     }
 
     private ValueTask<Link> OpenLinkAsync(CancellationToken cancellationToken) => ProducerId == _context.LocalId
-        ? _context.OwnLinks.OpenAsync(cancellationToken)
+        ? _context.InProcessLinks.OpenAsync(cancellationToken)
         : _context.OpenLinkAsync(_entry.Address, cancellationToken);
 
     /// <summary>Evaluates the producer with this connection's round-trip time, before the handshake is sent.</summary>
@@ -247,14 +247,14 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         if (rtt is { } sample)
             _context.Discovery.SampleRtt(ProducerId, sample);
         if ((_context.MaxRtt is { } limit && smoothed > limit)
-            || !_consumer.Rules.Judge(Volatile.Read(ref _entry), smoothed).IsAllowed)
+            || !_consumer.Rules.Evaluate(Volatile.Read(ref _entry), smoothed).IsAllowed)
         {
             StreamsLog.ProducerUnsuitable(_context.Logger, _consumer.Name, ProducerId);
             return false;
         }
 
         _checksRtt = false;
-        ShowChannel();
+        GetOrAddChannel();
         return true;
     }
 
@@ -269,14 +269,14 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
             return CloseCode.ProtocolViolation;
         if (start.Network != _context.NetworkId)
             return CloseCode.DifferentNetwork;
-        if (start.Stream != _asked)
+        if (start.Stream != _requestedStreamId)
             return CloseCode.StreamNotFound;
 
         // A producer that does not evaluate criteria sends everything.
         var extension = payload.Span[StreamHandshake.Size..];
         _filter = StreamHandshake.TryTake(ref extension, CriteriaCodec.Mark) ? null : _consumer.Matcher;
-        _readsAhead = !StreamHandshake.TryTake(ref extension, StreamHandshake.KeepsMark);
-        _isHeard = StreamHandshake.TryTake(ref extension, StreamHandshake.HearsMark);
+        _readsAhead = !StreamHandshake.TryTake(ref extension, StreamHandshake.BackpressureMark);
+        _acceptsProgressReports = StreamHandshake.TryTake(ref extension, StreamHandshake.ProgressReportsMark);
         return CanRead(extension) ? null : CloseCode.NotAllowed;
     }
 
@@ -285,11 +285,11 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     /// </summary>
     private bool CanRead(ReadOnlySpan<byte> layoutBlock)
     {
-        _codec = _ownCodec;
-        if (_ownCodec is not ILayoutSource { Layout: { } own } || StreamLayout.Decode(layoutBlock) is not { } sent
-            || own.FindConflict(sent) is not { } conflict)
+        _codec = _defaultCodec;
+        if (_defaultCodec is not ILayoutSource { Layout: { } localLayout } || StreamLayout.Decode(layoutBlock) is not { } sent
+            || localLayout.FindConflict(sent) is not { } conflict)
             return true;
-        if ((_ownCodec as ILayoutFallback<T>)?.CodecFor(conflict) is { } fallback)
+        if ((_defaultCodec as ILayoutFallback<T>)?.CodecFor(conflict) is { } fallback)
         {
             _codec = fallback;
             return true;
@@ -298,10 +298,10 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         if (_undecodableLog.TryPass(nameof(CanRead), out _))
         {
             StreamsLog.ProducerIncompatible(_context.Logger, _consumer.Name, ProducerId, conflict);
-            NoteUndecodable();
+            RecordUndecodable();
         }
 
-        _consumer.TellLoss(ProducerId, DatumLossCause.Undecodable, $"The producer has an incompatible type. {conflict}");
+        _consumer.ReportLoss(ProducerId, DatumLossCause.Undecodable, $"The producer has an incompatible type. {conflict}");
         return false;
     }
 
@@ -309,7 +309,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     {
         try
         {
-            await _context.Discovery.MeetAsync(_entry.Address, _stop.Token).ConfigureAwait(false);
+            await _context.Discovery.SyncIgnoringClockSkewAsync(_entry.Address, _stop.Token).ConfigureAwait(false);
             return true;
         }
         catch (OperationCanceledException)
@@ -338,26 +338,26 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         }
     }
 
-    private ChannelInfo ShowChannel()
+    private ChannelInfo GetOrAddChannel()
     {
-        if (_channel is { } shown)
-            return shown;
+        if (_channel is { } existing)
+            return existing;
         var channel = _context.NewChannel(_consumer.StreamId, ProducerId, _context.LocalId, _entry, _consumer.Options.Criteria);
         _channel = channel;
         _consumer.Channels.Add(channel);
-        _consumer.Channels.Renew(channel, Volatile.Read(ref _entry));
+        _consumer.Channels.UpdatePeer(channel, Volatile.Read(ref _entry));
         return channel;
     }
 
     private void EndConnection(bool terminated, CloseCode? code)
     {
         if (terminated)
-            HideChannel(code);
+            TerminateChannel(code);
         else if (_channel is not null)
             _consumer.SetState(_channel, ChannelState.Connecting);
     }
 
-    private void HideChannel(CloseCode? code)
+    private void TerminateChannel(CloseCode? code)
     {
         if (_channel is not null)
             _consumer.SetState(_channel, ChannelState.Terminated, code);

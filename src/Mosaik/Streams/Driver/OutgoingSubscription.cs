@@ -27,17 +27,17 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
 
     private readonly ProducerDriver<T> _producer;
     private readonly Link _link;
-    private readonly StreamId _asked;
+    private readonly StreamId _requestedStreamId;
     private readonly ChannelInfo _channel;
     private readonly Signal _wake;
     private readonly Completion _ended;
 
     // An inline write that did not complete synchronously. The loop awaits it when the flag is set.
-    private ValueTask _begun;
-    private volatile bool _hasBegun;
+    private ValueTask _inlineWrite;
+    private volatile bool _hasInlineWrite;
 
     private IFramedConnection? _framed;
-    private int _startBytes;
+    private int _preambleBytes;
     private int _ending;
     private volatile bool _draining;
     private volatile bool _isDrained;
@@ -47,19 +47,19 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     /// <param name="link">The link to the consumer.</param>
     /// <param name="peer">The consumer's entry.</param>
     /// <param name="core">The fan-out to register with.</param>
-    /// <param name="asked">The stream id that the consumer requested.</param>
+    /// <param name="requestedStreamId">The stream id that the consumer requested.</param>
     /// <param name="criteria">The consumer's filter.</param>
     /// <param name="filter">The filter's index in the producer's criteria table, if the producer evaluates it.</param>
     public OutgoingSubscription(
-        ProducerDriver<T> producer, Link link, PeerEntry peer, FanOutCore core, StreamId asked, Criteria criteria, int filter)
+        ProducerDriver<T> producer, Link link, PeerEntry peer, FanOutCore core, StreamId requestedStreamId, Criteria criteria, int filter)
     {
         var context = producer.Context;
         _producer = producer;
         _link = link;
-        _asked = asked;
+        _requestedStreamId = requestedStreamId;
         _wake = new Signal(context.Scheduler, context.TimeProvider);
         _ended = new Completion(context.Scheduler);
-        Flushes = new FlushLine(context.Scheduler);
+        Flushes = new FlushWaiters(context.Scheduler);
         _channel = context.NewChannel(producer.StreamId, producer: context.LocalId, consumer: link.RemoteId, peer, criteria);
         Backlog = core.Add(this, filter);
     }
@@ -70,17 +70,17 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     public Backlog Backlog { get; }
 
     /// <summary>The pending flushes.</summary>
-    public FlushLine Flushes { get; }
+    public FlushWaiters Flushes { get; }
 
     /// <summary>
     /// Returns whether the stream closed before this consumer acknowledged all its messages. A consumer that left or lost its authorization
     /// does not count, because it does not want or may not have the rest.
     /// </summary>
-    public bool IsCutShort(CloseCode reason) =>
+    public bool IsDrainIncomplete(CloseCode reason) =>
         _draining && !_isDrained && reason == CloseCode.GracefulShutdown && _link.Connection.CloseInfo?.RemoteCode is null;
 
     /// <inheritdoc/>
-    public long AcknowledgedBytes => (_link.Sender.State.Stream.AcknowledgedBytes - _startBytes) ?? long.MaxValue;
+    public long AcknowledgedBytes => (_link.Sender.State.Stream.AcknowledgedBytes - _preambleBytes) ?? long.MaxValue;
 
     private bool IsEnding => Volatile.Read(ref _ending) != 0;
 
@@ -88,20 +88,20 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     public void Wake() => _wake.Set();
 
     /// <inheritdoc/>
-    public void WriteLent()
+    public void WriteInline()
     {
         var write = BeginWrite();
         if (!write.IsCompletedSuccessfully)
         {
             // The transport is full or the connection has closed. The loop handles both.
-            _begun = write;
-            _hasBegun = true;
+            _inlineWrite = write;
+            _hasInlineWrite = true;
             _wake.Set();
             return;
         }
 
         Backlog.Batch.Release();
-        if (_producer.HandedOver(this) || _draining || IsEnding)
+        if (_producer.OnBatchWritten(this) || _draining || IsEnding)
             _wake.Set();
     }
 
@@ -113,11 +113,11 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
 
     /// <summary>Copies the backlog's dropped count to the channel. The caller must hold the producer's lock.</summary>
     /// <returns>The increase since the previous call.</returns>
-    public long ShowDropped()
+    public long UpdateDropped()
     {
-        var more = Backlog.Dropped - _channel.Dropped;
+        var increase = Backlog.Dropped - _channel.Dropped;
         _channel.SetDropped(Backlog.Dropped);
-        return more;
+        return increase;
     }
 
     /// <summary>Adds this consumer's counters to running totals. The caller must hold the producer's lock.</summary>
@@ -155,9 +155,9 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     {
         try
         {
-            Queue<byte[]> first = [];
-            _framed = _producer.Options.Framing?.Open(_link, Backlog, isAddressable, first);
-            await ServeAsync(first).ConfigureAwait(false);
+            Queue<byte[]> preamble = [];
+            _framed = _producer.Options.Framing?.Open(_link, Backlog, isAddressable, preamble);
+            await ServeAsync(preamble).ConfigureAwait(false);
         }
         finally
         {
@@ -167,14 +167,14 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         }
     }
 
-    private async Task ServeAsync(Queue<byte[]> first)
+    private async Task ServeAsync(Queue<byte[]> preamble)
     {
         var watch = _producer.Context.Scheduler.Start(WatchConnectionAsync);
         try
         {
             _producer.Entries.Add(_channel);
             _producer.Channels.Add(_channel);
-            await WriteAsync(first).ConfigureAwait(false);
+            await WriteAsync(preamble).ConfigureAwait(false);
             if (!IsEnding)
             {
                 if (_framed is not null)
@@ -200,32 +200,32 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         }
     }
 
-    private async Task WriteAsync(Queue<byte[]> first)
+    private async Task WriteAsync(Queue<byte[]> preamble)
     {
         var context = _producer.Context;
         var start = StreamHandshake.Encode(
-            context.NetworkId, _asked,
+            context.NetworkId, _requestedStreamId,
             context.Options.IsPlain ? []
-                : [.. Backlog.Filter == Backlog.Everything ? [] : CriteriaCodec.Mark, .. StreamHandshake.KeepsMark,
-                    .. StreamHandshake.HearsMark, .. _producer.LayoutBlock]);
-        _startBytes = SharedFrame.HeaderLength + start.Length;
+                : [.. Backlog.Filter == Backlog.NoFilter ? [] : CriteriaCodec.Mark, .. StreamHandshake.BackpressureMark,
+                    .. StreamHandshake.ProgressReportsMark, .. _producer.LayoutBlock]);
+        _preambleBytes = SharedFrame.HeaderLength + start.Length;
         await _link.SendRawAsync(start, CancellationToken.None).ConfigureAwait(false);
-        while (first.TryDequeue(out var message))
+        while (preamble.TryDequeue(out var message))
         {
-            _startBytes += SharedFrame.HeaderLength + message.Length;
+            _preambleBytes += SharedFrame.HeaderLength + message.Length;
             await _link.SendRawAsync(message, CancellationToken.None).ConfigureAwait(false);
         }
 
-        _producer.Connected(_channel);
+        _producer.OnSubscriptionConnected(_channel);
         _framed?.OnConnected();
         StreamsLog.ConsumerConnected(context.Logger, _producer.Name, _link.RemoteId);
         while (true)
         {
             int count;
-            if (_hasBegun)
+            if (_hasInlineWrite)
             {
-                _hasBegun = false;
-                await FinishWriteAsync(_begun).ConfigureAwait(false);
+                _hasInlineWrite = false;
+                await FinishWriteAsync(_inlineWrite).ConfigureAwait(false);
             }
             else if (IsEnding)
             {
@@ -237,7 +237,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
             {
                 await FinishWriteAsync(BeginWrite()).ConfigureAwait(false);
             }
-            else if (_draining && count != Backlog.Lent)
+            else if (_draining && count != Backlog.InlineWritePending)
             {
                 return;
             }
@@ -263,11 +263,11 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     /// <summary>Writes a large message in parts and reports progress after each, so that a slow path is not mistaken for a stall.</summary>
     private async ValueTask WritePartsAsync(ReadOnlyMemory<byte> frame)
     {
-        for (var at = 0; at < frame.Length; at += PartBytes)
+        for (var offset = 0; offset < frame.Length; offset += PartBytes)
         {
-            var part = frame.Slice(at, Math.Min(PartBytes, frame.Length - at));
-            await _link.Sender.SendFramedAsync(part, at == 0 ? 1 : 0, CancellationToken.None).ConfigureAwait(false);
-            _producer.Taken(this);
+            var part = frame.Slice(offset, Math.Min(PartBytes, frame.Length - offset));
+            await _link.Sender.SendFramedAsync(part, offset == 0 ? 1 : 0, CancellationToken.None).ConfigureAwait(false);
+            _producer.OnConsumerProgress(this);
         }
     }
 
@@ -283,7 +283,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
             Backlog.Batch.Release();
         }
 
-        _producer.HandedOver(this);
+        _producer.OnBatchWritten(this);
     }
 
     /// <summary>Receives the consumer's control messages, and closes the subscription when the connection closes.</summary>
@@ -296,7 +296,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
                 // An empty frame reports that the application is reading. Other frames are for the framing layer.
                 var message = await _link.ReceiveAsync().ConfigureAwait(false);
                 if (message.IsEmpty)
-                    _producer.Taken(this);
+                    _producer.OnConsumerProgress(this);
                 else
                     _framed?.OnMessage(message.Span);
             }
@@ -327,7 +327,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         try
         {
             _link.Abort(reason);
-            _producer.Ended(this, _channel, reason);
+            _producer.OnSubscriptionClosed(this, _channel, reason);
         }
         finally
         {

@@ -6,10 +6,10 @@ namespace Mosaik.Streams.Driver;
 
 /// <summary>The result of evaluating the access rules for a peer.</summary>
 /// <param name="IsAllowed">Whether the peer fulfils all rules.</param>
-/// <param name="AskedForRtt">Whether a rule read the round-trip time, so that a change in it may change the result.</param>
+/// <param name="DependsOnRtt">Whether a rule read the round-trip time, so that a change in it may change the result.</param>
 /// <param name="Expiration">When the first of the required tickets expires.</param>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct PeerVerdict(bool IsAllowed, bool AskedForRtt, Expiration Expiration);
+internal readonly record struct PeerVerdict(bool IsAllowed, bool DependsOnRtt, Expiration Expiration);
 
 /// <summary>
 /// The access rules of one producer or consumer: a predicate and required tickets. The rules are user code. If one throws, the exception is
@@ -35,7 +35,7 @@ internal sealed class PeerRules
     public bool AreEmpty => _predicate is null && _tickets.Length == 0;
 
     /// <summary>Evaluates the rules for a peer entry and a round-trip time.</summary>
-    public PeerVerdict Judge(PeerEntry entry, TimeSpan? rtt)
+    public PeerVerdict Evaluate(PeerEntry entry, TimeSpan? rtt)
     {
         if (AreEmpty)
             return new PeerVerdict(true, false, Expiration.Never);
@@ -48,7 +48,7 @@ internal sealed class PeerRules
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            if (_context.LogLimiter.TryPass(nameof(Judge), out _))
+            if (_context.LogLimiter.TryPass(nameof(Evaluate), out _))
                 StreamsLog.PredicateFailed(_context.Logger, _stream, entry.Id, error);
         }
 

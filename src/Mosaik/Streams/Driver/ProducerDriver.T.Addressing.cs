@@ -5,7 +5,7 @@ namespace Mosaik.Streams.Driver;
 /// <content>Sends messages to selected subscriptions.</content>
 internal sealed partial class ProducerDriver<T>
 {
-    private int _addressedInLine;
+    private int _queuedAddressedSends;
 
     /// <summary>
     /// Sends a message to selected subscriptions, and completes once it is accepted. It overtakes queued sends that share none of its
@@ -24,38 +24,38 @@ internal sealed partial class ProducerDriver<T>
         lock (_lock)
         {
             isClosed = _closed || handle.IsClosed;
-            if (!isClosed && _line.Count == _addressedInLine && !recipients.Exists(static backlog => backlog.InLine > 0) && _core.HasRoomFor(recipients))
+            if (!isClosed && _sendQueue.Count == _queuedAddressedSends && !recipients.Exists(static backlog => backlog.QueuedSends > 0) && _core.HasCapacityFor(recipients))
             {
                 _core.PublishTo(recipients, frame, ref effects);
-                if (effects.Wakes)
-                    effects.StandIn(_context.Now);
+                if (effects.HasWritersToWake)
+                    effects.PreferInlineWrite(_context.Now);
             }
             else if (!isClosed)
             {
                 pending = new PendingSend<T>(datum, frame, handle, _context.Scheduler) { Recipients = recipients };
-                pending.Node = _line.AddLast(pending);
-                NoteLine(recipients, 1);
-                NoteBlocked();
+                pending.Node = _sendQueue.AddLast(pending);
+                OnSendQueueChanged(recipients, 1);
+                OnSenderBlocked();
             }
         }
 
         if (pending is not null)
-            return WaitInLineAsync(pending, CancellationToken.None);
+            return WaitInQueueAsync(pending, CancellationToken.None);
         effects.Run();
         frame.Release();
         return isClosed ? ValueTask.FromException(ClosedException()) : ValueTask.CompletedTask;
     }
 
     /// <summary>Updates the counters after a send enters (+1) or leaves (-1) the send queue. The caller must hold the lock.</summary>
-    private void NoteLine(List<Backlog>? recipients, int change)
+    private void OnSendQueueChanged(List<Backlog>? recipients, int change)
     {
         if (recipients is not null)
         {
-            _addressedInLine += change;
+            _queuedAddressedSends += change;
             foreach (var backlog in recipients)
-                backlog.InLine += change;
+                backlog.QueuedSends += change;
         }
 
-        _core.Await(_line.First?.Value.Recipients);
+        _core.SetNextRecipients(_sendQueue.First?.Value.Recipients);
     }
 }

@@ -1,3 +1,4 @@
+using Mosaik.Diagnostics;
 using Mosaik.Networking.Frames;
 using Mosaik.Primitives;
 using Mosaik.Streams.Protocol;
@@ -19,20 +20,20 @@ internal sealed partial class ProducerDriver<T>
             return SendResult.Offline;
         PublishEffects effects = default;
         SendResult result;
-        var frame = EncodeIfWanted(datum);
+        var frame = EncodeIfSubscribed(datum);
         for (; ; frame = Encode(datum))
         {
             lock (_lock)
             {
                 result = Admit(handle);
                 if (result == SendResult.Full)
-                    NoteBlocked();
+                    OnSenderBlocked();
                 if (result != SendResult.Accepted || TryPublish(datum, frame, ref effects))
                     break;
             }
         }
 
-        Run(ref effects, datum);
+        ApplyEffects(ref effects, datum);
         frame?.Release();
         return result;
     }
@@ -45,7 +46,7 @@ internal sealed partial class ProducerDriver<T>
         PublishEffects effects = default;
         PendingSend<T>? pending = null;
         SendResult result;
-        var frame = EncodeIfWanted(datum);
+        var frame = EncodeIfSubscribed(datum);
         while (true)
         {
             lock (_lock)
@@ -57,8 +58,8 @@ internal sealed partial class ProducerDriver<T>
                 {
                     // The send queue takes ownership of the frame.
                     pending = new PendingSend<T>(datum, frame, handle, _context.Scheduler);
-                    pending.Node = _line.AddLast(pending);
-                    NoteBlocked();
+                    pending.Node = _sendQueue.AddLast(pending);
+                    OnSenderBlocked();
                     break;
                 }
             }
@@ -74,14 +75,14 @@ internal sealed partial class ProducerDriver<T>
         }
 
         if (pending is not null)
-            return WaitInLineAsync(pending, cancellationToken);
-        Run(ref effects, datum);
+            return WaitInQueueAsync(pending, cancellationToken);
+        ApplyEffects(ref effects, datum);
         frame?.Release();
         return result == SendResult.Closed ? ValueTask.FromException(ClosedException()) : ValueTask.CompletedTask;
     }
 
     /// <summary>Waits in the send queue until a message would be accepted, without sending one.</summary>
-    public ValueTask WaitForRoomAsync(ProducerHandle handle, CancellationToken cancellationToken)
+    public ValueTask WaitForCapacityAsync(ProducerHandle handle, CancellationToken cancellationToken)
     {
         if (cancellationToken.IsCancellationRequested)
             return ValueTask.FromCanceled(cancellationToken);
@@ -94,11 +95,11 @@ internal sealed partial class ProducerDriver<T>
             if (result == SendResult.Accepted)
                 return ValueTask.CompletedTask;
             pending = new PendingSend<T>(handle, _context.Scheduler);
-            pending.Node = _line.AddLast(pending);
-            NoteBlocked();
+            pending.Node = _sendQueue.AddLast(pending);
+            OnSenderBlocked();
         }
 
-        return WaitInLineAsync(pending, cancellationToken);
+        return WaitInQueueAsync(pending, cancellationToken);
     }
 
     /// <summary>Fails the pending sends of a disposed handle.</summary>
@@ -107,7 +108,7 @@ internal sealed partial class ProducerDriver<T>
         List<PendingSend<T>> ended = [];
         lock (_lock)
         {
-            for (var node = _line.First; node is not null;)
+            for (var node = _sendQueue.First; node is not null;)
             {
                 var next = node.Next;
                 if (node.Value.Handle == handle)
@@ -120,11 +121,11 @@ internal sealed partial class ProducerDriver<T>
 
         foreach (var pending in ended)
             pending.Completion.TrySetException(ClosedException());
-        ServeLine();
+        ProcessSendQueue();
     }
 
     /// <summary>Completes queued sends in order while there is buffer space. Must be called whenever space is freed.</summary>
-    private void ServeLine()
+    private void ProcessSendQueue()
     {
         while (true)
         {
@@ -133,11 +134,11 @@ internal sealed partial class ProducerDriver<T>
             SharedFrame? frame;
             lock (_lock)
             {
-                if (_line.First is not { } first || !_online || !_core.HasRoom)
+                if (_sendQueue.First is not { } first || !_online || !_core.HasCapacity)
                 {
                     // Freeing space may have stopped the stall timer. Restart it for the senders that are still waiting.
-                    if (_line.Count > 0 && _online)
-                        NoteBlocked();
+                    if (_sendQueue.Count > 0 && _online)
+                        OnSenderBlocked();
                     return;
                 }
 
@@ -153,7 +154,7 @@ internal sealed partial class ProducerDriver<T>
 
             // Complete this send first, because the effects may complete later sends.
             pending.Completion.TrySetResult();
-            Run(ref effects, pending.Datum!); // the message is used only if one was published
+            ApplyEffects(ref effects, pending.Datum!); // the message is used only if one was published
             frame?.Release();
         }
     }
@@ -162,7 +163,7 @@ internal sealed partial class ProducerDriver<T>
     private SendResult Admit(ProducerHandle handle) =>
         _closed || handle.IsClosed ? SendResult.Closed
         : !_online ? SendResult.Offline
-        : _line.Count == 0 && _core.HasRoom ? SendResult.Accepted
+        : _sendQueue.Count == 0 && _core.HasCapacity ? SendResult.Accepted
         : SendResult.Full;
 
     /// <summary>
@@ -174,8 +175,8 @@ internal sealed partial class ProducerDriver<T>
         if (frame is null)
             return effects.IsUndelivered = _core.ActiveCount == 0;
         Publish(datum, frame, ref effects);
-        if (effects.Wakes)
-            effects.StandIn(_context.Now);
+        if (effects.HasWritersToWake)
+            effects.PreferInlineWrite(_context.Now);
         return true;
     }
 
@@ -185,21 +186,21 @@ internal sealed partial class ProducerDriver<T>
         effects.IsUndelivered = _core.Publish(frame, _criteria.Evaluate(datum), ref effects) == 0;
         if (effects.Skipped > 0)
             foreach (var subscription in _subscriptions)
-                NoteMissed(subscription.ConsumerId, subscription.ShowDropped());
+                RecordMissed(subscription.ConsumerId, subscription.UpdateDropped());
     }
 
     /// <summary>Applies the side effects of a publish. The caller must not hold the lock.</summary>
-    private void Run(ref PublishEffects effects, T datum)
+    private void ApplyEffects(ref PublishEffects effects, T datum)
     {
         effects.Run();
         if (effects.Skipped > 0)
             _context.Metrics.Dropped(Labels, effects.Skipped);
         if (effects.IsUndelivered)
-            Undelivered(datum);
+            OnUndelivered(datum);
     }
 
     /// <summary>Handles a message that no consumer received.</summary>
-    private void Undelivered(T datum)
+    private void OnUndelivered(T datum)
     {
         _context.Metrics.Undelivered(Labels);
         if (_options.UndeliveredSink is not { } sink)
@@ -217,11 +218,11 @@ internal sealed partial class ProducerDriver<T>
         }
     }
 
-    private SharedFrame? EncodeIfWanted(T datum) => _core.ActiveCount > 0 ? Encode(datum) : null;
+    private SharedFrame? EncodeIfSubscribed(T datum) => _core.ActiveCount > 0 ? Encode(datum) : null;
 
     private SharedFrame Encode(T datum) => _context.Frames.Encode(datum, _codec, _maxDatumBytes);
 
-    private async ValueTask WaitInLineAsync(PendingSend<T> pending, CancellationToken cancellationToken)
+    private async ValueTask WaitInQueueAsync(PendingSend<T> pending, CancellationToken cancellationToken)
     {
         try
         {
@@ -239,7 +240,7 @@ internal sealed partial class ProducerDriver<T>
 
             if (withdrawn)
             {
-                ServeLine();
+                ProcessSendQueue();
                 throw;
             }
 
@@ -253,13 +254,32 @@ internal sealed partial class ProducerDriver<T>
     {
         if (pending.Node is { } node)
         {
-            _line.Remove(node);
-            NoteLine(pending.Recipients, -1);
+            _sendQueue.Remove(node);
+            OnSendQueueChanged(pending.Recipients, -1);
         }
 
         pending.Node = null;
         pending.Frame?.Release();
         pending.Frame = null;
         return pending;
+    }
+
+    private readonly LagHistory _lags = new();
+
+    /// <inheritdoc/>
+    public override IReadOnlyList<ConsumerLag> Lags
+    {
+        get
+        {
+            lock (_lock)
+                return _lags.Read(_subscriptions.Select(static s => (s.ConsumerId, (long)s.Backlog.Count)), _context.Now);
+        }
+    }
+
+    /// <summary>Records messages that a slow consumer missed. The caller must hold the lock.</summary>
+    private void RecordMissed(PeerId consumer, long missed)
+    {
+        if (missed > 0 && _lags.Add(consumer, missed, _context.Now))
+            _context.RecordEvent(new NodeEvent(NodeEventKind.TooSlow, consumer) { Subject = StreamId, SubjectName = StreamId.Name ?? "" });
     }
 }

@@ -34,16 +34,16 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     private readonly CriteriaTable<T> _criteria = new();
     private readonly ConsumerGate? _gate;
     private readonly LogLimiter _undeliveredLog;
-    private readonly LinkedList<PendingSend<T>> _line = [];
+    private readonly LinkedList<PendingSend<T>> _sendQueue = [];
     private readonly List<OutgoingSubscription<T>> _subscriptions = [];
-    private readonly Signal _attention;
+    private readonly Signal _wake;
     private readonly Completion _whenClosed;
     private readonly Task _watch;
 
     private volatile bool _online;
     private volatile bool _closed;
     private int _handles = 1;
-    private (long Datums, long Bytes, long Missed) _past; // totals of closed subscriptions
+    private (long Datums, long Bytes, long Missed) _closedTotals; // totals of closed subscriptions
 
     /// <summary>Creates a stream with one open handle.</summary>
     public ProducerDriver(StreamContext context, StreamId streamId, StreamId? alias, ProducerOptions<T> options)
@@ -57,11 +57,11 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         Alias = alias;
         _core = new FanOutCore(
             options.BufferSize, options.MaxBufferedBytes, options.Lagging, options.StallTimeout);
-        _attention = new Signal(context.Scheduler, context.TimeProvider);
+        _wake = new Signal(context.Scheduler, context.TimeProvider);
         _whenClosed = new Completion(context.Scheduler);
         Labels = context.Metrics.LabelsOf(streamId);
         (Channels, _onlineSource) = context.NewConditions(Name);
-        Entries = new ConsumerEntries(context, Channels, _attention);
+        Entries = new ConsumerEntries(context, Channels, _wake);
         _undeliveredLog = new LogLimiter(context.TimeProvider, TimeSpan.FromMinutes(1));
         var fresh = new ChannelCondition(Channels);
         _onlineWhen = (options.OnlineWhen?.Invoke(fresh) ?? fresh).NewTally();
@@ -92,7 +92,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         {
             lock (_lock)
             {
-                var (datums, bytes, missed) = _past;
+                var (datums, bytes, missed) = _closedTotals;
                 foreach (var subscription in _subscriptions)
                     (datums, bytes, missed) = subscription.AddTo(datums, bytes, missed);
                 return new StreamTally(StreamId, typeof(T), IsProducer: true, Channels.ConnectedCount, datums, bytes, missed);
@@ -140,14 +140,14 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     }
 
     /// <inheritdoc/>
-    public override async Task ServeAsync(Link link, PeerInfo peer, StreamId asked, Criteria criteria, bool isAddressable)
+    public override async Task ServeAsync(Link link, PeerInfo peer, StreamId requestedStreamId, Criteria criteria, bool isAddressable)
     {
         CriteriaMatcher<T>? matcher = null;
         var refusal = _core.ActiveCount >= _options.MaxConsumers ? CloseCode.NoCapacity : Prepare(criteria, out matcher);
         if (refusal is null && _gate?.Enter(peer) == false)
             refusal = CloseCode.NotAllowed;
         else if (refusal is null)
-            refusal = await ServeAllowedAsync(link, peer.Entry, asked, criteria, matcher, isAddressable).ConfigureAwait(false);
+            refusal = await ServeAllowedAsync(link, peer.Entry, requestedStreamId, criteria, matcher, isAddressable).ConfigureAwait(false);
         if (refusal is not { } code)
             return;
         _context.Metrics.SubscriptionRejected(Labels);
@@ -181,13 +181,13 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         lock (_lock)
         {
             foreach (var subscription in _subscriptions)
-                waits.Add((subscription, subscription.Backlog.Count > 0 ? subscription.Flushes.WaitFor(subscription.Backlog.Given) : null));
+                waits.Add((subscription, subscription.Backlog.Count > 0 ? subscription.Flushes.WaitFor(subscription.Backlog.TotalEnqueued) : null));
         }
 
-        foreach (var (subscription, handedOver) in waits)
+        foreach (var (subscription, written) in waits)
         {
-            if (handedOver is not null)
-                await handedOver.WaitAsync(cancellationToken).ConfigureAwait(false);
+            if (written is not null)
+                await written.WaitAsync(cancellationToken).ConfigureAwait(false);
             await subscription.WaitAllAcknowledgedAsync(cancellationToken).ConfigureAwait(false);
         }
     }
@@ -204,8 +204,8 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             _online = false;
             _onlineSource.Set(false);
             _onlineSource.Fail(ClosedException);
-            HasWithdrawn |= _line.Count > 0;
-            while (_line.First is { } first)
+            HasWithdrawn |= _sendQueue.Count > 0;
+            while (_sendQueue.First is { } first)
                 waiting.Add(Withdraw(first.Value));
         }
 
@@ -243,30 +243,30 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
 
     /// <summary>Called when the transport has accepted a batch, which may free space for queued sends.</summary>
     /// <returns>True if the subscription has more messages to write.</returns>
-    internal bool HandedOver(OutgoingSubscription<T> subscription)
+    internal bool OnBatchWritten(OutgoingSubscription<T> subscription)
     {
-        bool hasMore, hasLine;
+        bool hasMore, hasQueuedSends;
         lock (_lock)
         {
-            hasMore = _core.HandedOver(subscription.Backlog, _context.Now);
-            subscription.Flushes.OnHandedOver(subscription.Backlog.Given - subscription.Backlog.Count);
-            hasLine = _line.Count > 0;
+            hasMore = _core.OnBatchWritten(subscription.Backlog, _context.Now);
+            subscription.Flushes.OnWritten(subscription.Backlog.TotalEnqueued - subscription.Backlog.Count);
+            hasQueuedSends = _sendQueue.Count > 0;
         }
 
-        if (hasLine)
-            ServeLine();
+        if (hasQueuedSends)
+            ProcessSendQueue();
         return hasMore;
     }
 
     /// <summary>Records that the consumer's application is reading, or that the transport accepted part of a large message.</summary>
-    internal void Taken(OutgoingSubscription<T> subscription)
+    internal void OnConsumerProgress(OutgoingSubscription<T> subscription)
     {
         lock (_lock)
-            _core.NoteTaken(subscription.Backlog, _context.Now);
+            _core.OnConsumerProgress(subscription.Backlog, _context.Now);
     }
 
     /// <summary>Marks a channel as connected after StartStream was written.</summary>
-    internal void Connected(ChannelInfo channel)
+    internal void OnSubscriptionConnected(ChannelInfo channel)
     {
         if (Channels.SetState(channel, ChannelState.Connected) is not null)
             _context.Metrics.ConsumersConnected(StreamId, Labels, 1);
@@ -275,7 +275,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     /// <summary>
     /// Terminates a closed subscription's channel, removes its backlog, and releases the flushes and sends that were waiting for it.
     /// </summary>
-    internal void Ended(OutgoingSubscription<T> subscription, ChannelInfo channel, CloseCode reason)
+    internal void OnSubscriptionClosed(OutgoingSubscription<T> subscription, ChannelInfo channel, CloseCode reason)
     {
         var before = Channels.SetState(channel, ChannelState.Terminated, reason);
         long missed;
@@ -285,15 +285,15 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             if (_options.Lagging != LagPolicy.Skip)
                 missed += subscription.Backlog.Dropped; // skipped messages have already been counted
             var lost = reason == CloseCode.TooSlow ? subscription.Backlog.Unacknowledged() : default;
-            channel.TakeBack(lost.Count, lost.Bytes);
+            channel.SetUndelivered(lost.Count, lost.Bytes);
             missed += lost.Count;
             _criteria.Remove(subscription.Backlog.Filter);
             _subscriptions.Remove(subscription);
             channel.SetDropped(reason == CloseCode.TooSlow ? missed : subscription.Backlog.Dropped);
-            _past = subscription.AddTo(_past.Datums + lost.Count, _past.Bytes + lost.Bytes, _past.Missed); // totals must never decrease
-            subscription.Flushes.End();
+            _closedTotals = subscription.AddTo(_closedTotals.Datums + lost.Count, _closedTotals.Bytes + lost.Bytes, _closedTotals.Missed); // totals must never decrease
+            subscription.Flushes.CompleteAll();
             if (reason == CloseCode.TooSlow)
-                NoteMissed(channel.ConsumerId, missed);
+                RecordMissed(channel.ConsumerId, missed);
         }
 
         _gate?.Leave(channel.ConsumerId);
@@ -305,13 +305,13 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             _context.Metrics.Dropped(Labels, missed);
             StreamsLog.ConsumerLagging(_context.Logger, Name, channel.ConsumerId, missed);
         }
-        else if (subscription.IsCutShort(reason))
+        else if (subscription.IsDrainIncomplete(reason))
         {
-            _context.Metrics.CutShort(Labels, missed);
+            _context.Metrics.Abandoned(Labels, missed);
             StreamsLog.DrainCutShort(_context.Logger, Name, channel.ConsumerId, missed, DrainTimeout);
         }
 
-        ServeLine();
+        ProcessSendQueue();
     }
 
     /// <summary>Waits up to the drain timeout for consumers to receive the accepted messages, and closes all subscriptions.</summary>
@@ -346,7 +346,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     {
         try
         {
-            _attention.Set();
+            _wake.Set();
             Channels.Close(CloseCode.GracefulShutdown, ClosedException);
             if (_gate is not null)
                 await _gate.StopAsync().ConfigureAwait(false);
@@ -374,7 +374,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
 
     /// <summary>Registers an authorized consumer and runs its subscription. Returns a close code if the consumer is refused.</summary>
     private async Task<CloseCode?> ServeAllowedAsync(
-        Link link, PeerEntry peer, StreamId asked, Criteria criteria, CriteriaMatcher<T>? matcher, bool isAddressable)
+        Link link, PeerEntry peer, StreamId requestedStreamId, Criteria criteria, CriteriaMatcher<T>? matcher, bool isAddressable)
     {
         OutgoingSubscription<T> subscription;
         lock (_lock)
@@ -390,13 +390,13 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             }
 
             var filter = _criteria.Add(matcher);
-            _subscriptions.Add(subscription = new OutgoingSubscription<T>(this, link, peer, _core, asked, criteria, filter));
+            _subscriptions.Add(subscription = new OutgoingSubscription<T>(this, link, peer, _core, requestedStreamId, criteria, filter));
         }
 
         _context.Metrics.SubscriptionAccepted(Labels);
         if (_gate?.IsRevoked(link.RemoteId) == true)
             subscription.Revoke(); // revoked between the authorization and the registration
-        ServeLine(); // the new subscription has buffer space
+        ProcessSendQueue(); // the new subscription has buffer space
         await subscription.RunAsync(isAddressable).ConfigureAwait(false);
         return null;
     }
@@ -425,17 +425,17 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
 
         // Processing the send queue can run user code, such as UndeliveredSink, so it must not happen under the channel set's lock.
         if (isMet)
-            _attention.Set();
+            _wake.Set();
     }
 
     /// <summary>Starts the stall timer when a sender finds the buffer full. The caller must hold the lock.</summary>
-    private void NoteBlocked()
+    private void OnSenderBlocked()
     {
         if (_core.StallDeadline is not null)
             return;
-        _core.NoteBlocked(_context.Now);
+        _core.OnSenderBlocked(_context.Now);
         if (_core.StallDeadline is not null)
-            _attention.Set();
+            _wake.Set();
     }
 
     /// <summary>
@@ -445,7 +445,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     {
         while (!_closed)
         {
-            Entries.Renew();
+            Entries.ApplyUpdates();
             PublishEffects effects = default;
             TimeSpan? wait;
             lock (_lock)
@@ -455,11 +455,11 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             }
 
             effects.Run();
-            ServeLine();
-            if (wait is { } left)
-                await _attention.WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.FromMilliseconds(1)).ConfigureAwait(false);
+            ProcessSendQueue();
+            if (wait is { } remaining)
+                await _wake.WaitAsync(remaining > TimeSpan.Zero ? remaining : TimeSpan.FromMilliseconds(1)).ConfigureAwait(false);
             else
-                await _attention.WaitAsync().ConfigureAwait(false);
+                await _wake.WaitAsync().ConfigureAwait(false);
         }
     }
 }

@@ -31,10 +31,10 @@ internal abstract class ProducerDriver
     /// <summary>Authorizes a consumer after a valid handshake, and then sends to it until either side closes.</summary>
     /// <param name="link">The link; closed when the task completes.</param>
     /// <param name="peer">The consumer's node.</param>
-    /// <param name="asked">The stream id that the consumer requested, which the response must repeat.</param>
+    /// <param name="requestedStreamId">The stream id that the consumer requested, which the response must repeat.</param>
     /// <param name="criteria">The consumer's filter.</param>
     /// <param name="isAddressable">Whether the consumer sent <see cref="StreamHandshake.AddressedMark"/>.</param>
-    public abstract Task ServeAsync(Link link, PeerInfo peer, StreamId asked, Criteria criteria, bool isAddressable);
+    public abstract Task ServeAsync(Link link, PeerInfo peer, StreamId requestedStreamId, Criteria criteria, bool isAddressable);
 
     /// <summary>Rejects further messages and consumers, and fails all waiting sends.</summary>
     public abstract void MarkClosed();

@@ -11,7 +11,7 @@ using Mosaik.Streams.Protocol;
 namespace Mosaik.Streams.Driver;
 
 /// <summary>The services and state that all streams of a node share.</summary>
-internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) : RoomContext(discovery, WireProtocol.Streams, logger)
+internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) : ModuleContext(discovery, WireProtocol.Streams, logger)
 {
     private long _generation;
     private volatile bool _isStopping;
@@ -56,7 +56,7 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
         }
     }
 
-    /// <summary>Returns the delay until a time on the <see cref="RoomContext.Now"/> clock, or an infinite delay for null.</summary>
+    /// <summary>Returns the delay until a time on the <see cref="ModuleContext.Now"/> clock, or an infinite delay for null.</summary>
     public TimeSpan TimeUntil(TimeSpan? moment)
     {
         if (moment is not { } at)
@@ -65,11 +65,11 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
         return at <= now ? TimeSpan.Zero : at - now;
     }
 
-    /// <summary>Converts a ticket's expiration to the <see cref="RoomContext.Now"/> clock. Returns null if it never expires.</summary>
+    /// <summary>Converts a ticket's expiration to the <see cref="ModuleContext.Now"/> clock. Returns null if it never expires.</summary>
     public TimeSpan? MonotonicOf(Expiration expiration) => Now + expiration.Remaining(TimeProvider.GetUtcNow());
 
     /// <summary>Links from consumers of this node to its own producers.</summary>
-    public OwnLinks OwnLinks { get; } = new(discovery.Driver.Node.Links, discovery.Driver.Node.Id);
+    public InProcessLinks InProcessLinks { get; } = new(discovery.Driver.Node.Links, discovery.Driver.Node.Id);
 
     /// <summary>Looks up a peer or this node for access rules, ignoring the round-trip time limit. Returns null if it is unknown.</summary>
     public PeerInfo? Find(PeerId id) =>

@@ -18,7 +18,7 @@ internal sealed class StreamMetrics
     private readonly GuardedCounter _bytesSent;
     private readonly GuardedCounter _itemsDropped;
     private readonly GuardedCounter _itemsUndelivered;
-    private readonly GuardedCounter _itemsCutShort;
+    private readonly GuardedCounter _itemsAbandoned;
     private readonly GuardedCounter _itemsReceived;
     private readonly GuardedCounter _bytesReceived;
     private readonly GuardedCounter _itemsDiscarded;
@@ -52,7 +52,7 @@ internal sealed class StreamMetrics
             "mosaik.streams.producer.items.dropped", null, "Messages that consumers missed because they were lagging.");
         _itemsUndelivered = meter.CreateCounter<long>("mosaik.streams.producer.items.undelivered", null,
             "Messages that were not delivered to any consumer.");
-        _itemsCutShort = meter.CreateCounter<long>(
+        _itemsAbandoned = meter.CreateCounter<long>(
             "mosaik.streams.producer.items.abandoned", null, "Messages still waiting to be sent to a consumer when the stream was closed.");
         _itemsReceived = meter.CreateCounter<long>(
             "mosaik.streams.consumer.items.received", null, "Messages read by the application.");
@@ -79,7 +79,7 @@ internal sealed class StreamMetrics
     public void BeginProducing(StreamId stream, in TagList labels)
     {
         GuardedCounter.Initialize(
-            labels, _consumersAccepted, _consumersRejected, _itemsSent, _bytesSent, _itemsDropped, _itemsUndelivered, _itemsCutShort,
+            labels, _consumersAccepted, _consumersRejected, _itemsSent, _bytesSent, _itemsDropped, _itemsUndelivered, _itemsAbandoned,
             _datumsTotal, _bytesTotal);
         ConsumersConnected(stream, labels, 0);
     }
@@ -122,7 +122,7 @@ internal sealed class StreamMetrics
     public void Dropped(in TagList labels, long items) => _itemsDropped.Add(items, labels);
 
     /// <summary>Counts the messages that one consumer had not been sent when the stream closed.</summary>
-    public void CutShort(in TagList labels, long items) => _itemsCutShort.Add(items, labels);
+    public void Abandoned(in TagList labels, long items) => _itemsAbandoned.Add(items, labels);
 
     /// <summary>Counts a message that had no recipient.</summary>
     public void Undelivered(in TagList labels) => _itemsUndelivered.Add(1, labels);

@@ -16,11 +16,11 @@ internal readonly record struct StreamTally(
     StreamId Stream, Type Datum, bool IsProducer, int Connected, long Datums, long Bytes, long Missed)
 {
     /// <summary>Sums the counters of two producers or two consumers.</summary>
-    public static StreamTally Add(StreamTally one, StreamTally other) => one with
+    public static StreamTally Add(StreamTally left, StreamTally right) => left with
     {
-        Connected = one.Connected + other.Connected,
-        Datums = one.Datums + other.Datums,
-        Bytes = one.Bytes + other.Bytes,
-        Missed = one.Missed + other.Missed,
+        Connected = left.Connected + right.Connected,
+        Datums = left.Datums + right.Datums,
+        Bytes = left.Bytes + right.Bytes,
+        Missed = left.Missed + right.Missed,
     };
 }

@@ -10,23 +10,23 @@ namespace Mosaik.Streams.Driver;
 /// <summary>Validates the handshake of an inbound subscription, and passes the link to the stream's producer.</summary>
 /// <remarks>
 /// Each connection has its own task and deadline. Before anything is read, the peer must be in the catalog (otherwise code 401, after which
-/// it syncs catalogs and retries) and within the round-trip time limit (otherwise code 10403). If <see cref="MaxChecks"/> handshakes are in
+/// it syncs catalogs and retries) and within the round-trip time limit (otherwise code 10403). If <see cref="MaxConcurrentHandshakes"/> handshakes are in
 /// progress, the connection waits, and the wait counts against its deadline.
 /// </remarks>
 internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams streams) : IProtocolHandler
 {
-    internal const int MaxChecks = 256;
+    internal const int MaxConcurrentHandshakes = 256;
 
     // A bounded mailbox, used as an async semaphore with one item per handshake in progress.
-    private readonly Mailbox<PeerId> _checks = new(MaxChecks, context.Scheduler);
+    private readonly Mailbox<PeerId> _handshakeSlots = new(MaxConcurrentHandshakes, context.Scheduler);
 
     /// <inheritdoc/>
     public async ValueTask ServeAsync(InboundConnection inbound, CancellationToken termination)
     {
-        if (CheckCaller(inbound) is { } stranger)
+        if (CheckPeer(inbound) is { } refusal)
         {
-            Refused(inbound.RemoteId, stranger);
-            await inbound.Connection.CloseAsync(stranger, stranger.Name).ConfigureAwait(false);
+            RecordRefusal(inbound.RemoteId, refusal);
+            await inbound.Connection.CloseAsync(refusal, refusal.Name).ConfigureAwait(false);
             return;
         }
 
@@ -37,11 +37,11 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
             Task served;
             try
             {
-                served = DecideAsync(inbound, link, payload); // the checks finish before its first await
+                served = DispatchAsync(inbound, link, payload); // the checks finish before its first await
             }
             finally
             {
-                _checks.TryRead(out _);
+                _handshakeSlots.TryRead(out _);
             }
 
             await served.ConfigureAwait(false);
@@ -58,38 +58,38 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
     }
 
     /// <summary>Validates the handshake, and then runs or refuses the subscription.</summary>
-    private async Task DecideAsync(InboundConnection inbound, Link link, ReadOnlyMemory<byte> payload)
+    private async Task DispatchAsync(InboundConnection inbound, Link link, ReadOnlyMemory<byte> payload)
     {
-        var refusal = Check(payload, out var producer, out var asked, out var criteria);
+        var refusal = CheckHandshake(payload, out var producer, out var requestedStreamId, out var criteria);
         if (producer is not null && context.Find(inbound.RemoteId) is { } peer)
         {
             context.Metrics.ConnectionAccepted();
             peer = new PeerInfo(peer.Entry, context.Discovery.RttWith(peer.Id, inbound.Connection.Rtt));
             var isAddressable = payload.Span[StreamHandshake.Size..].StartsWith(StreamHandshake.AddressedMark);
-            await producer.ServeAsync(link, peer, asked, criteria, isAddressable).ConfigureAwait(false);
+            await producer.ServeAsync(link, peer, requestedStreamId, criteria, isAddressable).ConfigureAwait(false);
         }
         else
         {
             // If there is no refusal code, the peer left the catalog during the handshake.
             var code = refusal ?? CloseCode.UnknownPeer;
-            Refused(inbound.RemoteId, code);
+            RecordRefusal(inbound.RemoteId, code);
             await link.CloseAsync(code).ConfigureAwait(false);
         }
     }
 
     /// <summary>
-    /// Accepts the link and reads the handshake. On success, the caller must release a slot in <see cref="_checks"/>. If the consumer
+    /// Accepts the link and reads the handshake. On success, the caller must release a slot in <see cref="_handshakeSlots"/>. If the consumer
     /// disconnects, times out or sends an invalid frame, closes the link and returns null.
     /// </summary>
     private async ValueTask<(Link Link, ReadOnlyMemory<byte> Payload)?> ReadHandshakeAsync(
         InboundConnection inbound, CancellationToken termination)
     {
         Link? link = null;
-        var hasTurn = false;
+        var holdsSlot = false;
         using var deadline = inbound.StartDeadline(context.Options.HandshakeTimeout, termination);
         try
         {
-            hasTurn = await _checks.PostAsync(inbound.RemoteId, deadline.Token).ConfigureAwait(false);
+            holdsSlot = await _handshakeSlots.PostAsync(inbound.RemoteId, deadline.Token).ConfigureAwait(false);
 
             // On shutdown, producers close their links with code 204. The termination token is only a fallback.
             link = await inbound.AcceptLinkAsync(deadline, termination).ConfigureAwait(false);
@@ -97,8 +97,8 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
         }
         catch (Exception error) when (error is MosaikException or OperationCanceledException)
         {
-            if (hasTurn)
-                _checks.TryRead(out _);
+            if (holdsSlot)
+                _handshakeSlots.TryRead(out _);
             context.Metrics.ConnectionRejected();
             StreamsLog.HandshakeFailed(context.Logger, inbound.RemoteId, error.Message);
             if (link is not null)
@@ -109,13 +109,13 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
         }
     }
 
-    private void Refused(PeerId peer, CloseCode code)
+    private void RecordRefusal(PeerId peer, CloseCode code)
     {
         context.Metrics.ConnectionRejected();
         StreamsLog.SubscriptionRefused(context.Logger, peer, code);
     }
 
-    private CloseCode? CheckCaller(InboundConnection inbound)
+    private CloseCode? CheckPeer(InboundConnection inbound)
     {
         if (context.Find(inbound.RemoteId) is null)
             return CloseCode.UnknownPeer;
@@ -128,10 +128,10 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
         return smoothed > context.MaxRtt ? CloseCode.NotAllowed : null;
     }
 
-    private CloseCode? Check(
-        ReadOnlyMemory<byte> payload, out ProducerDriver? producer, out StreamId asked, out Criteria criteria)
+    private CloseCode? CheckHandshake(
+        ReadOnlyMemory<byte> payload, out ProducerDriver? producer, out StreamId requestedStreamId, out Criteria criteria)
     {
-        (producer, asked) = (null, default);
+        (producer, requestedStreamId) = (null, default);
         criteria = Criteria.Default;
         if (!StreamHandshake.TryDecode(payload.Span, out var handshake)
             || !CriteriaCodec.TryDecode(payload.Span[StreamHandshake.Size..], out criteria))
@@ -140,8 +140,8 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
             criteria = Criteria.Default;
         if (handshake.Network != context.NetworkId)
             return CloseCode.DifferentNetwork;
-        asked = handshake.Stream;
-        producer = streams.Find(asked);
+        requestedStreamId = handshake.Stream;
+        producer = streams.Find(requestedStreamId);
         return producer is null ? CloseCode.StreamNotFound : null;
     }
 }

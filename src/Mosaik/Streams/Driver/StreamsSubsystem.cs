@@ -28,7 +28,7 @@ internal sealed class StreamsSubsystem : ISubsystem
     {
         var acceptor = new StreamsAcceptor(_context, Streams);
         _local.Router.Register(WireProtocol.Streams, acceptor);
-        _context.OwnLinks.Acceptor = acceptor;
+        _context.InProcessLinks.Acceptor = acceptor;
         return ValueTask.CompletedTask;
     }
 
@@ -39,6 +39,6 @@ internal sealed class StreamsSubsystem : ISubsystem
     public async ValueTask DisposeAsync()
     {
         await Streams.StopAsync().ConfigureAwait(false);
-        await _context.OwnLinks.WhenEndedAsync().ConfigureAwait(false);
+        await _context.InProcessLinks.WhenEndedAsync().ConfigureAwait(false);
     }
 }

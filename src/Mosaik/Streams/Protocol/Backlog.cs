@@ -10,40 +10,40 @@ namespace Mosaik.Streams.Protocol;
 /// </summary>
 /// <remarks>
 /// Only one thread writes at a time: either the subscription's writer loop (<see cref="Take"/>), or a sender that writes inline while the
-/// writer is idle (<see cref="TryLend"/>), which avoids a thread switch. During an inline write, the writer gets no batch and sleeps until
-/// woken. The writing thread sends <see cref="Batch"/>, releases it, and calls <see cref="HandedOver"/>. The caller must serialize all
+/// writer is idle (<see cref="TryBeginInlineWrite"/>), which avoids a thread switch. During an inline write, the writer gets no batch and sleeps until
+/// woken. The writing thread sends <see cref="Batch"/>, releases it, and calls <see cref="OnBatchWritten"/>. The caller must serialize all
 /// calls, but the writing thread owns the batch and may use it without a lock.
 /// </remarks>
 internal sealed class Backlog
 {
     /// <summary>The <see cref="Filter"/> of a subscription without criteria.</summary>
-    public const int Everything = -1;
+    public const int NoFilter = -1;
 
     /// <summary>The result of <see cref="Take"/> while a sender is writing inline.</summary>
-    public const int Lent = -1;
+    public const int InlineWritePending = -1;
 
     private const int InitialRing = 64;
     private const int MaxBatchFrames = 256;
 
     /// <summary>The maximum size of an inline write: a few packets.</summary>
-    private const int MaxLentBytes = 4 * 1024;
+    private const int MaxInlineBytes = 4 * 1024;
 
-    /// <summary>The weight of one message in the moving average <see cref="Share"/>.</summary>
+    /// <summary>The weight of one message in the moving average <see cref="MatchRate"/>.</summary>
     private const float Weight = 1f / 1024;
 
     /// <summary>
     /// The minimum average interval between inline writes. Encrypting and sending a packet takes about half as long, so faster messages are
     /// better batched by the writer.
     /// </summary>
-    private static readonly TimeSpan LendingInterval = TimeSpan.FromMicroseconds(15);
+    private static readonly TimeSpan InlineInterval = TimeSpan.FromMicroseconds(15);
 
     /// <summary>
     /// The burst allowance for inline writes. A delayed sender catches up inline, because waking the writer would take longer.
     /// </summary>
-    private static readonly TimeSpan LendingReserve = LendingInterval * 8;
+    private static readonly TimeSpan InlineBurst = InlineInterval * 8;
 
     private readonly int _maxRing;
-    private readonly FramesUnderWay _underWay = new();
+    private readonly InFlightFrames _inFlight = new();
     private readonly SmallFrameRing _copies = new();
     private (SharedFrame? Frame, int Length)[] _ring; // an entry without a frame is in _copies
     private int _head;
@@ -52,15 +52,15 @@ internal sealed class Backlog
     private long _takenBytes;
     private long _waitingBytes;
     private bool _isIdle; // the writer found no messages, and sleeps until woken
-    private bool _isLent; // a sender is writing instead of the writer
+    private bool _isWritingInline; // a sender is writing instead of the writer
     private bool _isRetired; // the writer has stopped, so no more writes are allowed
-    private TimeSpan _lentUntil; // rate limiter: advances by one interval per inline write
+    private TimeSpan _nextInlineAt; // rate limiter: advances by one interval per inline write
 
-    public Backlog(int bufferSize, IBacklogOwner owner, int filter = Everything)
+    public Backlog(int bufferSize, IBacklogOwner owner, int filter = NoFilter)
     {
         Owner = owner;
         Filter = filter;
-        Share = filter == Everything ? 1 : 0;
+        MatchRate = filter == NoFilter ? 1 : 0;
         _maxRing = (int)Math.Min(2L * bufferSize, Array.MaxLength);
         _ring = new (SharedFrame?, int)[Math.Min(InitialRing, _maxRing)];
     }
@@ -72,7 +72,7 @@ internal sealed class Backlog
     public int Filter { get; }
 
     /// <summary>The fraction, from 0 to 1, of recently published messages that matched this subscription.</summary>
-    public float Share { get; private set; }
+    public float MatchRate { get; private set; }
 
     /// <summary>The current batch, which owns references to its frames.</summary>
     public FrameBatch Batch { get; } = new();
@@ -81,7 +81,7 @@ internal sealed class Backlog
     public int Waiting => _waiting;
 
     /// <summary>The number of sends addressed to this subscription that are waiting for buffer space.</summary>
-    public int InLine { get; set; }
+    public int QueuedSends { get; set; }
 
     /// <summary>The number of messages that the transport has not yet accepted.</summary>
     public int Count => _waiting + _taken;
@@ -90,7 +90,7 @@ internal sealed class Backlog
     public long Bytes => _waitingBytes + _takenBytes;
 
     /// <summary>The number of messages ever added. Subtracting <see cref="Count"/> gives the number written.</summary>
-    public long Given { get; private set; }
+    public long TotalEnqueued { get; private set; }
 
     /// <summary>The time of the consumer's last known progress, or zero if there was none.</summary>
     public TimeSpan LastProgress { get; private set; }
@@ -99,14 +99,14 @@ internal sealed class Backlog
     public long Dropped { get; private set; }
 
     /// <summary>Returns the number and payload bytes of the batched messages that the consumer has not acknowledged.</summary>
-    public (long Count, long Bytes) Unacknowledged() => _underWay.Acknowledge(Owner.AcknowledgedBytes);
+    public (long Count, long Bytes) Unacknowledged() => _inFlight.Acknowledge(Owner.AcknowledgedBytes);
 
-    /// <summary>Updates <see cref="Share"/> for a published message.</summary>
-    public void NoteOffer(bool isWanted) => Share += ((isWanted ? 1 : 0) - Share) * Weight;
+    /// <summary>Updates <see cref="MatchRate"/> for a published message.</summary>
+    public void RecordPublish(bool isMatch) => MatchRate += ((isMatch ? 1 : 0) - MatchRate) * Weight;
 
-    public void NoteMissed() => Dropped++;
+    public void RecordMissed() => Dropped++;
 
-    public void NoteProgress(TimeSpan now) => LastProgress = now;
+    public void RecordProgress(TimeSpan now) => LastProgress = now;
 
     /// <summary>Appends a copy of a frame or a new reference to it. Returns true if the caller must wake the writer.</summary>
     public bool Push(SharedFrame frame)
@@ -118,26 +118,26 @@ internal sealed class Backlog
         if (!_copies.TryAdd(frame.Bytes.Span))
             (entry.Frame = frame).AddReference();
         _waiting++;
-        Given++;
+        TotalEnqueued++;
         _waitingBytes += frame.Length;
         var wasIdle = _isIdle;
         _isIdle = false;
-        Check();
+        CheckInvariants();
         return wasIdle;
     }
 
     /// <summary>
     /// Moves waiting frames into <see cref="Batch"/> for the writer, up to <paramref name="maxBytes"/> but at least one, and returns their
-    /// number. They stay in <see cref="Count"/> until <see cref="HandedOver"/>. Returns 0 if none is waiting; the next publish wakes the
-    /// writer. Returns <see cref="Lent"/> during an inline write; the sender wakes the writer if necessary.
+    /// number. They stay in <see cref="Count"/> until <see cref="OnBatchWritten"/>. Returns 0 if none is waiting; the next publish wakes the
+    /// writer. Returns <see cref="InlineWritePending"/> during an inline write; the sender wakes the writer if necessary.
     /// </summary>
     public int Take(int maxBytes)
     {
-        if (_isLent)
-            return Lent;
+        if (_isWritingInline)
+            return InlineWritePending;
         var count = Fill(maxBytes);
         _isIdle = count == 0;
-        Check();
+        CheckInvariants();
         return count;
     }
 
@@ -145,32 +145,32 @@ internal sealed class Backlog
     /// Moves the waiting frames into <see cref="Batch"/>, so that a sender can write them instead of waking the writer. Returns false if
     /// the writer is busy or stopped, too much data is waiting, or messages arrive fast enough to benefit from batching.
     /// </summary>
-    public bool TryLend(TimeSpan now)
+    public bool TryBeginInlineWrite(TimeSpan now)
     {
-        if (_isRetired || _taken > 0 || _waitingBytes > MaxLentBytes || _lentUntil > now + LendingReserve)
+        if (_isRetired || _taken > 0 || _waitingBytes > MaxInlineBytes || _nextInlineAt > now + InlineBurst)
             return false;
-        _isLent = Fill(MaxLentBytes) > 0;
-        _lentUntil = (_lentUntil > now ? _lentUntil : now) + LendingInterval;
-        Check();
-        return _isLent;
+        _isWritingInline = Fill(MaxInlineBytes) > 0;
+        _nextInlineAt = (_nextInlineAt > now ? _nextInlineAt : now) + InlineInterval;
+        CheckInvariants();
+        return _isWritingInline;
     }
 
     /// <summary>
     /// Called when the transport has accepted the batch. Returns true if more frames are waiting, in which case an inline sender must wake
     /// the writer.
     /// </summary>
-    public bool HandedOver()
+    public bool OnBatchWritten()
     {
         (_taken, _takenBytes) = (0, 0);
         _copies.Free();
-        if (_isLent)
-            (_isLent, _isIdle) = (false, _waiting == 0);
-        Check();
+        if (_isWritingInline)
+            (_isWritingInline, _isIdle) = (false, _waiting == 0);
+        CheckInvariants();
         return _waiting > 0;
     }
 
     /// <summary>Marks the writer as stopped. Returns false during an inline write, after which the sender wakes the writer.</summary>
-    public bool TryRetire() => _isRetired = !_isLent;
+    public bool TryRetire() => _isRetired = !_isWritingInline;
 
     /// <summary>Releases the frames that still wait.</summary>
     public void ReleaseWaiting()
@@ -185,13 +185,13 @@ internal sealed class Backlog
 
         _waitingBytes = 0;
         _copies.Clear();
-        Check();
+        CheckInvariants();
     }
 
     private int Fill(int maxBytes)
     {
         var (count, bytes, copies, copiedBytes) = (0, 0L, 0, 0);
-        _underWay.Acknowledge(Owner.AcknowledgedBytes);
+        _inFlight.Acknowledge(Owner.AcknowledgedBytes);
         while (_waiting > 0 && count < MaxBatchFrames)
         {
             ref var entry = ref _ring[_head];
@@ -201,7 +201,7 @@ internal sealed class Backlog
             _waiting--;
             count++;
             bytes += entry.Length;
-            _underWay.Add(entry.Length);
+            _inFlight.Add(entry.Length);
             if (entry.Frame is null)
             {
                 (copies, copiedBytes) = (copies + 1, copiedBytes + entry.Length);
@@ -229,11 +229,11 @@ internal sealed class Backlog
     }
 
     [Conditional("CHECKED")]
-    private void Check()
+    private void CheckInvariants()
     {
-        Invariant.Holds(_waiting <= _ring.Length && Count <= Given);
+        Invariant.Holds(_waiting <= _ring.Length && Count <= TotalEnqueued);
         Invariant.Holds(_waiting == 0 == (_waitingBytes == 0) && _taken == 0 == (_takenBytes == 0));
         Invariant.Holds(!_isIdle || _waiting == 0, "an idle writer has no waiting frames");
-        Invariant.Holds(!_isLent || (_taken > 0 && !_isRetired), "an inline write has a batch and a running writer");
+        Invariant.Holds(!_isWritingInline || (_taken > 0 && !_isRetired), "an inline write has a batch and a running writer");
     }
 }

@@ -14,7 +14,7 @@ internal sealed class ChannelTally
     private readonly int _minimum;
     private readonly bool _inverted;
     private readonly ImmutableArray<Func<PeerEntry, bool>> _predicates;
-    private readonly Dictionary<long, bool?> _judged = [];
+    private readonly Dictionary<long, bool?> _results = [];
     private int _matching;
     private int _failing;
 
@@ -32,17 +32,17 @@ internal sealed class ChannelTally
     public void OnDisconnected(ChannelInfo channel) => Count(channel, -1);
 
     /// <summary>Re-evaluates a channel after its peer entry changed.</summary>
-    public void OnRenewed(ChannelInfo channel)
+    public void OnPeerUpdated(ChannelInfo channel)
     {
         if (channel.IsConnected)
             Count(channel, -1); // subtract the cached result
-        _judged.Remove(channel.Generation);
+        _results.Remove(channel.Generation);
         if (channel.IsConnected)
             Count(channel, 1);
     }
 
     /// <summary>Discards the cached result of a removed channel, which must already be disconnected.</summary>
-    public void OnRemoved(ChannelInfo channel) => _judged.Remove(channel.Generation);
+    public void OnRemoved(ChannelInfo channel) => _results.Remove(channel.Generation);
 
     private void Count(ChannelInfo channel, int change)
     {
@@ -53,17 +53,17 @@ internal sealed class ChannelTally
             return;
         }
 
-        if (!_judged.TryGetValue(channel.Generation, out var matches))
-            _judged[channel.Generation] = matches = Judge(channel.CurrentPeer);
+        if (!_results.TryGetValue(channel.Generation, out var matches))
+            _results[channel.Generation] = matches = Evaluate(channel.CurrentPeer);
         if (matches is null)
             _failing += change;
         else if (matches.Value)
             _matching += change;
-        Invariant.Holds(_matching >= 0 && _failing >= 0 && _matching + _failing <= _judged.Count);
+        Invariant.Holds(_matching >= 0 && _failing >= 0 && _matching + _failing <= _results.Count);
     }
 
     /// <summary>Returns whether all predicates match, or null if one throws.</summary>
-    private bool? Judge(PeerEntry peer)
+    private bool? Evaluate(PeerEntry peer)
     {
         try
         {

@@ -61,8 +61,8 @@ internal static class CriteriaCodec
         writer.WriteVariant(condition.AnyOf.IsEmpty ? 1u : AnyOf);
         if (condition.AnyOf.IsEmpty)
         {
-            WriteEnd(ref writer, condition.From);
-            WriteEnd(ref writer, condition.To);
+            WriteBound(ref writer, condition.From);
+            WriteBound(ref writer, condition.To);
             return;
         }
 
@@ -71,7 +71,7 @@ internal static class CriteriaCodec
             writer.WriteBytes(value);
     }
 
-    private static void WriteEnd(ref PostcardWriter writer, byte[]? value)
+    private static void WriteBound(ref PostcardWriter writer, byte[]? value)
     {
         writer.WriteOption(value is not null);
         if (value is not null)
@@ -85,12 +85,12 @@ internal static class CriteriaCodec
         reader.Require(reader.Position - start <= Criteria.MaxMemberBytes + 2);
         var condition = reader.ReadUInt32(Forms - 1) == AnyOf
             ? new Criterion { Member = member, AnyOf = [.. reader.ReadList(Criteria.MaxValues, ReadValue)] }
-            : new Criterion { Member = member, From = ReadEnd(ref reader), To = ReadEnd(ref reader) };
+            : new Criterion { Member = member, From = ReadBound(ref reader), To = ReadBound(ref reader) };
         reader.Require(condition is not { AnyOf.IsEmpty: true, From: null, To: null });
         return condition;
     }
 
     private static byte[] ReadValue(ref PostcardReader reader) => reader.ReadBytes(Criteria.MaxValueBytes).ToArray();
 
-    private static byte[]? ReadEnd(ref PostcardReader reader) => reader.ReadBool() ? ReadValue(ref reader) : null;
+    private static byte[]? ReadBound(ref PostcardReader reader) => reader.ReadBool() ? ReadValue(ref reader) : null;
 }

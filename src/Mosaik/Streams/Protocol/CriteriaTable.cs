@@ -8,11 +8,11 @@ internal sealed class CriteriaTable<T>
     private bool[] _results = [];
     private int _inUse;
 
-    /// <summary>Adds a consumer's filter and returns its index in the results, or <see cref="Backlog.Everything"/> for null.</summary>
+    /// <summary>Adds a consumer's filter and returns its index in the results, or <see cref="Backlog.NoFilter"/> for null.</summary>
     public int Add(CriteriaMatcher<T>? matcher)
     {
         if (matcher is null)
-            return Backlog.Everything;
+            return Backlog.NoFilter;
         _inUse++;
         var index = _slots.FindIndex(slot => slot.Uses > 0 && slot.Matcher.Criteria.Equals(matcher.Criteria));
         if (index < 0)
@@ -33,7 +33,7 @@ internal sealed class CriteriaTable<T>
     /// <summary>Releases a consumer's reference to a filter.</summary>
     public void Remove(int index)
     {
-        if (index == Backlog.Everything)
+        if (index == Backlog.NoFilter)
             return;
         _inUse--;
         _slots[index].Uses--;

@@ -11,14 +11,14 @@ namespace Mosaik.Streams.Protocol;
 /// filters rarely match), or only while all have. A subscription is lagging if its backlog has reached twice the buffer size when a message
 /// is published, or if it blocks senders without progress for the stall timeout. A lagging subscription is disconnected, or the message is
 /// skipped for it.</para> <para>Call order per subscription: <see cref="Add"/>; then any number of
-/// <see cref="Publish(SharedFrame, ref PublishEffects)"/>, <see cref="NoteTaken"/>, and <see cref="Backlog.Take"/> followed by
-/// <see cref="HandedOver"/>; then <see cref="Remove"/>. The caller serializes all calls, passes the time, and handles encoding, waiting
+/// <see cref="Publish(SharedFrame, ref PublishEffects)"/>, <see cref="OnConsumerProgress"/>, and <see cref="Backlog.Take"/> followed by
+/// <see cref="OnBatchWritten"/>; then <see cref="Remove"/>. The caller serializes all calls, passes the time, and handles encoding, waiting
 /// senders, links and conditions.</para>
 /// </remarks>
 internal sealed class FanOutCore
 {
     /// <summary>Longer stall timeouts are treated as infinite, so that adding one to a time cannot overflow.</summary>
-    private static readonly TimeSpan LongestStall = TimeSpan.MaxValue / 2;
+    private static readonly TimeSpan MaxStallTimeout = TimeSpan.MaxValue / 2;
 
     /// <summary>The value of <c>Timeout.InfiniteTimeSpan</c>, a type that protocol cores may not reference.</summary>
     private static readonly TimeSpan Never = TimeSpan.FromMilliseconds(-1);
@@ -31,7 +31,7 @@ internal sealed class FanOutCore
 
     private TimeSpan? _blockedSince;
     private bool _stalled;
-    private List<Backlog>? _awaited;
+    private List<Backlog>? _nextRecipients;
 
     public FanOutCore(int bufferSize, long maxBufferedBytes, LagPolicy policy, TimeSpan stallTimeout)
     {
@@ -40,7 +40,7 @@ internal sealed class FanOutCore
         _bufferSize = bufferSize;
         _maxBufferedBytes = Math.Min(maxBufferedBytes, long.MaxValue / 2); // the lag check doubles it
         _policy = policy;
-        _stallTimeout = stallTimeout > LongestStall ? Never : stallTimeout;
+        _stallTimeout = stallTimeout > MaxStallTimeout ? Never : stallTimeout;
     }
 
     /// <summary>The number of subscriptions that currently receive messages.</summary>
@@ -49,29 +49,29 @@ internal sealed class FanOutCore
     /// <summary>
     /// Whether a message may be published: there are no subscriptions, the policy allows it, or stalled subscriptions are being skipped.
     /// </summary>
-    public bool HasRoom
+    public bool HasCapacity
     {
         get
         {
             if (_stalled)
                 return true;
-            if (_awaited is not null)
-                return HasRoomFor(_awaited);
+            if (_nextRecipients is not null)
+                return HasCapacityFor(_nextRecipients);
             if (_policy == LagPolicy.SlowProducer)
-                return AllHaveRoom;
+                return AllHaveCapacity;
 
             // Subscriptions with capacity count only if their combined match rate is at least half that of any full subscription. A
             // subscription that matches few messages never falls behind, so it must not disable backpressure.
-            var (free, held) = (0f, 0f);
+            var (availableRate, maxFullRate) = (0f, 0f);
             foreach (var backlog in _active)
             {
-                if (!RoomFor(backlog))
-                    held = Math.Max(held, backlog.Share);
-                else if ((free += backlog.Share) >= 0.5f)
+                if (!IsBelowLimit(backlog))
+                    maxFullRate = Math.Max(maxFullRate, backlog.MatchRate);
+                else if ((availableRate += backlog.MatchRate) >= 0.5f)
                     return true;
             }
 
-            return free >= held / 2; // also true without subscriptions
+            return availableRate >= maxFullRate / 2; // also true without subscriptions
         }
     }
 
@@ -85,13 +85,13 @@ internal sealed class FanOutCore
             TimeSpan? deadline = null;
             foreach (var backlog in _active)
             {
-                if (RoomFor(backlog) || _awaited?.Contains(backlog) == false)
+                if (IsBelowLimit(backlog) || _nextRecipients?.Contains(backlog) == false)
                     continue;
-                var own = StalledAt(backlog, since);
+                var stalledAt = StalledAt(backlog, since);
 
                 // With SlowProducer, each subscription can stall on its own. Otherwise, progress by any of them postpones the deadline.
-                if (deadline is null || (_policy == LagPolicy.SlowProducer ? own < deadline : own > deadline))
-                    deadline = own;
+                if (deadline is null || (_policy == LagPolicy.SlowProducer ? stalledAt < deadline : stalledAt > deadline))
+                    deadline = stalledAt;
             }
 
             return deadline;
@@ -103,12 +103,12 @@ internal sealed class FanOutCore
     /// <param name="filter">
     /// The subscription's index in the match results passed to <see cref="Publish(SharedFrame, ReadOnlySpan{bool}, ref PublishEffects)"/>.
     /// </param>
-    public Backlog Add(IBacklogOwner owner, int filter = Backlog.Everything)
+    public Backlog Add(IBacklogOwner owner, int filter = Backlog.NoFilter)
     {
         var backlog = new Backlog(_bufferSize, owner, filter);
         _active.Add(backlog);
-        NoteRoom();
-        Check();
+        StopStallTimerIfUnblocked();
+        CheckInvariants();
         return backlog;
     }
 
@@ -119,10 +119,10 @@ internal sealed class FanOutCore
     public int Remove(Backlog backlog)
     {
         _active.Remove(backlog);
-        NoteRoom();
+        StopStallTimerIfUnblocked();
         var pending = backlog.Waiting;
         backlog.ReleaseWaiting();
-        Check();
+        CheckInvariants();
         return pending;
     }
 
@@ -144,14 +144,14 @@ internal sealed class FanOutCore
         for (var i = _active.Count - 1; i >= 0; i--)
         {
             var backlog = _active[i];
-            var isWanted = backlog.Filter == Backlog.Everything || matches[backlog.Filter];
-            backlog.NoteOffer(isWanted);
-            if (!isWanted)
+            var isMatch = backlog.Filter == Backlog.NoFilter || matches[backlog.Filter];
+            backlog.RecordPublish(isMatch);
+            if (!isMatch)
                 continue;
             matched++;
-            if (IsLagging(backlog) || (_stalled && !RoomFor(backlog)))
+            if (IsLagging(backlog) || (_stalled && !IsBelowLimit(backlog)))
             {
-                backlog.NoteMissed();
+                backlog.RecordMissed();
                 if (_policy == LagPolicy.Disconnect)
                 {
                     _active.RemoveAt(i);
@@ -169,33 +169,33 @@ internal sealed class FanOutCore
                 effects.Wake(backlog);
         }
 
-        Check();
+        CheckInvariants();
         return matched;
     }
 
     /// <summary>Returns whether a message for these subscriptions may be published: one has capacity, or all have closed.</summary>
-    public bool HasRoomFor(List<Backlog> recipients)
+    public bool HasCapacityFor(List<Backlog> recipients)
     {
-        var isHeldUp = false;
+        var isBlocked = false;
         foreach (var backlog in recipients)
         {
             if (!_active.Contains(backlog))
                 continue;
-            if (RoomFor(backlog))
+            if (IsBelowLimit(backlog))
                 return true;
-            isHeldUp = true;
+            isBlocked = true;
         }
 
-        return !isHeldUp;
+        return !isBlocked;
     }
 
     /// <summary>Sets the recipients of the first queued send, which then determine backpressure. Null means all subscriptions.</summary>
-    public void Await(List<Backlog>? recipients)
+    public void SetNextRecipients(List<Backlog>? recipients)
     {
-        if (_awaited == recipients)
+        if (_nextRecipients == recipients)
             return;
-        _awaited = recipients;
-        NoteRoom();
+        _nextRecipients = recipients;
+        StopStallTimerIfUnblocked();
     }
 
     /// <summary>Adds a frame to selected backlogs, and disconnects lagging recipients. Requires <see cref="LagPolicy.Disconnect"/>.</summary>
@@ -208,7 +208,7 @@ internal sealed class FanOutCore
                 continue;
             if (IsLagging(recipient))
             {
-                recipient.NoteMissed();
+                recipient.RecordMissed();
                 _active.Remove(recipient);
                 effects.Drop(recipient.Owner);
                 continue;
@@ -218,35 +218,35 @@ internal sealed class FanOutCore
                 effects.Wake(recipient);
         }
 
-        Check();
+        CheckInvariants();
     }
 
     /// <summary>Called after the transport has accepted a batch and the caller has released it.</summary>
     /// <returns>True if more messages are waiting.</returns>
-    public bool HandedOver(Backlog backlog, TimeSpan now)
+    public bool OnBatchWritten(Backlog backlog, TimeSpan now)
     {
-        var hasMore = backlog.HandedOver();
-        NoteTaken(backlog, now);
-        NoteRoom();
-        Check();
+        var hasMore = backlog.OnBatchWritten();
+        OnConsumerProgress(backlog, now);
+        StopStallTimerIfUnblocked();
+        CheckInvariants();
         return hasMore;
     }
 
     /// <summary>Records that a consumer is reading, so it is slow rather than stalled, even if the transport accepts no data yet.</summary>
-    public void NoteTaken(Backlog backlog, TimeSpan now)
+    public void OnConsumerProgress(Backlog backlog, TimeSpan now)
     {
-        backlog.NoteProgress(now);
-        if (_stalled && SetsPace(backlog))
+        backlog.RecordProgress(now);
+        if (_stalled && CanClearStall(backlog))
             _stalled = false;
-        Check();
+        CheckInvariants();
     }
 
     /// <summary>Starts the stall timer when a send waits or is rejected because the buffer is full.</summary>
-    public void NoteBlocked(TimeSpan now)
+    public void OnSenderBlocked(TimeSpan now)
     {
-        if (!HasRoom)
+        if (!HasCapacity)
             _blockedSince ??= now;
-        Check();
+        CheckInvariants();
     }
 
     /// <summary>
@@ -266,26 +266,26 @@ internal sealed class FanOutCore
             for (var i = _active.Count - 1; i >= 0; i--)
             {
                 var backlog = _active[i];
-                if (RoomFor(backlog) || now < StalledAt(backlog, since))
+                if (IsBelowLimit(backlog) || now < StalledAt(backlog, since))
                     continue;
                 _active.RemoveAt(i);
                 effects.Drop(backlog.Owner);
             }
         }
 
-        NoteRoom();
-        Check();
+        StopStallTimerIfUnblocked();
+        CheckInvariants();
     }
 
     private TimeSpan StalledAt(Backlog backlog, TimeSpan blockedSince) =>
         (backlog.LastProgress > blockedSince ? backlog.LastProgress : blockedSince) + _stallTimeout;
 
-    private bool AllHaveRoom
+    private bool AllHaveCapacity
     {
         get
         {
             foreach (var backlog in _active)
-                if (!RoomFor(backlog))
+                if (!IsBelowLimit(backlog))
                     return false;
             return true;
         }
@@ -295,21 +295,21 @@ internal sealed class FanOutCore
     /// Progress by a subscription with a low match rate does not clear a stall, because the full subscriptions would immediately block
     /// senders again.
     /// </summary>
-    private bool SetsPace(Backlog backlog)
+    private bool CanClearStall(Backlog backlog)
     {
         foreach (var other in _active)
-            if (!RoomFor(other) && backlog.Share < other.Share / 2)
+            if (!IsBelowLimit(other) && backlog.MatchRate < other.MatchRate / 2)
                 return false;
         return true;
     }
 
-    private void NoteRoom()
+    private void StopStallTimerIfUnblocked()
     {
-        if (HasRoom)
+        if (HasCapacity)
             _blockedSince = null;
     }
 
-    private bool RoomFor(Backlog backlog) =>
+    private bool IsBelowLimit(Backlog backlog) =>
         backlog.Count == 0 || (backlog.Count < _bufferSize && backlog.Bytes < _maxBufferedBytes);
 
     /// <summary>
@@ -320,10 +320,10 @@ internal sealed class FanOutCore
         backlog.Count >= 2L * _bufferSize || (backlog.Count > 1 && backlog.Bytes >= 2 * _maxBufferedBytes);
 
     [Conditional("CHECKED")]
-    private void Check()
+    private void CheckInvariants()
     {
         Invariant.Holds(!_stalled || _policy == LagPolicy.Skip, "only the Skip policy suspends backpressure on a stall");
         foreach (var backlog in _active)
-            Invariant.Holds(backlog.Count <= 2L * _bufferSize && backlog.Share is >= 0 and <= 1);
+            Invariant.Holds(backlog.Count <= 2L * _bufferSize && backlog.MatchRate is >= 0 and <= 1);
     }
 }

@@ -9,8 +9,8 @@ internal interface IBacklogOwner
     /// <summary>Wakes the writer because its backlog has new messages.</summary>
     void Wake();
 
-    /// <summary>Writes the current batch on the calling thread, after <see cref="Backlog.TryLend"/> succeeded.</summary>
-    void WriteLent();
+    /// <summary>Writes the current batch on the calling thread, after <see cref="Backlog.TryBeginInlineWrite"/> succeeded.</summary>
+    void WriteInline();
 
     /// <summary>Disconnects a subscription that was removed from the active set for lagging.</summary>
     void DropLagging();

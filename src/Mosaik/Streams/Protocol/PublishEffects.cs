@@ -8,10 +8,10 @@ namespace Mosaik.Streams.Protocol;
 /// </summary>
 internal struct PublishEffects
 {
-    private const int FirstOverflow = 16;
+    private const int InitialOverflowCapacity = 16;
 
     private Backlog? _first;
-    private bool _isLent;
+    private bool _writesInline;
     private IBacklogOwner[]? _wakeMore;
     private int _wakeMoreCount;
     private List<IBacklogOwner>? _drop;
@@ -22,7 +22,7 @@ internal struct PublishEffects
     /// <summary>Whether the message had no recipient.</summary>
     public bool IsUndelivered { get; set; }
 
-    public readonly bool Wakes => _first is not null;
+    public readonly bool HasWritersToWake => _first is not null;
 
     /// <summary>Records a writer to wake.</summary>
     public void Wake(Backlog backlog)
@@ -33,7 +33,7 @@ internal struct PublishEffects
             return;
         }
 
-        _wakeMore ??= ArrayPool<IBacklogOwner>.Shared.Rent(FirstOverflow);
+        _wakeMore ??= ArrayPool<IBacklogOwner>.Shared.Rent(InitialOverflowCapacity);
         if (_wakeMoreCount == _wakeMore.Length)
         {
             var larger = ArrayPool<IBacklogOwner>.Shared.Rent(_wakeMoreCount * 2);
@@ -46,7 +46,7 @@ internal struct PublishEffects
     }
 
     /// <summary>Tries to have the sender write inline instead of waking the first writer. The caller must hold the producer's lock.</summary>
-    public void StandIn(TimeSpan now) => _isLent = _first?.TryLend(now) == true;
+    public void PreferInlineWrite(TimeSpan now) => _writesInline = _first?.TryBeginInlineWrite(now) == true;
 
     /// <summary>Records a subscription to disconnect.</summary>
     public void Drop(IBacklogOwner owner) => (_drop ??= []).Add(owner);
@@ -63,8 +63,8 @@ internal struct PublishEffects
             _wakeMore = null;
         }
 
-        if (_isLent)
-            _first?.Owner.WriteLent();
+        if (_writesInline)
+            _first?.Owner.WriteInline();
         else
             _first?.Owner.Wake();
         if (_drop is null)

@@ -85,7 +85,7 @@ internal sealed class ReconnectCore
         {
             // Retry early, because an immediately recreated producer does not change its peer entry and so causes no trigger.
             if (reason == CloseCode.GracefulShutdown && healthy)
-                return new NextAttempt(Spread(AfterShutdown, 0.25), Terminated: true, SyncFirst: false);
+                return new NextAttempt(WithJitter(AfterShutdown, 0.25), Terminated: true, SyncFirst: false);
             if (reason == CloseCode.UnknownPeer && !unknownBefore)
                 return new NextAttempt(TimeSpan.Zero, Terminated: false, SyncFirst: true);
             if (reason == CloseCode.NoCapacity)
@@ -117,7 +117,7 @@ internal sealed class ReconnectCore
 
     private NextAttempt Slow()
     {
-        var delay = Spread(_slow, 0.2);
+        var delay = WithJitter(_slow, 0.2);
         _slow = Min(_slow * 2, SlowCap);
         Invariant.Holds(delay > TimeSpan.Zero && _slow > SlowInitial);
         return new NextAttempt(delay, Terminated: true, SyncFirst: false);
@@ -127,11 +127,11 @@ internal sealed class ReconnectCore
     {
         _fullSince ??= now;
         var cap = now - _fullSince >= CapacityLateAfter ? CapacityLateCap : CapacityCap;
-        var delay = Spread(_capacity, 0.25);
+        var delay = WithJitter(_capacity, 0.25);
         _capacity = Min(_capacity * 1.5, cap);
         Invariant.Holds(delay > TimeSpan.Zero && _fullSince <= now);
         return delay;
     }
 
-    private TimeSpan Spread(TimeSpan mean, double share) => mean * (1 + share * (2 * _random.NextDouble() - 1));
+    private TimeSpan WithJitter(TimeSpan mean, double fraction) => mean * (1 + fraction * (2 * _random.NextDouble() - 1));
 }

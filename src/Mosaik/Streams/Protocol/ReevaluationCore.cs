@@ -6,9 +6,9 @@ namespace Mosaik.Streams.Protocol;
 /// <summary>Schedules the re-evaluation of access rules, so that each peer is evaluated only when its result may have changed.</summary>
 /// <remarks>
 /// <para>A peer becomes due immediately when it is updated (<see cref="Mark"/>), at most once per second when a round-trip time that the
-/// rules read changes (<see cref="OnRttChanged"/>), and when a ticket expires (at the time passed to <see cref="Judged"/>). A peer that was
+/// rules read changes (<see cref="OnRttChanged"/>), and when a ticket expires (at the time passed to <see cref="OnEvaluated"/>). A peer that was
 /// never evaluated is never due.</para> <para>The caller passes the time and runs the rules. Call <see cref="TryTakeDue"/> until it returns
-/// false, call <see cref="Judged"/> after each evaluation, and then wait until <see cref="NextDue"/>. Each call costs O(log n).</para>
+/// false, call <see cref="OnEvaluated"/> after each evaluation, and then wait until <see cref="NextDue"/>. Each call costs O(log n).</para>
 /// </remarks>
 internal sealed class ReevaluationCore<TKey>
     where TKey : notnull
@@ -26,24 +26,24 @@ internal sealed class ReevaluationCore<TKey>
     /// <summary>Records an evaluation, replacing any re-evaluation that was pending for the peer.</summary>
     /// <param name="key">The peer.</param>
     /// <param name="now">Monotonic time.</param>
-    /// <param name="askedForRtt">Whether a change of the round-trip time matters.</param>
+    /// <param name="dependsOnRtt">Whether a change of the round-trip time matters.</param>
     /// <param name="expiresAt">The monotonic time at which a ticket expires, if any.</param>
-    public void Judged(TKey key, TimeSpan now, bool askedForRtt, TimeSpan? expiresAt)
+    public void OnEvaluated(TKey key, TimeSpan now, bool dependsOnRtt, TimeSpan? expiresAt)
     {
         if (!_peers.TryGetValue(key, out var peer))
             _peers[key] = peer = new Peer();
-        peer.JudgedAt = now;
-        peer.AskedForRtt = askedForRtt;
+        peer.EvaluatedAt = now;
+        peer.DependsOnRtt = dependsOnRtt;
         peer.IsMarked = false; // a stale entry in the marked queue is skipped
         Schedule(key, peer, expiresAt);
-        Check();
+        CheckInvariants();
     }
 
-    public void Forget(TKey key)
+    public void Remove(TKey key)
     {
         if (_peers.Remove(key, out var peer))
             Unschedule(key, peer);
-        Check();
+        CheckInvariants();
     }
 
     /// <summary>Makes a peer due immediately.</summary>
@@ -65,12 +65,12 @@ internal sealed class ReevaluationCore<TKey>
     /// <summary>Schedules a rate-limited re-evaluation if the peer's result depends on its round-trip time.</summary>
     public void OnRttChanged(TKey key)
     {
-        if (!_peers.TryGetValue(key, out var peer) || !peer.AskedForRtt || peer.IsMarked)
+        if (!_peers.TryGetValue(key, out var peer) || !peer.DependsOnRtt || peer.IsMarked)
             return;
-        var at = peer.JudgedAt + RttInterval;
+        var at = peer.EvaluatedAt + RttInterval;
         if (peer.Scheduled is not { } scheduled || at < scheduled.At)
             Schedule(key, peer, at);
-        Check();
+        CheckInvariants();
     }
 
     /// <summary>Dequeues a peer that is due. The caller must evaluate or remove it.</summary>
@@ -113,7 +113,7 @@ internal sealed class ReevaluationCore<TKey>
     }
 
     [Conditional("CHECKED")]
-    private void Check()
+    private void CheckInvariants()
     {
         Invariant.Holds(_timed.Count <= _peers.Count, "a peer is scheduled once");
         Invariant.Holds(_timed.Count == 0 || _peers.GetValueOrDefault(_timed.Min.Key)?.Scheduled == (_timed.Min.At, _timed.Min.Order));
@@ -121,9 +121,9 @@ internal sealed class ReevaluationCore<TKey>
 
     private sealed class Peer
     {
-        public TimeSpan JudgedAt { get; set; }
+        public TimeSpan EvaluatedAt { get; set; }
 
-        public bool AskedForRtt { get; set; }
+        public bool DependsOnRtt { get; set; }
 
         public bool IsMarked { get; set; }
 

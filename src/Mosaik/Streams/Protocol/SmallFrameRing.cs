@@ -22,11 +22,11 @@ internal sealed class SmallFrameRing
     {
         if (frame.Length > MaxFrameBytes || (_end - _freed + frame.Length > _bytes.Length && !TryGrow()))
             return false;
-        var room = _bytes.AsSpan(IndexOf(_end));
-        if (!frame.TryCopyTo(room))
+        var destination = _bytes.AsSpan(IndexOf(_end));
+        if (!frame.TryCopyTo(destination))
         {
-            frame[..room.Length].CopyTo(room);
-            frame[room.Length..].CopyTo(_bytes);
+            frame[..destination.Length].CopyTo(destination);
+            frame[destination.Length..].CopyTo(_bytes);
         }
 
         _end += frame.Length;

@@ -17,13 +17,13 @@ internal readonly record struct StreamHandshake(NetworkId Network, StreamId Stre
     /// A producer extension: the producer buffers messages for a slow consumer and applies backpressure as configured. Rust producers omit
     /// it, so the consumer must keep reading from them.
     /// </summary>
-    public static ReadOnlySpan<byte> KeepsMark => "keep\x01"u8;
+    public static ReadOnlySpan<byte> BackpressureMark => "keep\x01"u8;
 
     /// <summary>
-    /// A producer extension that follows <see cref="KeepsMark"/>: the producer accepts empty frames, with which a slow consumer reports
+    /// A producer extension that follows <see cref="BackpressureMark"/>: the producer accepts empty frames, with which a slow consumer reports
     /// that its application is still reading.
     /// </summary>
-    public static ReadOnlySpan<byte> HearsMark => "took\x01"u8;
+    public static ReadOnlySpan<byte> ProgressReportsMark => "took\x01"u8;
 
     /// <summary>
     /// A broadcast listener extension: the listener tolerates skipped sequence numbers, so messages for other nodes can be omitted.

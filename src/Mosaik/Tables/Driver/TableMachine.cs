@@ -21,7 +21,7 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
 
     public bool RequiresExtendedPeers => true;
 
-    public IDatumCodec<byte[]> CommandCodec => Driver.CommandCodec.Instance;
+    public IDatumCodec<byte[]> CommandCodec => Collections.Driver.CommandCodec.Instance;
 
     public bool Apply(byte[] command, in ApplyContext context)
     {

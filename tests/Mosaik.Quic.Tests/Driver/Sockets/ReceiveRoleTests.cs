@@ -44,11 +44,11 @@ public sealed class ReceiveRoleTests
         using var release = new ManualResetEventSlim();
         var blocked = await receivers.BlockAsync(release);
         var next = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
-        receivers.Deliver(() => next.SetResult(receivers.Role.MayRun)); // on the next thread, run in spite of the advice
+        receivers.Deliver(() => next.SetResult(receivers.Role.CanRunInline)); // on the next thread, run in spite of the advice
         Assert.False(await next.Task.WaitAsync(Patience));
         release.Set();
         Assert.True(blocked.Join(Patience));
-        Assert.True(SpinWait.SpinUntil(() => receivers.Role.MayRun, Patience));
+        Assert.True(SpinWait.SpinUntil(() => receivers.Role.CanRunInline, Patience));
     }
 
     [Fact]
@@ -96,11 +96,11 @@ public sealed class ReceiveRoleTests
 
         public Receivers(TimeSpan? watchInterval = null)
         {
-            Role = new ReceiveRole(Start, "watch", watchInterval ?? ArrivalPolicy.WatchInterval);
+            Role = new ReceiveSupervisor(Start, "watch", watchInterval ?? ArrivalPolicy.WatchInterval);
             Role.Start();
         }
 
-        public ReceiveRole Role { get; }
+        public ReceiveSupervisor Role { get; }
 
         public IReadOnlyList<Thread> Threads
         {

@@ -146,6 +146,6 @@ public sealed class SegmentedSenderTests
             return true;
         }
 
-        protected override void OnSegmentationLost(SocketError error) => Calls.Add($"lost {error}");
+        protected override void OnSegmentationDisabled(SocketError error) => Calls.Add($"lost {error}");
     }
 }

@@ -39,7 +39,7 @@ internal static class SocketKinds
         UdpSocketDriver.Open(local, dualStack, NullLogger.Instance, busyPolling, kind switch
         {
             SocketKind.Own => null,
-            SocketKind.Portable => SystemSockets.TakePortable,
+            SocketKind.Portable => SystemSockets.WrapPortable,
             SocketKind.Apple => static (Socket socket) => new AppleStandIn(socket),
             _ => static (Socket socket) => new WindowsStandIn(socket),
         });

@@ -260,7 +260,7 @@ public sealed class UdpSocketDriverTests
     {
         Assert.SkipUnless(OperatingSystem.IsWindows(), "elsewhere it is so unless both sockets agree");
         using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
-        (kind == SocketKind.Own ? SystemSockets.Take(socket) : SystemSockets.TakePortable(socket)).Prepare();
+        (kind == SocketKind.Own ? SystemSockets.Wrap(socket) : SystemSockets.WrapPortable(socket)).Prepare();
         Assert.True(socket.ExclusiveAddressUse);
     }
 
@@ -269,7 +269,7 @@ public sealed class UdpSocketDriverTests
     {
         var failure = new PlatformNotSupportedException();
         using var socket = UdpSocketDriver.Open(
-            new IPEndPoint(IPAddress.Loopback, 0), dualStack: false, NullLogger.Instance, take: s => new DeafSocket(s, failure));
+            new IPEndPoint(IPAddress.Loopback, 0), dualStack: false, NullLogger.Instance, wrap: s => new DeafSocket(s, failure));
         var received = new Collector();
         socket.Start(received);
         Assert.True(SpinWait.SpinUntil(() => received.Failure is not null, Patience));
@@ -316,7 +316,7 @@ public sealed class UdpSocketDriverTests
 
         public override int Receive(ReadOnlySpan<ReceivedDatagrams> buffers, bool mayWait) => throw failure;
 
-        public override void Address(IPEndPoint remote, IPAddress? source, Ecn ecn) => throw new NotSupportedException();
+        public override void SetDestination(IPEndPoint remote, IPAddress? source, Ecn ecn) => throw new NotSupportedException();
 
         public override SocketError Send(ReadOnlySpan<byte> payload) => throw new NotSupportedException();
     }

@@ -46,9 +46,9 @@ public sealed class AgedMapTests
         }
 
         Assert.Equal(10, _map.Count);
-        Assert.InRange(_map.Places, 10, 40);
+        Assert.InRange(_map.SlotCount, 10, 40);
         _map.RemoveOlderThan(TimeSpan.Zero, default);
         Assert.False(_map.TryPeekOldest(out _, out _));
-        Assert.Equal(0, _map.Places);
+        Assert.Equal(0, _map.SlotCount);
     }
 }

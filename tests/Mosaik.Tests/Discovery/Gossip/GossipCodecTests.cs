@@ -261,7 +261,7 @@ public sealed class GossipCodecTests
         "Prune" => PruneMessage.Instance,
         "Graft" => new GraftMessage(fields.GetProperty("id").GetString() is { } id ? Id(id) : null, UInt16(fields, "round")),
         "IHave" => new IHaveMessage(
-            [.. fields.GetProperty("items").EnumerateArray().Select(e => new Announced(Id(e.Text("id")), UInt16(e, "round")))]),
+            [.. fields.GetProperty("items").EnumerateArray().Select(e => new AdvertisedPayload(Id(e.Text("id")), UInt16(e, "round")))]),
         _ => throw new ArgumentOutOfRangeException(nameof(type), type, null),
     };
 

@@ -22,7 +22,7 @@ public sealed class GossipCoreTests
         _core.OnTimer(Peers.Topic, new GossipTimer.DoShuffle(), default);
         _core.Quit(Peers.Topic);
         Expect();
-        Assert.Equal(0, _core.PeersHeard);
+        Assert.Equal(0, _core.TrackedPeerCount);
         _core.Join(Peers.Topic, []);
         Receive('A', Peers.Topic, new JoinMessage(null));
         Expect("NeighborUp(A)", "Send(A, Neighbor High)");
@@ -45,7 +45,7 @@ public sealed class GossipCoreTests
         Receive('A', Other, new DisconnectMessage(false));
         Expect("NeighborDown(A)", "DisconnectPeer(A)");
         Assert.False(_core.IsNeighbor(Peers.Of('A')));
-        Assert.Equal(0, _core.PeersHeard);
+        Assert.Equal(0, _core.TrackedPeerCount);
     }
 
     [Fact]
@@ -61,7 +61,7 @@ public sealed class GossipCoreTests
         _core.OnPeerDisconnected(Peers.Of('A'));
         TopicId[] told = [.. _core.Effects.OfType<GossipEffect.Emit>().Select(static e => e.Topic)];
         Assert.Equal([Other, Peers.Topic], told);
-        Assert.Equal(0, _core.PeersHeard);
+        Assert.Equal(0, _core.TrackedPeerCount);
     }
 
     [Fact]
@@ -75,7 +75,7 @@ public sealed class GossipCoreTests
         _core.Quit(Peers.Topic);
         Expect("Send(A, ShuffleReply 0)", "Send(A, Disconnect gone)", "DisconnectPeer(A)");
         Assert.Null(_core.Find(Peers.Topic));
-        Assert.Equal(0, _core.PeersHeard);
+        Assert.Equal(0, _core.TrackedPeerCount);
     }
 
     [Fact]

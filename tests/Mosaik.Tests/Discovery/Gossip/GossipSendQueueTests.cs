@@ -72,7 +72,7 @@ public sealed class GossipSendQueueTests
             Put(GossipMessageKind.Gossip);
         Pass(1);
         Assert.Equal(["1 ms: Gossip", "2 ms: Gossip Gossip Gossip Gossip"], _taken);
-        Assert.Equal(1 + (Capacity / 2), _queue.Taken);
+        Assert.Equal(1 + (Capacity / 2), _queue.DequeuedCount);
     }
 
     [Fact]

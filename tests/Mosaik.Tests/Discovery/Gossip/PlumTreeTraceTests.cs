@@ -258,12 +258,12 @@ public sealed class PlumTreeTraceTests
     {
         Neighbors("BCDEFGHIJKL");
         for (var i = 0; i < 6000; i++)
-            Receive('B', new IHaveMessage([new Announced(MessageId.Of(BitConverter.GetBytes(i)), 0)]));
+            Receive('B', new IHaveMessage([new AdvertisedPayload(MessageId.Of(BitConverter.GetBytes(i)), 0)]));
         Assert.Equal(PlumTreeCore.MaxMissing, _core.Missing);
         Assert.Equal(PlumTreeCore.MaxMissing, _effects.Count(static e => e is GossipEffect.Schedule { Timer: GossipTimer.SendGraft }));
         var id = MessageId.Of(BitConverter.GetBytes(5999));
         foreach (var peer in "CDEFGHIJKL")
-            Receive(peer, new IHaveMessage([new Announced(id, 0)]));
+            Receive(peer, new IHaveMessage([new AdvertisedPayload(id, 0)]));
         var asked = 0;
         for (; asked < 20; asked++)
         {
@@ -296,7 +296,7 @@ public sealed class PlumTreeTraceTests
         Assert.Equal(PlumTreeCore.MaxReceived, _core.Remembered);
     }
 
-    private static IHaveMessage IHave(BroadcastMessage payload, ushort round) => new([new Announced(payload.Id, round)]);
+    private static IHaveMessage IHave(BroadcastMessage payload, ushort round) => new([new AdvertisedPayload(payload.Id, round)]);
 
     private BroadcastMessage Payload(ushort round)
     {

@@ -18,7 +18,7 @@ internal static class RandomMessages
         6 => Broadcast(random),
         7 => PruneMessage.Instance,
         8 => new GraftMessage(random.NextBelow(2) == 0 ? null : Id(random), UInt16(random)),
-        _ => new IHaveMessage([.. Enumerable.Range(0, random.NextBelow(200)).Select(_ => new Announced(Id(random), UInt16(random)))]),
+        _ => new IHaveMessage([.. Enumerable.Range(0, random.NextBelow(200)).Select(_ => new AdvertisedPayload(Id(random), UInt16(random)))]),
     };
 
     private static BroadcastMessage Broadcast(RandomSource random)

@@ -48,8 +48,8 @@ public sealed class RecentPayloadsTests
             }
 
             Assert.Equal(model.Count, recent.Count);
-            Assert.Equal(model.Count(static e => e.IsKept), recent.Kept);
-            Assert.Equal(model.Where(static e => e.IsKept).Sum(static e => (long)ContentOf(e.Payload).Length), recent.KeptBytes);
+            Assert.Equal(model.Count(static e => e.IsKept), recent.CachedCount);
+            Assert.Equal(model.Where(static e => e.IsKept).Sum(static e => (long)ContentOf(e.Payload).Length), recent.CachedBytes);
             var asked = random.NextBelow(600);
             var at = model.FindIndex(e => e.Payload == asked);
             Assert.Equal(at >= 0, recent.Contains(IdOf(asked)));
@@ -76,7 +76,7 @@ public sealed class RecentPayloadsTests
         Assert.Equal(4, recent.Count);
         Assert.InRange(recent.Capacity, 4, 16);
         recent.RemoveOlderThan(default, default, TimeSpan.FromSeconds(10_000));
-        Assert.Equal((0, 0, 0L), (recent.Count, recent.Kept, recent.KeptBytes));
+        Assert.Equal((0, 0, 0L), (recent.Count, recent.CachedCount, recent.CachedBytes));
     }
 
     private static bool EqualBytes((byte[] Content, ushort Round) x, (byte[] Content, ushort Round) y) =>

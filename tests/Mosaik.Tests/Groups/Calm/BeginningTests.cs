@@ -68,7 +68,7 @@ public sealed class BeginningTests : IDisposable
     public void Rust_nodes_are_waited_for_where_they_can_be_members(int voters, double least, double most) => _world.Run(async () =>
     {
         var quiet = DiscoveryWorld.Quiet;
-        var rust = await _world.Discovery.StartAsync(quiet with { Gossip = quiet.Gossip with { IsPlain = true } });
+        var rust = await _world.Discovery.StartAsync(quiet with { Gossip = quiet.Gossip with { EmulatesRust = true } });
         var node = await StartStrangerAsync();
         await node.SyncWithAsync(rust.Local.Address);
         Assert.InRange(await SecondsUntilOnlineAsync(node, voters == 0 ? null : GroupOptions.Replicas(voters)), least, most);

@@ -428,7 +428,7 @@ public sealed class StoredGroupTests : IDisposable
         Assert.Contains(groups[0].Id.ToString(), hosts[0].Log.Lines.Single(static line => line.Id == 4104).Text, StringComparison.Ordinal);
     });
 
-    private static void Damage(Mosaik.Storage.IDisk folder)
+    private static void Damage(Mosaik.FileSystem.IDisk folder)
     {
         using var file = folder.OpenFile("0000000000000001.log");
         file.Write(JournalBlock.Size + 32, "x"u8);

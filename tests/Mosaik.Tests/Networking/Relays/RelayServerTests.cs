@@ -62,7 +62,7 @@ public sealed class RelayServerTests
         var transport = (QuicTransport)node.Local.Endpoint;
         IReadOnlyList<IPEndPoint> seen = [];
         while (seen.Count == 0) // datagrams may get lost
-            seen = await transport.AskRelaysAsync(TestContext.Current.CancellationToken);
+            seen = await transport.QueryRelaysAsync(TestContext.Current.CancellationToken);
         Assert.Equal([new IPEndPoint(IPAddress.Loopback, transport.LocalEndPoints[0].Port)], seen);
     }
 

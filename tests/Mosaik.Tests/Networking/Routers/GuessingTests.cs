@@ -12,7 +12,7 @@ public sealed class GuessingTests
     [Fact]
     public void An_offer_has_eight_bytes()
     {
-        var offer = new GuessOffer(new OutsideView(IPEndPoint.Parse("203.0.113.20:4002"), Steadiness.Varying), 1);
+        var offer = new GuessOffer(new NatObservation(IPEndPoint.Parse("203.0.113.20:4002"), NatBehavior.Symmetric), 1);
         Assert.Equal("0301cb0071140fa2", Convert.ToHexStringLower(offer.Write()));
         Assert.Equal(offer, GuessOffer.Read(offer.Write()));
     }
@@ -25,7 +25,7 @@ public sealed class GuessingTests
     [Theory, InlineData(1), InlineData(1024), InlineData(65535)]
     public void No_port_is_guessed_twice_and_none_of_the_system(int known)
     {
-        var offer = new GuessOffer(new OutsideView(new IPEndPoint(IPAddress.Parse("203.0.113.20"), known), Steadiness.Varying), 0);
+        var offer = new GuessOffer(new NatObservation(new IPEndPoint(IPAddress.Parse("203.0.113.20"), known), NatBehavior.Symmetric), 0);
         var ports = Enumerable.Range(0, GuessOffer.Guesses).Select(i => offer.Guess(i).Port).ToHashSet();
         Assert.Equal(GuessOffer.Guesses, ports.Count);
         Assert.InRange(ports.Min(), 1024, 1024 + GuessOffer.Guesses);
@@ -34,11 +34,11 @@ public sealed class GuessingTests
     [Fact]
     public void A_node_is_in_one_attempt_at_a_time_and_rests_by_what_it_has_sent()
     {
-        var plan = new GuessPlan(Ids[0]);
+        var plan = new PortGuessSchedule(Ids[0]);
         Assert.True(plan.TryAccept(TimeSpan.Zero, Ids[1]));
         Assert.False(plan.TryAccept(TimeSpan.Zero, Ids[2]));
         Assert.Null(plan.TryDial(TimeSpan.Zero, Ids[2]));
-        plan.End(TimeSpan.FromSeconds(2), Ids[1], isDialler: false, GuessOutcome.Missed, sent: 2000);
+        plan.End(TimeSpan.FromSeconds(2), Ids[1], isDialler: false, GuessOutcome.Missed, sentDatagrams: 2000);
         Assert.False(plan.TryAccept(TimeSpan.FromSeconds(21), Ids[2]));
         Assert.Null(plan.TryDial(TimeSpan.FromSeconds(21), Ids[2]));
         Assert.True(plan.TryAccept(TimeSpan.FromSeconds(22), Ids[2]));
@@ -47,7 +47,7 @@ public sealed class GuessingTests
     [Fact]
     public void Of_two_that_dial_each_other_one_gives_in()
     {
-        var (lesser, greater) = (new GuessPlan(Ids[0]), new GuessPlan(Ids[1]));
+        var (lesser, greater) = (new PortGuessSchedule(Ids[0]), new PortGuessSchedule(Ids[1]));
         Assert.NotNull(lesser.TryDial(TimeSpan.Zero, Ids[1]));
         Assert.NotNull(greater.TryDial(TimeSpan.Zero, Ids[0]));
         Assert.Equal((false, true), (lesser.TryAccept(TimeSpan.Zero, Ids[1]), greater.TryAccept(TimeSpan.Zero, Ids[0])));
@@ -56,18 +56,18 @@ public sealed class GuessingTests
     [Fact]
     public void Pauses_grow_with_each_miss_until_the_node_moves()
     {
-        var plan = new GuessPlan(Ids[0]);
+        var plan = new PortGuessSchedule(Ids[0]);
         var begun = new List<(int Second, int Round)>();
         for (var second = 0; second < 4000; second++)
         {
             if (plan.TryDial(TimeSpan.FromSeconds(second), Ids[1]) is not { } round)
                 continue;
             begun.Add((second, round));
-            plan.End(TimeSpan.FromSeconds(second), Ids[1], isDialler: true, GuessOutcome.Missed, sent: 256);
+            plan.End(TimeSpan.FromSeconds(second), Ids[1], isDialler: true, GuessOutcome.Missed, sentDatagrams: 256);
         }
 
         Assert.Equal([(0, 0), (5, 1), (35, 2), (215, 3), (1295, 4), (3095, 5)], begun);
-        plan.Forget();
+        plan.Clear();
         Assert.Equal((byte)0, plan.TryDial(TimeSpan.FromSeconds(4000), Ids[1]));
     }
 }

@@ -10,13 +10,13 @@ namespace Mosaik.Tests.Networking.Routers;
 /// <summary>A router without sockets that speaks one protocol, or none, and the core that asks it.</summary>
 internal sealed class MappingRouter(string? protocol)
 {
-    public static MappingPlace Place { get; } = new(IPAddress.Parse("192.168.1.1"), IPEndPoint.Parse("192.168.1.2:4433"), IPAddress.Parse("203.0.113.7"));
+    public static MappingTarget Place { get; } = new(IPAddress.Parse("192.168.1.1"), IPEndPoint.Parse("192.168.1.2:4433"), IPAddress.Parse("203.0.113.7"));
 
     public PortMappingCore Core { get; } = new(Place, new SimulationRandom(1));
 
     public string? Protocol { get; set; } = protocol;
 
-    public IPAddress Address { get; set; } = Place.SeenAt;
+    public IPAddress Address { get; set; } = Place.ObservedAddress;
 
     /// <summary>What it grants at most, in seconds.</summary>
     public uint Lifetime { get; set; } = 7200;
@@ -27,7 +27,7 @@ internal sealed class MappingRouter(string? protocol)
     /// <summary>The ports that it forwards.</summary>
     public HashSet<int> Ports { get; } = [];
 
-    public List<RouterQuestion> Asked { get; } = [];
+    public List<RouterRequest> Asked { get; } = [];
 
     /// <summary>What happens to its answers on their way.</summary>
     public Func<byte[], byte[]> Change { get; set; } = static bytes => bytes;
@@ -37,18 +37,18 @@ internal sealed class MappingRouter(string? protocol)
     /// <summary>Answers until the core has no question.</summary>
     public void Exchange()
     {
-        for (var count = 0; Core.Ask(Now) is { } question; count++)
+        for (var count = 0; Core.GetRequest(Now) is { } question; count++)
         {
             Assert.True(count < 30, "it asks without end");
             Asked.Add(question);
-            if (question is RouterQuestion.Web web && Answer(web) is var (status, body))
+            if (question is RouterRequest.Http web && Answer(web) is var (status, body))
             {
-                Core.OnWebAnswer(Now, status, Encoding.UTF8.GetString(Change(Encoding.UTF8.GetBytes(body))));
+                Core.OnHttpResponse(Now, status, Encoding.UTF8.GetString(Change(Encoding.UTF8.GetBytes(body))));
             }
-            else if (question is not RouterQuestion.Datagram datagram || Answer(datagram) is not { } answer || !Core.OnDatagram(Now, datagram.To[0], Change(answer)))
+            else if (question is not RouterRequest.Datagram datagram || Answer(datagram) is not { } answer || !Core.OnDatagram(Now, datagram.To[0], Change(answer)))
             {
-                Now += Core.Patience;
-                Core.OnSilence(Now);
+                Now += Core.RequestTimeout;
+                Core.OnNoResponse(Now);
             }
         }
     }
@@ -57,13 +57,13 @@ internal sealed class MappingRouter(string? protocol)
     public TimeSpan Next()
     {
         var pause = Core.NextAttempt - Now;
-        Assert.Null(Core.Ask(Core.NextAttempt - TimeSpan.FromTicks(1)));
+        Assert.Null(Core.GetRequest(Core.NextAttempt - TimeSpan.FromTicks(1)));
         Now += pause;
         Exchange();
         return pause;
     }
 
-    private byte[]? Answer(RouterQuestion.Datagram question)
+    private byte[]? Answer(RouterRequest.Datagram question)
     {
         switch (Protocol, question.To[0].Port, question.Bytes)
         {
@@ -98,7 +98,7 @@ internal sealed class MappingRouter(string? protocol)
         BinaryPrimitives.WriteUInt32BigEndian(grantedTime, seconds);
     }
 
-    private (int Status, string Body)? Answer(RouterQuestion.Web question)
+    private (int Status, string Body)? Answer(RouterRequest.Http question)
     {
         Assert.Equal(("http", "192.168.1.1"), (question.Url.Scheme, question.Url.Host));
         if (Protocol != "UPnP")

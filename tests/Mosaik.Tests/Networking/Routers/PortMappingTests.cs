@@ -27,7 +27,7 @@ public sealed class PortMappingTests
         router.Core.Leave();
         router.Exchange();
         Assert.Empty(router.Ports);
-        Assert.Null(router.Core.Ask(TimeSpan.FromDays(1)));
+        Assert.Null(router.Core.GetRequest(TimeSpan.FromDays(1)));
     }
 
     [Fact]
@@ -37,7 +37,7 @@ public sealed class PortMappingTests
         router.Exchange();
         router.Core.Leave();
         router.Exchange();
-        string[] sent = [.. router.Asked.Cast<RouterQuestion.Datagram>().Select(static d => Convert.ToHexStringLower(d.Bytes))];
+        string[] sent = [.. router.Asked.Cast<RouterRequest.Datagram>().Select(static d => Convert.ToHexStringLower(d.Bytes))];
         Assert.Matches("^0201 0000 00000258 0{20}ffffc0a80102 .{24} 11000000 1151 1151 0{20}ffff00000000$".Replace(" ", "", StringComparison.Ordinal), sent[0]);
         Assert.Equal(["0000", "000100001151115100000258", "000100001151000000000000"], sent[1..]);
     }
@@ -50,7 +50,7 @@ public sealed class PortMappingTests
         Assert.Equal((9, "PCP: no answer; NAT-PMP: no answer; UPnP: no answer"), (router.Asked.Count, router.Core.Outcome));
         Assert.Equal([1, 2, 4, 8, 16, 30, 30], Enumerable.Range(0, 7).Select(_ => router.Next().TotalMinutes));
         router.Core.Leave();
-        Assert.Null(router.Core.Ask(router.Now));
+        Assert.Null(router.Core.GetRequest(router.Now));
     }
 
     [Theory, InlineData("UPnP"), InlineData(null)]
@@ -72,7 +72,7 @@ public sealed class PortMappingTests
         Assert.Empty(router.Ports);
         Assert.Contains("203.0.113.7", router.Core.Outcome, StringComparison.Ordinal);
 
-        router.Core.OnSeenAt(router.Address);
+        router.Core.OnAddressObserved(router.Address);
         router.Exchange();
         Assert.Equal(new IPEndPoint(router.Address, 4433), router.Core.Mapped);
     }
@@ -83,14 +83,14 @@ public sealed class PortMappingTests
         var router = new MappingRouter(protocol) { Lifetime = seconds };
         router.Exchange();
         Assert.Null(router.Core.Mapped);
-        Assert.Equal(PortMappingCore.FirstPause, router.Next());
+        Assert.Equal(PortMappingCore.InitialDelay, router.Next());
     }
 
     [Fact]
     public void Only_the_router_is_believed_and_only_about_this_mapping()
     {
         var core = new MappingRouter(null).Core;
-        var request = Assert.IsType<RouterQuestion.Datagram>(core.Ask(TimeSpan.Zero));
+        var request = Assert.IsType<RouterRequest.Datagram>(core.GetRequest(TimeSpan.Zero));
         byte[] answer = [2, 0x81, .. request.Bytes[2..56], 203, 0, 113, 7];
         Assert.False(core.OnDatagram(TimeSpan.Zero, IPEndPoint.Parse("192.168.1.9:5351"), answer));
         Assert.False(core.OnDatagram(TimeSpan.Zero, IPEndPoint.Parse("192.168.1.1:5350"), answer));
@@ -133,7 +133,7 @@ public sealed class PortMappingTests
         while (answers > 0)
         {
             router.Asked.Clear();
-            Assert.InRange(router.Next(), TimeSpan.FromSeconds(5), PortMappingCore.LongestPause);
+            Assert.InRange(router.Next(), TimeSpan.FromSeconds(5), PortMappingCore.MaxDelay);
             Assert.True(router.Core.Mapped is null || (router.Core.Mapped.Port > 0 && router.Core.Mapped.Address.Equals(router.Address)));
         }
     }

@@ -107,7 +107,7 @@ public sealed class RoutedNodesTests
         await world.DelayAsync(1);
         var connection = await client.Local.Endpoint.ConnectAsync(server.Local.Id, [Relay], PortGuesser.Alpn);
         var stream = await connection.OpenStreamAsync(TransportStreamDirection.Bidirectional);
-        await stream.WriteAsync((byte[])[.. new GuessOffer(new OutsideView(new(IPAddress.Parse(named), 5), Steadiness.Varying), 0).Write(), 0]);
+        await stream.WriteAsync((byte[])[.. new GuessOffer(new NatObservation(new(IPAddress.Parse(named), 5), NatBehavior.Symmetric), 0).Write(), 0]);
         await connection.WaitClosedAsync();
         Assert.InRange(router.Ways.Count - (guesses ? GuessOffer.Guesses : 0), 1, 10);
     });

@@ -74,6 +74,6 @@ internal static unsafe partial class AppleCalls
     {
         public int Number;
         public short Events;
-        public short Found;
+        public short ReturnedEvents;
     }
 }

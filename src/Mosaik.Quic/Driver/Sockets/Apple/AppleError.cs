@@ -20,7 +20,7 @@ internal static class AppleError
     private const int HostUnreachable = 65;
 
     /// <summary>Whether a receive error is temporary or concerns one peer, so that the socket remains usable.</summary>
-    public static bool IsPassing(int errno) => errno is Interrupted or WouldBlock or MessageSize or NetworkDown or NetworkUnreachable
+    public static bool IsTransient(int errno) => errno is Interrupted or WouldBlock or MessageSize or NetworkDown or NetworkUnreachable
         or ConnectionReset or NoBuffers or ConnectionRefused or HostDown or HostUnreachable;
 
     /// <summary>Maps the errno values that callers distinguish to <see cref="SocketError"/>.</summary>

@@ -13,14 +13,14 @@ namespace Mosaik.Quic.Driver.Sockets.Apple;
 /// </remarks>
 internal unsafe class AppleSocket : MessageSocket
 {
-    private readonly AnonymousPipeServerStream _close = new(PipeDirection.Out);
-    private readonly SafePipeHandle _closed;
+    private readonly AnonymousPipeServerStream _shutdownWriter = new(PipeDirection.Out);
+    private readonly SafePipeHandle _shutdownReader;
     private int _isClosed;
 
     public AppleSocket(Socket socket)
         : base(socket, AppleMessages.Addresses)
     {
-        _closed = _close.ClientSafePipeHandle;
+        _shutdownReader = _shutdownWriter.ClientSafePipeHandle;
     }
 
     /// <inheritdoc/>
@@ -38,7 +38,7 @@ internal unsafe class AppleSocket : MessageSocket
     public override int Receive(ReadOnlySpan<ReceivedDatagrams> buffers, bool mayWait)
     {
         if (mayWait)
-            AppleCalls.WaitForEither(Socket.SafeHandle, _closed);
+            AppleCalls.WaitForEither(Socket.SafeHandle, _shutdownReader);
         var count = 0;
         while (count < buffers.Length && TryReceive(buffers[count]))
             count++;
@@ -80,10 +80,10 @@ internal unsafe class AppleSocket : MessageSocket
     {
         if (Interlocked.Exchange(ref _isClosed, 1) != 0)
             return;
-        _close.WriteByte(0); // wake the receive thread: the socket cannot close while it is being polled
-        _close.Dispose();
+        _shutdownWriter.WriteByte(0); // wake the receive thread: the socket cannot close while it is being polled
+        _shutdownWriter.Dispose();
         base.Dispose();
-        _closed.Dispose();
+        _shutdownReader.Dispose();
     }
 
     protected override int WriteControl(Span<byte> buffer, AddressFamily family, IPAddress? source, Ecn ecn) =>
@@ -118,14 +118,14 @@ internal unsafe class AppleSocket : MessageSocket
         };
         var length = ReceiveMessage(&message, out var errno);
         if (length < 0)
-            return AppleError.IsPassing(errno) ? false : throw new SocketException((int)AppleError.ToSocketError(errno));
+            return AppleError.IsTransient(errno) ? false : throw new SocketException((int)AppleError.ToSocketError(errno));
         if ((message.Flags & AppleCalls.FlagTruncated) != 0)
         {
             datagrams.Length = -1;
             return true;
         }
 
-        Describe(
+        SetMetadata(
             datagrams, length, new ReadOnlySpan<byte>(name, (int)message.NameLength),
             AppleMessages.Read(new ReadOnlySpan<byte>(control, (int)message.ControlLength)));
         return true;

@@ -17,7 +17,7 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
     private const int QuotedBytes = 32;
 
     private Action<ReadOnlySpan<byte>>? _onPortClosed;
-    private Ecn _ecnInForce;
+    private Ecn _currentEcn;
     private bool _hasSegmentation;
 
     /// <inheritdoc/>
@@ -84,7 +84,7 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
         }
 
         for (var i = 0; i < received; i++)
-            Describe(buffers[i], messages[i]);
+            SetMetadata(buffers[i], messages[i]);
         return received;
     }
 
@@ -132,9 +132,9 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
     /// <summary>Sets the ECN mark as a socket option instead of a control message, because it rarely changes.</summary>
     protected override int WriteControl(Span<byte> buffer, AddressFamily family, IPAddress? source, Ecn ecn)
     {
-        if (ecn != _ecnInForce)
+        if (ecn != _currentEcn)
         {
-            _ecnInForce = ecn;
+            _currentEcn = ecn;
             SetOptions(
                 (LinuxOption.LevelIpv6, LinuxOption.Ipv6TrafficClass, (int)ecn), (LinuxOption.LevelIp, LinuxOption.Tos, (int)ecn));
         }
@@ -161,7 +161,7 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
         }
     }
 
-    private void Describe(ReceivedDatagrams datagrams, in LinuxCalls.ReceivedMessage message)
+    private void SetMetadata(ReceivedDatagrams datagrams, in LinuxCalls.ReceivedMessage message)
     {
         ref readonly var header = ref message.Header;
         if ((header.Flags & LinuxCalls.FlagTruncated) != 0)
@@ -170,7 +170,7 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
             return;
         }
 
-        Describe(
+        SetMetadata(
             datagrams, (int)message.Length, new ReadOnlySpan<byte>(header.Name, (int)header.NameLength),
             LinuxMessages.Read(new ReadOnlySpan<byte>(header.Control, (int)header.ControlLength)));
     }

@@ -17,7 +17,7 @@ internal static unsafe partial class WindowsCalls
     public static nint FindReceiveMessage(Socket socket)
     {
         var address = new byte[sizeof(nint)];
-        socket.IOControl(WindowsOption.GetCall, ReceiveMessageId, address);
+        socket.IOControl(WindowsOption.GetExtensionFunction, ReceiveMessageId, address);
         return MemoryMarshal.Read<nint>(address);
     }
 

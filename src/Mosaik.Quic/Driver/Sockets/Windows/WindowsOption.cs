@@ -31,5 +31,5 @@ internal static class WindowsOption
     public const int ReportTimeToLiveExceeded = unchecked((int)0x9800000F);
 
     /// <summary>SIO_GET_EXTENSION_FUNCTION_POINTER: looks up a function that ws2_32 does not export.</summary>
-    public const int GetCall = unchecked((int)0xC8000006);
+    public const int GetExtensionFunction = unchecked((int)0xC8000006);
 }

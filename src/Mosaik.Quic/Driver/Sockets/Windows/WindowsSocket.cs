@@ -15,7 +15,7 @@ namespace Mosaik.Quic.Driver.Sockets.Windows;
 /// </remarks>
 internal unsafe class WindowsSocket(Socket socket) : MessageSocket(socket, WindowsMessages.Addresses)
 {
-    private const int Probe = 1500;
+    private const int TestSegmentSize = 1500;
 
     private bool _hasSegmentation;
     private bool _hasEcn;
@@ -30,9 +30,9 @@ internal unsafe class WindowsSocket(Socket socket) : MessageSocket(socket, Windo
     {
         // Prevents another process from binding the same port and stealing datagrams.
         Socket.ExclusiveAddressUse = true;
-        StopReporting(WindowsOption.ReportPortUnreachable);
-        StopReporting(WindowsOption.ReportTimeToLiveExceeded);
-        _hasSegmentation = SetSegmentSize(Probe) && SetSegmentSize(0);
+        DisableIcmpError(WindowsOption.ReportPortUnreachable);
+        DisableIcmpError(WindowsOption.ReportTimeToLiveExceeded);
+        _hasSegmentation = SetSegmentSize(TestSegmentSize) && SetSegmentSize(0);
         SetOptions(WindowsOption.NoFragments);
         SetOptions((WindowsOption.LevelIp, WindowsOption.PacketInfo, 1), (WindowsOption.LevelIpv6, WindowsOption.PacketInfo, 1));
         _hasEcn = TrySetOption(WindowsOption.LevelIp, WindowsOption.Ecn, 1);
@@ -99,7 +99,7 @@ internal unsafe class WindowsSocket(Socket socket) : MessageSocket(socket, Windo
     }
 
     /// <summary>Prevents an ICMP error from failing later socket calls.</summary>
-    private void StopReporting(int request)
+    private void DisableIcmpError(int request)
     {
         try
         {
@@ -138,7 +138,7 @@ internal unsafe class WindowsSocket(Socket socket) : MessageSocket(socket, Windo
                 throw new SocketException((int)error);
         }
 
-        Describe(
+        SetMetadata(
             datagrams, length, new ReadOnlySpan<byte>(name, message.NameLength),
             WindowsMessages.Read(new ReadOnlySpan<byte>(control, (int)message.Control.Length)));
         return true;

@@ -8,7 +8,7 @@ internal sealed partial class WindowsClock : ICoarseClock
     private const uint Milliseconds = 1;
 
     /// <inheritdoc/>
-    public void RequestFineTimers(bool isRequested)
+    public void RequestHighResolution(bool isRequested)
     {
         try
         {

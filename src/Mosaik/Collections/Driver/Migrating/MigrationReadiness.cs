@@ -8,7 +8,7 @@ namespace Mosaik.Collections.Driver.Migrating;
 /// The readiness of a migration. It includes the source and the progress record until both have been ready once. After that they may lose
 /// their quorum, which happens during the rollout of the release that removes the migration.
 /// </summary>
-internal sealed class MigrationReadiness(CollectionInstance target, MigrationHandles handles, MigrationGate gate) : IReadinessPart
+internal sealed class MigrationReadiness(CollectionInstance target, MigrationHandles handles, MigrationGate gate) : IReadinessComponent
 {
     private volatile MigrationStep _step = MigrationStep.AwaitSource;
     private volatile string? _warning;
@@ -25,13 +25,13 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
     /// <summary>What needs attention although the target is in use, as a clause.</summary>
     public string? Warning { get => _warning; set => _warning = value; }
 
-    public PartVerdict Check(Surroundings node)
+    public ComponentReadiness Check(ReadinessContext node)
     {
         var step = Step;
         if (step == MigrationStep.Refuse)
-            return PartVerdict.NotReady($"has stopped: {gate.Reason}");
+            return ComponentReadiness.NotReady($"has stopped: {gate.Reason}");
         if (_hasSettled)
-            return Warning is { } warning ? new PartVerdict(PartState.AwaitingReplicas, $"needs attention: {warning}") : PartVerdict.Ready;
+            return Warning is { } warning ? new ComponentReadiness(ComponentState.AwaitingReplicas, $"needs attention: {warning}") : ComponentReadiness.Ready;
         var source = CheckDependency(handles.Source.Shared, $"its source {handles.Source.StoreId:N}", node);
         var record = CheckDependency(handles.Record.Shared, "the register with its progress", node);
         var worst = source.State >= record.State ? source : record;
@@ -41,17 +41,17 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
             MigrationStep.AwaitRecord => record,
             MigrationStep.AwaitTarget => CheckDependency(target, "the new collection", node),
             MigrationStep.Open => worst,
-            _ => new PartVerdict(PartState.AwaitingReplicas, $"is not complete: {gate.Reason}"),
+            _ => new ComponentReadiness(ComponentState.AwaitingReplicas, $"is not complete: {gate.Reason}"),
         };
         if (step == MigrationStep.Open)
-            _hasSettled = worst.State == PartState.Ready;
-        else if (awaited.State == PartState.Ready)
-            awaited = PartVerdict.NotReady($"is not complete: {gate.Reason}");
+            _hasSettled = worst.State == ComponentState.Ready;
+        else if (awaited.State == ComponentState.Ready)
+            awaited = ComponentReadiness.NotReady($"is not complete: {gate.Reason}");
         return worst.State > awaited.State ? worst : awaited;
     }
 
-    private static PartVerdict CheckDependency(CollectionInstance collection, string role, Surroundings node) =>
-        collection.Group.Readiness.Check(node) is var verdict && verdict.State == PartState.Ready
+    private static ComponentReadiness CheckDependency(CollectionInstance collection, string role, ReadinessContext node) =>
+        collection.Group.Readiness.Check(node) is var verdict && verdict.State == ComponentState.Ready
             ? verdict
             : verdict with { Reason = $"needs {role}, which {verdict.Reason}" };
 }

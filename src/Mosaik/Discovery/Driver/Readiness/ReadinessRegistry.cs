@@ -6,33 +6,33 @@ namespace Mosaik.Discovery.Driver.Readiness;
 /// The open groups, collections, caches and broadcasts of a node (docs/hosting.md#health). Each one registers when it is opened, and stays
 /// until its last handle is closed, even after a failure. Thread-safe.
 /// </summary>
-internal sealed class ReadinessRegistry(SeedSurvey seeds)
+internal sealed class ReadinessRegistry(SeedTracker seeds)
 {
     private readonly Lock _lock = new();
-    private readonly List<IReadinessPart> _parts = [];
+    private readonly List<IReadinessComponent> _components = [];
 
     /// <summary>The components, in the order in which they were opened.</summary>
-    public IReadinessPart[] Parts
+    public IReadinessComponent[] Components
     {
         get
         {
             lock (_lock)
-                return [.. _parts];
+                return [.. _components];
         }
     }
 
-    public void Add(IReadinessPart part)
+    public void Add(IReadinessComponent component)
     {
         lock (_lock)
-            _parts.Add(part);
+            _components.Add(component);
     }
 
-    public void Remove(IReadinessPart part)
+    public void Remove(IReadinessComponent component)
     {
         lock (_lock)
-            _parts.Remove(part);
+            _components.Remove(component);
     }
 
     /// <summary>Returns the node-wide state that all components are evaluated against.</summary>
-    public Surroundings Survey() => seeds.Look() with { HasQuorum = Array.Exists(Parts, static part => part.HasQuorum) };
+    public ReadinessContext GetContext() => seeds.GetContext() with { HasQuorum = Array.Exists(Components, static component => component.HasQuorum) };
 }

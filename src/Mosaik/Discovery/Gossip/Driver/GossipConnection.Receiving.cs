@@ -58,7 +58,7 @@ internal sealed partial class GossipConnection
                 if (!GossipCodec.TryDecode(payload.Span, out var message))
                 {
                     _context.Metrics.OnDropped("undecodable");
-                    Violate("a message cannot be decoded");
+                    AbortForViolation("a message cannot be decoded");
                     return;
                 }
 
@@ -88,7 +88,7 @@ internal sealed partial class GossipConnection
             if (GossipCodec.TryDecodeHeader(payload.Span, out var topic))
                 return topic;
             _context.Metrics.OnDropped("undecodable");
-            Violate("a stream has no topic header");
+            AbortForViolation("a stream has no topic header");
             return null;
         }
         catch (OperationCanceledException) when (deadline.IsExpired)
@@ -119,7 +119,7 @@ internal sealed partial class GossipConnection
                     return payload;
                 case FrameStatus.TooLarge:
                     _context.Metrics.OnDropped("undecodable");
-                    Violate("a message is too long");
+                    AbortForViolation("a message is too long");
                     return null;
             }
 
@@ -130,7 +130,7 @@ internal sealed partial class GossipConnection
             if (buffer.Buffered >= FrameBuffer.HeaderLength)
             {
                 _context.Metrics.OnDropped("undecodable");
-                Violate("a stream closed in the middle of a message");
+                AbortForViolation("a stream closed in the middle of a message");
             }
 
             return null;

@@ -63,7 +63,7 @@ internal sealed partial class GossipConnection
     public TimeSpan LastActivity { get; set; }
 
     /// <summary>The time of the next idle check. Timers set for other times are ignored.</summary>
-    public TimeSpan? WatchAt { get; set; }
+    public TimeSpan? IdleCheckAt { get; set; }
 
     /// <summary>Whether a timer is running to detect a stalled send queue.</summary>
     public bool IsQueueWatched { get; set; }
@@ -89,7 +89,7 @@ internal sealed partial class GossipConnection
     }
 
     /// <summary>Logs a protocol violation and closes the connection.</summary>
-    public void Violate(string problem)
+    public void AbortForViolation(string problem)
     {
         if (Transport.CloseInfo is not null)
             return;
@@ -107,7 +107,7 @@ internal sealed partial class GossipConnection
             {
                 for (int at = 0, count; at < items.Count; at += Math.Max(1, count))
                 {
-                    count = CountTogether(items, at);
+                    count = CountBatch(items, at);
                     if (count > 0)
                         await SendAsync(items, at, count).ConfigureAwait(false);
                     else
@@ -129,7 +129,7 @@ internal sealed partial class GossipConnection
     }
 
     /// <summary>Counts the consecutive messages that can share a write: those of one topic, up to and including a Disconnect.</summary>
-    private static int CountTogether(List<GossipSendQueue.Item> items, int at)
+    private static int CountBatch(List<GossipSendQueue.Item> items, int at)
     {
         var end = at;
         var topic = items[at].Message?.Topic;
@@ -177,7 +177,7 @@ internal sealed partial class GossipConnection
         }
     }
 
-    private async ValueTask FinishAsync(GossipSendQueue.Item mark)
+    private async ValueTask FinishAsync(GossipSendQueue.Item marker)
     {
         try
         {
@@ -187,7 +187,7 @@ internal sealed partial class GossipConnection
                 Retire(topic, stream);
             }
 
-            if (mark.Acknowledged is null)
+            if (marker.Acknowledged is null)
                 return;
             while (_finished.TryDequeue(out var stream))
                 await stream.WaitAllAcknowledgedAsync().ConfigureAwait(false);
@@ -198,7 +198,7 @@ internal sealed partial class GossipConnection
         }
         finally
         {
-            mark.Acknowledged?.TrySetResult();
+            marker.Acknowledged?.TrySetResult();
         }
     }
 

@@ -62,7 +62,7 @@ internal sealed partial class GossipDriver
         }
         catch (Exception e)
         {
-            GossipLog.DialBroke(_context.Logger, e, dial.Peer);
+            GossipLog.DialFailedUnexpectedly(_context.Logger, e, dial.Peer);
             return (null, e.Message);
         }
     }
@@ -94,10 +94,10 @@ internal sealed partial class GossipDriver
         }
 
         GossipLog.DialFailed(_context.Logger, dial.Peer, problem!); // not null when the dial failed
-        peer.IsGivenUp = false;
+        peer.IsReleased = false;
         if (peer.Sending is not null)
             return;
-        Forget(peer); // also drops its queue; the next message dials again
+        DropPending(peer); // also drops its queue; the next message dials again
         Run((core, _) => core.OnPeerDisconnected(dial.Peer));
     }
 

@@ -18,17 +18,17 @@ internal sealed partial class GossipDriver
     private void Run(Action<GossipCore, TimeSpan> step)
     {
         step(_core, Now);
-        Settle();
+        DrainEffects();
     }
 
     /// <summary>Applies the core's effects, then reports to it the peers that became disconnected in the process.</summary>
-    private void Settle()
+    private void DrainEffects()
     {
-        CarryOut();
+        ApplyEffects();
         while (_disconnected.TryDequeue(out var peer))
         {
             _core.OnPeerDisconnected(peer);
-            CarryOut();
+            ApplyEffects();
         }
 
         _lastEncoded = null;
@@ -42,17 +42,17 @@ internal sealed partial class GossipDriver
             connection.LastActivity = now;
         _current = connection;
         _core.Receive(connection.Peer, topic, message, now);
-        Settle();
+        DrainEffects();
         _current = null;
     }
 
     private void OnTimer(GossipEffect.Schedule due)
     {
         _core.OnTimer(due.Topic, due.Timer, Now);
-        Settle();
+        DrainEffects();
     }
 
-    private void CarryOut()
+    private void ApplyEffects()
     {
         foreach (var effect in _core.Effects)
         {
@@ -68,7 +68,7 @@ internal sealed partial class GossipDriver
                     _timers.Set(Now + schedule.Delay, schedule);
                     break;
                 case GossipEffect.DisconnectPeer disconnect:
-                    GiveUp(disconnect.Peer);
+                    ReleasePeer(disconnect.Peer);
                     break;
                 case GossipEffect.PeerDataSeen seen:
                     OnPeerData(seen.Peer, seen.Data);
@@ -94,7 +94,7 @@ internal sealed partial class GossipDriver
     {
         _context.Metrics.OnDropped(reason == GossipFault.BadId ? "bad-id" : "bad-peer-data");
         if (reason == GossipFault.BadId && _current is { } connection && ++connection.BadIds == MaxBadIds)
-            connection.Violate("the peer sent payloads that do not match their message ids");
+            connection.AbortForViolation("the peer sent payloads that do not match their message ids");
     }
 
     /// <summary>Encodes a message, reusing the frame if the same message goes to several peers in a row.</summary>

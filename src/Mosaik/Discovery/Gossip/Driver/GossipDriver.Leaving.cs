@@ -8,12 +8,12 @@ namespace Mosaik.Discovery.Gossip.Driver;
 // Graceful shutdown.
 internal sealed partial class GossipDriver
 {
-    private const int RoundTripsOfSilence = 8;
+    private const int StallRoundTrips = 8;
 
-    private static readonly TimeSpan LeaveLimit = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan LeaveTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>Shutdown stops waiting for peers that make no progress for this long and for several round trips.</summary>
-    private static readonly TimeSpan SilenceLimit = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan MinStallTimeout = TimeSpan.FromMilliseconds(500);
 
     private bool _leaving;
 
@@ -22,7 +22,7 @@ internal sealed partial class GossipDriver
     {
         var acknowledged = new Completion(_context.Scheduler);
         using var deadline = new Deadline(
-            _context.TimeProvider, LeaveLimit, "Leaving gossip", null, null, cancellationToken);
+            _context.TimeProvider, LeaveTimeout, "Leaving gossip", null, null, cancellationToken);
         try
         {
             if (!await _inbox.PostAsync(Lane.Accepted, () => BeginLeaving(acknowledged), deadline.Token).ConfigureAwait(false))
@@ -83,9 +83,9 @@ internal sealed partial class GossipDriver
             waiting.RemoveAll(static w => w.Mark.IsCompleted);
             if (waiting.Count == 0)
                 break;
-            var taken = waiting.Sum(static w => w.Connection.Queue.Taken);
-            if (await progress.WaitAsync(PatienceWith(waiting)).ConfigureAwait(false)
-                || waiting.Sum(static w => w.Connection.Queue.Taken) != taken)
+            var dequeued = waiting.Sum(static w => w.Connection.Queue.DequeuedCount);
+            if (await progress.WaitAsync(GetStallTimeout(waiting)).ConfigureAwait(false)
+                || waiting.Sum(static w => w.Connection.Queue.DequeuedCount) != dequeued)
             {
                 continue;
             }
@@ -97,10 +97,10 @@ internal sealed partial class GossipDriver
         acknowledged.TrySetResult();
     }
 
-    private static TimeSpan PatienceWith(List<(GossipConnection Connection, Completion Mark)> waiting)
+    private static TimeSpan GetStallTimeout(List<(GossipConnection Connection, Completion Mark)> waiting)
     {
-        var roundTrips = waiting.Max(static w => w.Connection.Transport.Rtt ?? TimeSpan.Zero) * RoundTripsOfSilence;
-        return roundTrips > SilenceLimit ? roundTrips : SilenceLimit;
+        var roundTrips = waiting.Max(static w => w.Connection.Transport.Rtt ?? TimeSpan.Zero) * StallRoundTrips;
+        return roundTrips > MinStallTimeout ? roundTrips : MinStallTimeout;
     }
 
     private void CloseAll()

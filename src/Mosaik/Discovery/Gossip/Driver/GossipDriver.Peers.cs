@@ -11,11 +11,11 @@ internal sealed partial class GossipDriver
 {
     internal const int MaxConnectionsPerPeer = 4;
 
-    private const string Unneeded = "close from disconnect";
+    private const string UnneededReason = "close from disconnect";
 
-    private static readonly TimeSpan LingeringLimit = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan UnusedLimit = TimeSpan.FromSeconds(120);
-    private static readonly TimeSpan FullQueueLimit = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan LingerTimeout = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(120);
+    private static readonly TimeSpan FullQueueTimeout = TimeSpan.FromSeconds(5);
 
     private readonly Dictionary<PeerId, GossipPeer> _peers = [];
     private readonly Dictionary<long, GossipConnection> _connections = [];
@@ -40,8 +40,8 @@ internal sealed partial class GossipDriver
             _peers[id] = peer = new GossipPeer(id);
         }
 
-        peer.IsGivenUp = false;
-        Revive(peer);
+        peer.IsReleased = false;
+        PromoteConnection(peer);
         if (peer.Sending is { } connection)
             Enqueue(connection, outgoing);
         else
@@ -49,12 +49,12 @@ internal sealed partial class GossipDriver
     }
 
     /// <summary>If the peer has no sending connection, promotes its newest open connection.</summary>
-    private void Revive(GossipPeer peer)
+    private void PromoteConnection(GossipPeer peer)
     {
         if (peer.Sending is not null || peer.Others.FindLast(static c => c.Transport.CloseInfo is null) is not { } newest)
             return;
         peer.Others.Remove(newest);
-        SendOver(peer, newest);
+        SetSendingConnection(peer, newest);
     }
 
     private void WaitForConnection(GossipPeer peer, Outgoing message)
@@ -72,7 +72,7 @@ internal sealed partial class GossipDriver
         if (peer.Waiting.Count < _context.Options.SendQueueCapacity)
             return;
         CancelDial(peer);
-        Forget(peer);
+        DropPending(peer);
         _disconnected.Enqueue(peer.Id);
     }
 
@@ -110,22 +110,22 @@ internal sealed partial class GossipDriver
     /// <summary>Closes the connection if its queue stays full without progress for 5 s.</summary>
     private void WatchQueue(GossipConnection connection)
     {
-        var taken = connection.Queue.Taken;
-        SetTimer(connection.Transport.Id, Now + FullQueueLimit, connection =>
+        var dequeued = connection.Queue.DequeuedCount;
+        SetTimer(connection.Transport.Id, Now + FullQueueTimeout, connection =>
         {
             if (!connection.Queue.IsFull)
             {
                 connection.IsQueueWatched = false;
             }
-            else if (connection.Queue.Taken != taken)
+            else if (connection.Queue.DequeuedCount != dequeued)
             {
                 WatchQueue(connection);
             }
             else
             {
                 if (_limiter.TryPass("gossip queue full", out var suppressed))
-                    GossipLog.QueueFull(_context.Logger, connection.Peer, FullQueueLimit, suppressed);
-                connection.Transport.Abort(CloseCode.None, Unneeded);
+                    GossipLog.QueueFull(_context.Logger, connection.Peer, FullQueueTimeout, suppressed);
+                connection.Transport.Abort(CloseCode.None, UnneededReason);
             }
         });
     }
@@ -145,22 +145,22 @@ internal sealed partial class GossipDriver
         _connections.Add(transport.Id, connection);
         _context.Metrics.SetConnections(_connections.Count);
         _tasks.Start(connection.RunAsync);
-        SendOver(peer, connection);
+        SetSendingConnection(peer, connection);
         while (peer.Waiting.TryDequeue(out var waiting))
             Enqueue(connection, waiting);
-        if (peer.IsGivenUp && (isDialled || peer.Dial is not null))
-            LetLinger(peer);
+        if (peer.IsReleased && (isDialled || peer.Dial is not null))
+            StartLingering(peer);
         if (peer.Dial is null)
-            peer.IsGivenUp = false;
+            peer.IsReleased = false;
         if (peer.Others.Count + (peer.Sending is null ? 0 : 1) > MaxConnectionsPerPeer)
-            peer.Others[0].Transport.Abort(CloseCode.None, Unneeded);
+            peer.Others[0].Transport.Abort(CloseCode.None, UnneededReason);
     }
 
-    private void OnEnded(GossipConnection connection)
+    private void OnConnectionClosed(GossipConnection connection)
     {
         _connections.Remove(connection.Transport.Id);
         _context.Metrics.SetConnections(_connections.Count);
-        connection.WatchAt = null;
+        connection.IdleCheckAt = null;
         if (!_peers.TryGetValue(connection.Peer, out var peer))
             return;
         if (peer.Sending == connection)
@@ -178,15 +178,15 @@ internal sealed partial class GossipDriver
     }
 
     /// <summary>Releases a peer that no topic needs. Its connections flush their queues and then linger.</summary>
-    private void GiveUp(PeerId id)
+    private void ReleasePeer(PeerId id)
     {
         if (!_peers.TryGetValue(id, out var peer))
             return;
-        peer.IsGivenUp = peer.Dial is not null;
-        LetLinger(peer);
+        peer.IsReleased = peer.Dial is not null;
+        StartLingering(peer);
     }
 
-    private void LetLinger(GossipPeer peer)
+    private void StartLingering(GossipPeer peer)
     {
         if (peer.Sending is not { } connection)
             return;
@@ -198,7 +198,7 @@ internal sealed partial class GossipDriver
     }
 
     /// <summary>Makes a connection the sending one. The previous one is still read.</summary>
-    private void SendOver(GossipPeer peer, GossipConnection connection)
+    private void SetSendingConnection(GossipPeer peer, GossipConnection connection)
     {
         if (peer.Sending is { } former)
         {
@@ -221,23 +221,23 @@ internal sealed partial class GossipDriver
     {
         connection.CurrentUse = use;
         connection.LastActivity = Now;
-        Watch(connection, Now + LimitOf(use));
+        ScheduleIdleCheck(connection, Now + TimeoutFor(use));
     }
 
-    private static TimeSpan LimitOf(Use use) => use == Use.Lingering ? LingeringLimit : UnusedLimit;
+    private static TimeSpan TimeoutFor(Use use) => use == Use.Lingering ? LingerTimeout : IdleTimeout;
 
     /// <summary>Schedules an idle check, unless an earlier check is pending.</summary>
-    private void Watch(GossipConnection connection, TimeSpan at)
+    private void ScheduleIdleCheck(GossipConnection connection, TimeSpan at)
     {
-        if (connection.WatchAt <= at || connection.Transport.CloseInfo is not null)
+        if (connection.IdleCheckAt <= at || connection.Transport.CloseInfo is not null)
             return;
-        connection.WatchAt = at;
+        connection.IdleCheckAt = at;
         SetTimer(connection.Transport.Id, at, connection =>
         {
-            if (connection.WatchAt != at)
+            if (connection.IdleCheckAt != at)
                 return;
-            connection.WatchAt = null;
-            Check(connection);
+            connection.IdleCheckAt = null;
+            CheckIdle(connection);
         });
     }
 
@@ -248,30 +248,30 @@ internal sealed partial class GossipDriver
             action(connection);
     });
 
-    private void Check(GossipConnection connection)
+    private void CheckIdle(GossipConnection connection)
     {
         if (connection.Transport.CloseInfo is not null || !_peers.TryGetValue(connection.Peer, out var peer))
             return;
-        var limit = LimitOf(connection.CurrentUse);
+        var limit = TimeoutFor(connection.CurrentUse);
         var isIdle = Now - connection.LastActivity >= limit;
         if (!isIdle || (connection.CurrentUse == Use.Superseded && connection.OpenInbound > 0))
         {
-            Watch(connection, isIdle ? Now + limit : connection.LastActivity + limit);
+            ScheduleIdleCheck(connection, isIdle ? Now + limit : connection.LastActivity + limit);
             return;
         }
 
         if (connection.CurrentUse != Use.Sending)
         {
-            connection.Transport.Abort(CloseCode.None, Unneeded);
+            connection.Transport.Abort(CloseCode.None, UnneededReason);
         }
         else if (_core.IsNeighbor(connection.Peer))
         {
-            Watch(connection, Now + limit);
+            ScheduleIdleCheck(connection, Now + limit);
         }
         else
         {
             // The peer is idle and never became a neighbor.
-            LetLinger(peer);
+            StartLingering(peer);
             Run((core, _) => core.OnPeerDisconnected(connection.Peer));
         }
     }
@@ -279,7 +279,7 @@ internal sealed partial class GossipDriver
     private bool RemoveIfEmpty(GossipPeer peer) => peer.IsEmpty && _peers.Remove(peer.Id);
 
     /// <summary>Drops a peer's pending messages, and removes the peer if it has no connection or dial.</summary>
-    private void Forget(GossipPeer peer)
+    private void DropPending(GossipPeer peer)
     {
         peer.Waiting.Clear();
         RemoveIfEmpty(peer);

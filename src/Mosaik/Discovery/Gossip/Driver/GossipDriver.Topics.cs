@@ -58,7 +58,7 @@ internal sealed partial class GossipDriver
         {
             foreach (var peer in peers)
                 WithdrawJoin(topic, peer);
-            Settle();
+            DrainEffects();
         },
         cancellationToken);
 
@@ -121,7 +121,7 @@ internal sealed partial class GossipDriver
             case GossipEvent.NeighborUp { Peer: var peer }:
                 GossipLog.NeighborUp(_context.Logger, peer, id);
                 if (_peers.TryGetValue(peer, out var entry))
-                    Revive(entry); // a neighbor's connection must not linger
+                    PromoteConnection(entry); // a neighbor's connection must not linger
                 break;
             case GossipEvent.NeighborDown { Peer: var peer }:
                 GossipLog.NeighborDown(_context.Logger, peer, id);

@@ -41,9 +41,9 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
         _limiter = new LogLimiter(context.TimeProvider);
         _tasks = new TaskSet(context.Scheduler);
         _epoch = context.TimeProvider.GetTimestamp();
-        _core = new GossipCore(context.LocalId, EncodeAddress(context.Address), context.Options, context.Random, context.Options.IsPlain)
+        _core = new GossipCore(context.LocalId, EncodeAddress(context.Address), context.Options, context.Random, context.Options.EmulatesRust)
         {
-            RoundTrips = context.Options.IsPlain ? RoundTrips.None : new RoundTrips(peer => _peers.GetValueOrDefault(peer)?.Sending?.Transport.Rtt),
+            RoundTrips = context.Options.EmulatesRust ? RoundTrips.None : new RoundTrips(peer => _peers.GetValueOrDefault(peer)?.Sending?.Transport.Rtt),
         };
     }
 
@@ -95,7 +95,7 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
         {
             while (!_stopping)
             {
-                if (TakeTurn())
+                if (RunIteration())
                     continue;
                 if (_timers.Next is { } next)
                     alarm.Set(next, Now);
@@ -111,25 +111,25 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
         {
             await alarm.DisposeAsync().ConfigureAwait(false);
             _inbox.Complete();
-            EndEverything();
+            ShutDown();
         }
     }
 
     /// <summary>Handles a bounded batch from each input source. Returns false if there was no work.</summary>
-    private bool TakeTurn()
+    private bool RunIteration()
     {
-        var any = Take(Lane.Accepted) | Take(Lane.Commands);
+        var didWork = ProcessLane(Lane.Accepted) | ProcessLane(Lane.Commands);
         if (Interlocked.Exchange(ref _changedAddress, null) is { } address)
         {
-            any = true;
+            didWork = true;
             var data = EncodeAddress(address);
             Run((core, _) => core.UpdatePeerData(data));
         }
 
-        any |= Take(Lane.Dials) | TakeInbound();
+        didWork |= ProcessLane(Lane.Dials) | ProcessInbound();
         for (var i = 0; i < ItemsPerTurn && _timers.TryTakeDue(Now, out var due); i++)
         {
-            any = true;
+            didWork = true;
             if (due.Timer is { } timer)
                 OnTimer(timer);
             else
@@ -138,41 +138,41 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
 
         if (Interlocked.Exchange(ref _handleDisposed, 0) != 0)
             EndUnusedTopics();
-        return any;
+        return didWork;
     }
 
-    private bool Take(Lane lane)
+    private bool ProcessLane(Lane lane)
     {
-        var taken = 0;
-        while (taken < ItemsPerTurn && !_stopping && _inbox.TryTake(lane, out var action))
+        var count = 0;
+        while (count < ItemsPerTurn && !_stopping && _inbox.TryTake(lane, out var action))
         {
-            taken++;
+            count++;
             action();
         }
 
-        return taken > 0;
+        return count > 0;
     }
 
-    private bool TakeInbound()
+    private bool ProcessInbound()
     {
-        var taken = 0;
-        while (taken < ItemsPerTurn && !_stopping && _inbox.TryTake(out var inbound))
+        var count = 0;
+        while (count < ItemsPerTurn && !_stopping && _inbox.TryTake(out var inbound))
         {
-            taken++;
+            count++;
             if (inbound.Message is { } message)
                 OnReceived(inbound.Connection, inbound.Topic, message);
             else
-                OnEnded(inbound.Connection);
+                OnConnectionClosed(inbound.Connection);
         }
 
-        return taken > 0;
+        return count > 0;
     }
 
     private PeerData EncodeAddress(EndpointAddress address) =>
         PeerDataCodec.Encode(address, PeerData.LimitFor(_context.Options.MaxMessageSize));
 
     /// <summary>Closes all topics, dials and connections after the loop has exited.</summary>
-    private void EndEverything()
+    private void ShutDown()
     {
         _leaving = true;
         foreach (var topic in _topics.Values)

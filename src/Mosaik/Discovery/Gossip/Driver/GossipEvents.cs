@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Gossip.Driver;
 
 /// <inheritdoc cref="IGossipEvents"/>
-internal sealed class GossipEvents(int capacity, TaskScheduler scheduler, Action disposed) : EventQueue<GossipEvent>(capacity, scheduler), IGossipEvents
+internal sealed class GossipEvents(int capacity, TaskScheduler scheduler, Action onDisposed) : EventQueue<GossipEvent>(capacity, scheduler), IGossipEvents
 {
     private bool _isDisposed;
 
@@ -18,6 +18,6 @@ internal sealed class GossipEvents(int capacity, TaskScheduler scheduler, Action
             return;
         End();
         Clear();
-        disposed();
+        onDisposed();
     }
 }

@@ -33,8 +33,8 @@ internal static partial class GossipLog
         + "similar messages suppressed)")]
     public static partial void Oversized(ILogger logger, PeerId peer, int length, int suppressed);
 
-    [LoggerMessage(2108, LogLevel.Warning, "Connecting to {Peer:N} for gossip failed unexpectedly")]
-    public static partial void DialBroke(ILogger logger, Exception exception, PeerId peer);
+    [LoggerMessage(2108, LogLevel.Warning, "Connecting to {Peer:N} for gossip failed unexpectedly", EventName = "DialBroke")]
+    public static partial void DialFailedUnexpectedly(ILogger logger, Exception exception, PeerId peer);
 
     [LoggerMessage(2109, LogLevel.Debug, "Stopping gossip without waiting for {Count} unresponsive connections")]
     public static partial void NotAcknowledged(ILogger logger, int count);

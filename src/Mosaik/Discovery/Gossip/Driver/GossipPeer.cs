@@ -23,7 +23,7 @@ internal sealed class GossipPeer(PeerId id)
     public List<GossipConnection> Others { get; } = [];
 
     /// <summary>Whether the peer was released during a dial, in which case the new connection will not be kept.</summary>
-    public bool IsGivenUp { get; set; }
+    public bool IsReleased { get; set; }
 
     public bool IsEmpty => Dial is null && Sending is null && Others.Count == 0;
 

@@ -18,12 +18,12 @@ internal sealed class GossipSendQueue
     private readonly TimeSpan _interval;
     private readonly TimeProvider _timeProvider;
     private readonly Signal _signal;
-    private Sender _sender;
-    private long? _takenAt;
+    private SenderState _sender;
+    private long? _dequeuedAt;
     private int _frames;
     private bool _isUrgent;
-    private bool _endsWithMark;
-    private long _taken;
+    private bool _endsWithMarker;
+    private long _dequeuedCount;
     private bool _completed;
 
     /// <summary>Creates an empty queue.</summary>
@@ -39,7 +39,7 @@ internal sealed class GossipSendQueue
         _signal = new Signal(scheduler, timeProvider);
     }
 
-    private enum Sender
+    private enum SenderState
     {
         /// <summary>The sender is writing, and will check the queue before it waits.</summary>
         Busy,
@@ -48,7 +48,7 @@ internal sealed class GossipSendQueue
         Idle,
 
         /// <summary>The sender is waiting for the end of the interval or for an urgent item.</summary>
-        Gathering,
+        Batching,
     }
 
     public bool IsFull
@@ -61,12 +61,12 @@ internal sealed class GossipSendQueue
     }
 
     /// <summary>The total number of dequeued messages. It stops growing if the peer stalls.</summary>
-    public long Taken
+    public long DequeuedCount
     {
         get
         {
             lock (_lock)
-                return _taken;
+                return _dequeuedCount;
         }
     }
 
@@ -74,28 +74,28 @@ internal sealed class GossipSendQueue
     /// <returns>False if this or another message was dropped.</returns>
     public bool Enqueue(Outgoing message)
     {
-        bool isComplete = true, wakes;
+        bool nothingDropped = true, shouldWake;
         lock (_lock)
         {
             if (_completed)
                 return true; // the closed connection is reported separately
             if (_frames >= _capacity)
             {
-                isComplete = false;
-                if (message.IsDispensable || !RemoveOldestDispensable())
+                nothingDropped = false;
+                if (message.IsDroppable || !RemoveOldestDroppable())
                     return false;
             }
 
             _items.Enqueue(new Item(message, null));
-            _endsWithMark = false;
+            _endsWithMarker = false;
             _frames++;
-            _isUrgent |= !message.IsDispensable || 2 * _frames >= _capacity;
-            wakes = Wakes();
+            _isUrgent |= !message.IsDroppable || 2 * _frames >= _capacity;
+            shouldWake = TryClaimWakeUp();
         }
 
-        if (wakes)
+        if (shouldWake)
             _signal.Set();
-        return isComplete;
+        return nothingDropped;
     }
 
     /// <summary>Queues a marker that finishes all streams. Later messages open new streams.</summary>
@@ -110,12 +110,12 @@ internal sealed class GossipSendQueue
                 return;
             }
 
-            if (acknowledged is null && _endsWithMark && _items.Count > 0)
+            if (acknowledged is null && _endsWithMarker && _items.Count > 0)
                 return; // a marker is already queued
             _items.Enqueue(new Item(null, acknowledged));
-            _endsWithMark = true;
+            _endsWithMarker = true;
             _isUrgent = true;
-            if (!Wakes())
+            if (!TryClaimWakeUp())
                 return;
         }
 
@@ -123,31 +123,31 @@ internal sealed class GossipSendQueue
     }
 
     /// <summary>Waits for the next batch and dequeues it. Returns false when the connection has closed.</summary>
-    /// <param name="taken">An empty list that receives the items.</param>
+    /// <param name="batch">An empty list that receives the items.</param>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))] // pooled: called per write and awaited once
-    public async ValueTask<bool> TakeAsync(List<Item> taken)
+    public async ValueTask<bool> TakeAsync(List<Item> batch)
     {
         while (true)
         {
             var wait = Timeout.InfiniteTimeSpan;
             lock (_lock)
             {
-                _sender = Sender.Busy;
+                _sender = SenderState.Busy;
                 if (_completed)
                     return false;
                 if (_items.Count > 0)
                 {
-                    wait = _isUrgent || _takenAt is not { } last
+                    wait = _isUrgent || _dequeuedAt is not { } last
                         ? TimeSpan.Zero
                         : _interval - _timeProvider.GetElapsedTime(last);
                     if (wait <= TimeSpan.Zero)
                     {
-                        TakeAll(taken);
+                        TakeAll(batch);
                         return true;
                     }
                 }
 
-                _sender = _items.Count > 0 ? Sender.Gathering : Sender.Idle;
+                _sender = _items.Count > 0 ? SenderState.Batching : SenderState.Idle;
             }
 
             await _signal.WaitAsync(wait).ConfigureAwait(false);
@@ -169,32 +169,32 @@ internal sealed class GossipSendQueue
         _signal.Set();
     }
 
-    private void TakeAll(List<Item> taken)
+    private void TakeAll(List<Item> batch)
     {
-        taken.AddRange(_items);
+        batch.AddRange(_items);
         _items.Clear();
-        _taken += _frames;
+        _dequeuedCount += _frames;
         _frames = 0;
         _isUrgent = false;
-        _takenAt = _timeProvider.GetTimestamp();
+        _dequeuedAt = _timeProvider.GetTimestamp();
     }
 
     /// <summary>Returns whether the caller must signal the sender. Marks the sender as busy, so that each wait is signaled only once.</summary>
-    private bool Wakes()
+    private bool TryClaimWakeUp()
     {
-        if (_sender == Sender.Busy || (_sender == Sender.Gathering && !_isUrgent))
+        if (_sender == SenderState.Busy || (_sender == SenderState.Batching && !_isUrgent))
             return false;
-        _sender = Sender.Busy;
+        _sender = SenderState.Busy;
         return true;
     }
 
-    private bool RemoveOldestDispensable()
+    private bool RemoveOldestDroppable()
     {
         var removed = false;
         for (var left = _items.Count; left > 0; left--)
         {
             var item = _items.Dequeue();
-            if (removed || item.Message is not { IsDispensable: true })
+            if (removed || item.Message is not { IsDroppable: true })
                 _items.Enqueue(item);
             else
                 removed = true;

@@ -11,7 +11,7 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 internal sealed class AgedMap<TKey, TValue>
     where TKey : notnull
 {
-    private const int FewPlaces = 16;
+    private const int MinSlotsToCompact = 16;
 
     private readonly Dictionary<TKey, Entry> _entries = [];
     private Queue<(TKey Key, long Number)> _byAge = new();
@@ -20,7 +20,7 @@ internal sealed class AgedMap<TKey, TValue>
     public int Count => _entries.Count;
 
     /// <summary>The queue length, including stale slots.</summary>
-    internal int Places => _byAge.Count;
+    internal int SlotCount => _byAge.Count;
 
     public bool Contains(TKey key) => _entries.ContainsKey(key);
 
@@ -36,8 +36,8 @@ internal sealed class AgedMap<TKey, TValue>
     {
         _entries[key] = new Entry(value, now, ++_last);
         _byAge.Enqueue((key, _last));
-        if (_byAge.Count > FewPlaces && _byAge.Count > 2 * _entries.Count)
-            _byAge = new Queue<(TKey, long)>(_byAge.Where(IsInPlace));
+        if (_byAge.Count > MinSlotsToCompact && _byAge.Count > 2 * _entries.Count)
+            _byAge = new Queue<(TKey, long)>(_byAge.Where(IsCurrent));
     }
 
     public bool Remove(TKey key, [MaybeNullWhen(false)] out TValue value)
@@ -49,12 +49,12 @@ internal sealed class AgedMap<TKey, TValue>
 
     public bool TryPeekOldest([MaybeNullWhen(false)] out TKey key, out TimeSpan since)
     {
-        while (_byAge.TryPeek(out var place))
+        while (_byAge.TryPeek(out var slot))
         {
-            if (IsInPlace(place))
+            if (IsCurrent(slot))
             {
-                key = place.Key;
-                since = _entries[place.Key].Since;
+                key = slot.Key;
+                since = _entries[slot.Key].Since;
                 return true;
             }
 
@@ -75,10 +75,10 @@ internal sealed class AgedMap<TKey, TValue>
 
     /// <summary>The entries, oldest first. Do not modify the map during enumeration.</summary>
     public IEnumerable<KeyValuePair<TKey, TValue>> Entries =>
-        _byAge.Where(IsInPlace).Select(place => KeyValuePair.Create(place.Key, _entries[place.Key].Value));
+        _byAge.Where(IsCurrent).Select(slot => KeyValuePair.Create(slot.Key, _entries[slot.Key].Value));
 
-    private bool IsInPlace((TKey Key, long Number) place) =>
-        _entries.TryGetValue(place.Key, out var entry) && entry.Number == place.Number;
+    private bool IsCurrent((TKey Key, long Number) slot) =>
+        _entries.TryGetValue(slot.Key, out var entry) && entry.Number == slot.Number;
 
     [StructLayout(LayoutKind.Auto)]
     private readonly record struct Entry(TValue Value, TimeSpan Since, long Number);

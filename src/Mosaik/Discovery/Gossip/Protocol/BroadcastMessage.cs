@@ -15,20 +15,20 @@ internal sealed record BroadcastMessage(MessageId Id, ReadOnlyMemory<byte> Conte
     public override GossipMessageKind Kind => GossipMessageKind.Gossip;
 
     /// <summary>Whether the id is already known to match the content.</summary>
-    private bool IsGenuine { get; init; }
+    private bool IsIdVerified { get; init; }
 
     /// <summary>Creates the message for a payload that this node originates.</summary>
     public static BroadcastMessage Of(ReadOnlyMemory<byte> content, GossipScope scope)
     {
         var id = MessageId.Of(content.Span);
         KnownPayloads.Shared.Add(id, content);
-        return new BroadcastMessage(id, content, scope) { IsGenuine = true };
+        return new BroadcastMessage(id, content, scope) { IsIdVerified = true };
     }
 
     /// <summary>Checks that the id matches the content. Cached payloads are not hashed again.</summary>
-    public bool HasTrueId()
+    public bool VerifyId()
     {
-        if (IsGenuine)
+        if (IsIdVerified)
             return true;
         if (MessageId.Of(Content.Span) != Id)
             return false;
@@ -42,7 +42,7 @@ internal sealed record BroadcastMessage(MessageId Id, ReadOnlyMemory<byte> Conte
         var content = reader.ReadBytes();
         var scope = reader.ReadUInt32(Scopes - 1) == Swarm ? GossipScope.SwarmAt(reader.ReadUInt16()) : GossipScope.Neighbors;
         var isKnown = KnownPayloads.Shared.TryGet(id, content, out var payload);
-        return new BroadcastMessage(id, isKnown ? payload : content.ToArray(), scope) { IsGenuine = isKnown };
+        return new BroadcastMessage(id, isKnown ? payload : content.ToArray(), scope) { IsIdVerified = isKnown };
     }
 
     private protected override void WriteBody(ref PostcardWriter writer)

@@ -59,9 +59,9 @@ internal static class GossipCodec
     /// <summary>The largest content of a broadcast at round 0.</summary>
     public static int MaxContent(GossipScope scope, int maxMessageSize)
     {
-        var room = maxMessageSize - 1 - BroadcastOverhead + (scope.IsSwarm ? 0 : 1); // the neighbor scope has no round
-        var length = room - 1;
-        while (length + VarintLength(length) > room)
+        var available = maxMessageSize - 1 - BroadcastOverhead + (scope.IsSwarm ? 0 : 1); // the neighbor scope has no round
+        var length = available - 1;
+        while (length + VarintLength(length) > available)
             length--;
         return length;
     }

@@ -45,7 +45,7 @@ internal sealed class GossipCore
     public List<GossipEffect> Effects => _effects;
 
     /// <summary>The number of peers from which a topic has received a message since they connected.</summary>
-    public int PeersHeard => _topicsOf.Count;
+    public int TrackedPeerCount => _topicsOf.Count;
 
     /// <summary>Returns a topic for inspection, or null if it has not been joined.</summary>
     public TopicCore? Find(TopicId topic) => _topics.GetValueOrDefault(topic);
@@ -68,7 +68,7 @@ internal sealed class GossipCore
 
         var start = _effects.Count;
         core.Join(peers);
-        Settle(topic, start);
+        FilterDisconnects(topic, start);
     }
 
     public void Broadcast(TopicId topic, ReadOnlyMemory<byte> content, GossipScope scope, TimeSpan now) =>
@@ -81,7 +81,7 @@ internal sealed class GossipCore
             return;
         var start = _effects.Count;
         core.Quit();
-        Settle(topic, start);
+        FilterDisconnects(topic, start);
         _topics.Remove(topic);
         _order.Remove(topic);
         foreach ((var peer, var topics) in _topicsOf.ToArray())
@@ -101,7 +101,7 @@ internal sealed class GossipCore
         topics.Add(topic);
         var start = _effects.Count;
         core.Receive(from, message, now);
-        Settle(topic, start);
+        FilterDisconnects(topic, start);
     }
 
     public void OnTimer(TopicId topic, GossipTimer timer, TimeSpan now)
@@ -110,7 +110,7 @@ internal sealed class GossipCore
             return;
         var start = _effects.Count;
         core.OnTimer(timer, now);
-        Settle(topic, start);
+        FilterDisconnects(topic, start);
     }
 
     /// <summary>Handles a lost connection or a failed dial.</summary>
@@ -120,7 +120,7 @@ internal sealed class GossipCore
         {
             var start = _effects.Count;
             _topics[topic].OnPeerDisconnected(peer);
-            Settle(topic, start);
+            FilterDisconnects(topic, start);
         }
 
         _topicsOf.Remove(peer);
@@ -133,7 +133,7 @@ internal sealed class GossipCore
         {
             var start = _effects.Count;
             _topics[topic].OnConnectionsEnded(peer);
-            Settle(topic, start);
+            FilterDisconnects(topic, start);
         }
 
         _topicsOf.Remove(peer);
@@ -148,16 +148,16 @@ internal sealed class GossipCore
     }
 
     /// <summary>Removes a topic's new DisconnectPeer effects, except where it was the last topic to use the peer.</summary>
-    private void Settle(TopicId topic, int start)
+    private void FilterDisconnects(TopicId topic, int start)
     {
         for (var i = start; i < _effects.Count; i++)
         {
-            if (_effects[i] is GossipEffect.DisconnectPeer { Peer: var peer } && !TryGiveUp(topic, peer))
+            if (_effects[i] is GossipEffect.DisconnectPeer { Peer: var peer } && !ReleasePeer(topic, peer))
                 _effects.RemoveAt(i--);
         }
     }
 
-    private bool TryGiveUp(TopicId topic, PeerId peer)
+    private bool ReleasePeer(TopicId topic, PeerId peer)
     {
         if (!_topicsOf.TryGetValue(peer, out var topics))
             return false;

@@ -8,11 +8,11 @@ internal sealed partial class HyParViewCore
     private void OnNeighbor(PeerId from, NeighborMessage message)
     {
         Touch(from);
-        var isReply = _pending.Remove(from) && !AsksAgain(from);
+        var isReply = _pending.Remove(from) && !TryAcceptRepeatedRequest(from);
         _answered.Remove(from);
         // A late reply crossed our Disconnect. The peer will process that next and drop us, so it must not become a neighbor.
-        var isLate = _late.Remove(from) && !isReply && !_active.Contains(from);
-        var data = Accept(from, message.Data);
+        var isLate = _lateReplyExpected.Remove(from) && !isReply && !_active.Contains(from);
+        var data = LimitPeerData(from, message.Data);
         if (isLate || !AddActive(from, data, message.Priority, isReply ? Reply.None : Reply.ToRequest))
             SendDisconnect(from, isAlive: true);
     }
@@ -22,10 +22,10 @@ internal sealed partial class HyParViewCore
         Touch(from);
         var isRefusal = _pending.Remove(from);
         _answered.Remove(from);
-        _late.Remove(from);
+        _lateReplyExpected.Remove(from);
         if (_active.Contains(from))
         {
-            RemoveActive(from, message.IsAlive ? Leaving.SaidAlive : Leaving.SaidGone);
+            RemoveActive(from, message.IsAlive ? RemovalReason.Disconnected : RemovalReason.LeftTopic);
         }
         else if (message.IsAlive && _passive.Contains(from))
         {
@@ -39,11 +39,11 @@ internal sealed partial class HyParViewCore
     /// Sends Disconnect, once per shuffle interval, to a peer that wrongly treats us as a neighbor. It has either missed our Disconnect or
     /// mistaken a late reply for acceptance.
     /// </summary>
-    private void SetRight(PeerId peer)
+    private void DisconnectIfNotNeighbor(PeerId peer)
     {
-        if (_upstreamExact || _active.Contains(peer) || _pending.Contains(peer) || _parted.Contains(peer))
+        if (_upstreamExact || _active.Contains(peer) || _pending.Contains(peer) || _disconnectSent.Contains(peer))
             return;
-        Remember(_parted, peer);
+        AddBounded(_disconnectSent, peer);
         _effects.Send(peer, new DisconnectMessage(true));
         _effects.DisconnectPeer(peer);
     }
@@ -53,10 +53,10 @@ internal sealed partial class HyParViewCore
     /// then needs a reply. Only one repeat per shuffle interval is answered, because two nodes that mistake replies for requests would
     /// loop.
     /// </summary>
-    private bool AsksAgain(PeerId peer) =>
-        !_upstreamExact && _answered.Contains(peer) && _askedAgain.Count < MaxRemembered && _askedAgain.Add(peer);
+    private bool TryAcceptRepeatedRequest(PeerId peer) =>
+        !_upstreamExact && _answered.Contains(peer) && _repeatedRequests.Count < MaxRemembered && _repeatedRequests.Add(peer);
 
-    private static void Remember(HashSet<PeerId> peers, PeerId peer)
+    private static void AddBounded(HashSet<PeerId> peers, PeerId peer)
     {
         if (peers.Count < MaxRemembered)
             peers.Add(peer);

@@ -8,9 +8,9 @@ internal sealed partial class HyParViewCore
     private void DoShuffle()
     {
         _refused.Clear(); // those peers may have a free slot by now
-        _askedAgain.Clear();
-        _late.Clear();
-        _parted.Clear();
+        _repeatedRequests.Clear();
+        _lateReplyExpected.Clear();
+        _disconnectSent.Clear();
         if (_active.Pick(_random) is { } target)
         {
             List<GossipPeerInfo> nodes =
@@ -29,7 +29,7 @@ internal sealed partial class HyParViewCore
     {
         if (message.Origin == _me && !_upstreamExact)
             return; // correct peers never forward a shuffle to its origin
-        var nodes = Accept(from, message.Nodes);
+        var nodes = LimitPeerData(from, message.Nodes);
         var ttl = Math.Min(message.Ttl, _options.ShuffleRandomWalkLength);
         if (ttl == 0 || _active.Count <= 1)
         {
@@ -45,41 +45,41 @@ internal sealed partial class HyParViewCore
 
     private void OnShuffleReply(PeerId from, ShuffleReplyMessage message)
     {
-        foreach (var node in Accept(from, message.Nodes))
+        foreach (var node in LimitPeerData(from, message.Nodes))
             AddPassive(node.Id, node.Data);
         Refill(null);
     }
 
     private void SendShuffle(PeerId to, PeerId origin, List<GossipPeerInfo> nodes, int ttl) =>
-        _effects.Send(to, new ShuffleMessage(origin, Fit(nodes, fixedSize: 2 + PeerId.Length + 3), (ushort)ttl));
+        _effects.Send(to, new ShuffleMessage(origin, TrimToFrame(nodes, fixedSize: 2 + PeerId.Length + 3), (ushort)ttl));
 
     private void SendShuffleReply(PeerId to, int count)
     {
         List<PeerId> peers = [.. _passive.Sample(_random, count)];
         if (peers.Count < count)
             peers.AddRange(_active.Sample(_random, count - peers.Count));
-        _effects.Send(to, new ShuffleReplyMessage(Fit([.. peers.Select(InfoOf)], fixedSize: 2)));
+        _effects.Send(to, new ShuffleReplyMessage(TrimToFrame([.. peers.Select(InfoOf)], fixedSize: 2)));
     }
 
     /// <summary>
     /// Trims a list to fit one frame. Ids have priority over peer data, and later items over earlier ones, because a shuffle lists its
     /// sender last.
     /// </summary>
-    private List<GossipPeerInfo> Fit(List<GossipPeerInfo> nodes, int fixedSize)
+    private List<GossipPeerInfo> TrimToFrame(List<GossipPeerInfo> nodes, int fixedSize)
     {
-        var room = _options.MaxMessageSize - 1 - fixedSize - 1; // a count below 128 takes one byte
-        var fitting = Math.Min(nodes.Count, room / GossipPeerInfo.MinimumSize);
+        var available = _options.MaxMessageSize - 1 - fixedSize - 1; // a count below 128 takes one byte
+        var fitting = Math.Min(nodes.Count, available / GossipPeerInfo.MinimumSize);
         if (fitting < nodes.Count)
             nodes.RemoveRange(0, nodes.Count - fitting);
-        room -= fitting * GossipPeerInfo.MinimumSize;
+        available -= fitting * GossipPeerInfo.MinimumSize;
         for (var i = fitting - 1; i >= 0; i--)
         {
             if (nodes[i].Data is not { } data)
                 continue;
-            room -= data.Length + 2; // stored data has at most 1024 bytes, so its length prefix has at most two
-            if (room < 0)
+            available -= data.Length + 2; // stored data has at most 1024 bytes, so its length prefix has at most two
+            if (available < 0)
             {
-                room += data.Length + 2;
+                available += data.Length + 2;
                 nodes[i] = nodes[i] with { Data = null };
             }
         }
@@ -87,11 +87,11 @@ internal sealed partial class HyParViewCore
         return nodes;
     }
 
-    private List<GossipPeerInfo> Accept(PeerId from, IReadOnlyList<GossipPeerInfo> nodes) =>
-        [.. nodes.Take(GossipPeerInfo.MaxPerMessage).Select(n => n with { Data = Accept(from, n.Data) })];
+    private List<GossipPeerInfo> LimitPeerData(PeerId from, IReadOnlyList<GossipPeerInfo> nodes) =>
+        [.. nodes.Take(GossipPeerInfo.MaxPerMessage).Select(n => n with { Data = LimitPeerData(from, n.Data) })];
 
     /// <summary>Returns the peer data, or null if it exceeds the size limit.</summary>
-    private PeerData? Accept(PeerId from, PeerData? data)
+    private PeerData? LimitPeerData(PeerId from, PeerData? data)
     {
         if (data is null || data.Length <= _maxPeerData)
             return data;

@@ -6,7 +6,7 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 internal sealed partial class HyParViewCore
 {
     /// <summary>The number of peers sent to a dropped neighbor, so that it can find a replacement.</summary>
-    private const int NodesInParting = 7;
+    private const int ReplacementPeerCount = 7;
 
     /// <summary>The reply to send to a new neighbor.</summary>
     private enum Reply
@@ -32,14 +32,14 @@ internal sealed partial class HyParViewCore
             {
                 if (priority == NeighborPriority.Low || _active.Pick(_random) is not { } victim)
                     return false;
-                RemoveCore(victim, Leaving.Random);
+                RemoveCore(victim, RemovalReason.Evicted);
             }
 
             Touch(peer);
             _passive.Remove(peer);
             _aliveMarks.Remove(peer);
-            _late.Remove(peer);
-            _parted.Remove(peer);
+            _lateReplyExpected.Remove(peer);
+            _disconnectSent.Remove(peer);
             _active.Add(peer);
             _effects.Emit(new GossipEvent.NeighborUp(peer));
         }
@@ -90,29 +90,29 @@ internal sealed partial class HyParViewCore
         _peerData[peer] = data;
     }
 
-    private void RemoveActive(PeerId peer, Leaving reason)
+    private void RemoveActive(PeerId peer, RemovalReason reason)
     {
         RemoveCore(peer, reason);
         Refill(peer);
     }
 
-    private void RemoveCore(PeerId peer, Leaving reason)
+    private void RemoveCore(PeerId peer, RemovalReason reason)
     {
         Touch(peer);
         _active.Remove(peer);
         _effects.Emit(new GossipEvent.NeighborDown(peer));
         if (!_upstreamExact)
             CloseExchange(peer, reason);
-        if (reason == Leaving.Random)
+        if (reason == RemovalReason.Evicted)
             SendDisconnect(peer, isAlive: true);
         else
             _effects.DisconnectPeer(peer);
-        var isKept = reason is Leaving.Random or Leaving.SaidAlive
-            || (reason == Leaving.ConnectionClosed && _aliveMarks.Remove(peer));
+        var isKept = reason is RemovalReason.Evicted or RemovalReason.Disconnected
+            || (reason == RemovalReason.ConnectionClosed && _aliveMarks.Remove(peer));
         if (!isKept)
             return;
         AddPassive(peer, _peerData.GetValueOrDefault(peer));
-        if (reason != Leaving.ConnectionClosed)
+        if (reason != RemovalReason.ConnectionClosed)
             _aliveMarks.Add(peer); // the upcoming close does not mean that the peer failed
     }
 
@@ -120,18 +120,18 @@ internal sealed partial class HyParViewCore
     /// Clears the pending exchange with a removed neighbor, so that its next Neighbor counts as a request. The exception is a reply that
     /// must already be in flight, which is recorded as late.
     /// </summary>
-    private void CloseExchange(PeerId peer, Leaving reason)
+    private void CloseExchange(PeerId peer, RemovalReason reason)
     {
         var owesAnswer = _pending.Remove(peer) && !_answered.Contains(peer);
         _answered.Remove(peer);
-        if (owesAnswer && reason == Leaving.Random)
-            Remember(_late, peer);
+        if (owesAnswer && reason == RemovalReason.Evicted)
+            AddBounded(_lateReplyExpected, peer);
     }
 
     private void SendDisconnect(PeerId peer, bool isAlive)
     {
-        Remember(_parted, peer);
-        SendShuffleReply(peer, NodesInParting);
+        AddBounded(_disconnectSent, peer);
+        SendShuffleReply(peer, ReplacementPeerCount);
         _effects.Send(peer, new DisconnectMessage(isAlive));
         _effects.DisconnectPeer(peer);
     }

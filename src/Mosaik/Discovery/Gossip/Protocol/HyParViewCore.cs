@@ -36,9 +36,9 @@ internal sealed partial class HyParViewCore
     private readonly HashSet<PeerId> _aliveMarks = [];
     private readonly HashSet<PeerId> _refused = [];
     private readonly HashSet<PeerId> _answered = []; // pending peers to which our Neighbor was a reply; they need not respond
-    private readonly HashSet<PeerId> _askedAgain = [];
-    private readonly HashSet<PeerId> _late = [];
-    private readonly HashSet<PeerId> _parted = [];
+    private readonly HashSet<PeerId> _repeatedRequests = [];
+    private readonly HashSet<PeerId> _lateReplyExpected = [];
+    private readonly HashSet<PeerId> _disconnectSent = [];
     private readonly Dictionary<PeerId, PeerData> _peerData = [];
     private readonly List<PeerId> _touched = [];
     private PeerData? _myData;
@@ -118,14 +118,14 @@ internal sealed partial class HyParViewCore
         }
 
         if (message is ForwardJoinMessage or ShuffleMessage)
-            SetRight(from);
+            DisconnectIfNotNeighbor(from);
         if (!_active.Contains(from))
             _effects.DisconnectPeer(from);
         Finish();
     }
 
     /// <summary>Checks the sender of a broadcast message, which must be a neighbor.</summary>
-    public void OnBroadcastFrom(PeerId from) => SetRight(from);
+    public void OnBroadcastFrom(PeerId from) => DisconnectIfNotNeighbor(from);
 
     public void OnTimer(GossipTimer timer)
     {
@@ -153,9 +153,9 @@ internal sealed partial class HyParViewCore
     public void OnPeerDisconnected(PeerId peer)
     {
         Touch(peer);
-        Forget(peer);
+        ClearExchangeState(peer);
         if (_active.Contains(peer))
-            RemoveActive(peer, Leaving.ConnectionClosed);
+            RemoveActive(peer, RemovalReason.ConnectionClosed);
         else if (!_aliveMarks.Remove(peer))
             _passive.Remove(peer);
         Finish();
@@ -168,10 +168,10 @@ internal sealed partial class HyParViewCore
     public void OnConnectionsEnded(PeerId peer)
     {
         Touch(peer);
-        Forget(peer);
+        ClearExchangeState(peer);
         _aliveMarks.Remove(peer);
         if (_active.Contains(peer))
-            RemoveActive(peer, Leaving.ConnectionClosed);
+            RemoveActive(peer, RemovalReason.ConnectionClosed);
         Finish();
     }
 
@@ -188,27 +188,27 @@ internal sealed partial class HyParViewCore
         }
     }
 
-    private enum Leaving
+    private enum RemovalReason
     {
         /// <summary>Chosen at random to free a slot.</summary>
-        Random,
+        Evicted,
 
         /// <summary>The peer sent Disconnect and stays in the topic.</summary>
-        SaidAlive,
+        Disconnected,
 
         /// <summary>The peer sent Disconnect and has left the topic.</summary>
-        SaidGone,
+        LeftTopic,
 
         ConnectionClosed,
     }
 
-    private void Forget(PeerId peer)
+    private void ClearExchangeState(PeerId peer)
     {
         _pending.Remove(peer);
         _answered.Remove(peer);
-        _askedAgain.Remove(peer);
-        _late.Remove(peer);
-        _parted.Remove(peer);
+        _repeatedRequests.Remove(peer);
+        _lateReplyExpected.Remove(peer);
+        _disconnectSent.Remove(peer);
     }
 
     private void Finish()
@@ -242,7 +242,7 @@ internal sealed partial class HyParViewCore
         Invariant.Holds(_active.Count <= _options.ActiveViewCapacity && _passive.Count <= _options.PassiveViewCapacity);
         Invariant.Holds(!_active.Contains(_me) && !_passive.Contains(_me));
         Invariant.Holds(_peerData.Count <= _active.Count + _passive.Count + _pending.Count, "peer data is kept only for active, passive and pending peers");
-        Invariant.Holds(_late.Count <= MaxRemembered && _parted.Count <= MaxRemembered);
+        Invariant.Holds(_lateReplyExpected.Count <= MaxRemembered && _disconnectSent.Count <= MaxRemembered);
         for (var i = 0; i < _active.Count; i++)
             Invariant.Holds(!_passive.Contains(_active.Items[i]));
     }

@@ -5,7 +5,7 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 
 /// <summary>Advertises payloads to a lazy neighbor, which can request them with Graft.</summary>
 /// <param name="Items">The payloads.</param>
-internal sealed record IHaveMessage(IReadOnlyList<Announced> Items) : GossipMessage
+internal sealed record IHaveMessage(IReadOnlyList<AdvertisedPayload> Items) : GossipMessage
 {
     private const int MinimumItemSize = UniqueId.Length + 1, LargestItemSize = UniqueId.Length + 3;
 
@@ -16,7 +16,7 @@ internal sealed record IHaveMessage(IReadOnlyList<Announced> Items) : GossipMess
     public static int MaxItems(int maxMessageSize) => (maxMessageSize - 33 - 3) / LargestItemSize;
 
     public static IHaveMessage Read(ref PostcardReader reader) =>
-        new(reader.ReadList(int.MaxValue, static (ref r) => new Announced(new MessageId(r.ReadId()), r.ReadUInt16()), MinimumItemSize));
+        new(reader.ReadList(int.MaxValue, static (ref r) => new AdvertisedPayload(new MessageId(r.ReadId()), r.ReadUInt16()), MinimumItemSize));
 
     private protected override void WriteBody(ref PostcardWriter writer)
     {

@@ -7,7 +7,7 @@ internal sealed partial class PlumTreeCore
 {
     private void OnBroadcast(PeerId from, BroadcastMessage message, TimeSpan now)
     {
-        if (!message.HasTrueId())
+        if (!message.VerifyId())
         {
             _effects.Refuse(from, GossipFault.BadId);
             return;
@@ -15,7 +15,7 @@ internal sealed partial class PlumTreeCore
 
         if (_recent.Contains(message.Id))
         {
-            if (IsDeciding(message.Id))
+            if (MayPrune(message.Id))
                 Prune(from);
             return;
         }
@@ -28,19 +28,19 @@ internal sealed partial class PlumTreeCore
     /// <summary>Caches and forwards a swarm payload that has not been seen before.</summary>
     private void OnNew(PeerId from, BroadcastMessage message, TimeSpan now)
     {
-        Consider(message.Id, now);
+        UpdatePruningPayload(message.Id, now);
         _graftTimers.Remove(message.Id);
         var wasAnnounced = _missing.Remove(message.Id, out var sources);
         if (message.Scope.Round == ushort.MaxValue)
         {
             _recent.Put(message.Id, now);
-            MakeRoom();
+            EnforceCacheLimits();
             return; // the hop count would overflow
         }
 
         var round = (ushort)(message.Scope.Round + 1);
         var next = message with { Scope = GossipScope.SwarmAt(round) };
-        Keep(next, now);
+        Cache(next, now);
         EagerPush(next, except: from);
         LazyPush(next.Id, round, except: from, now);
         if (wasAnnounced)
@@ -69,15 +69,15 @@ internal sealed partial class PlumTreeCore
     }
 
     /// <summary>Selects the payload whose duplicates may prune links: the one with the smallest id in the current window.</summary>
-    private void Consider(MessageId id, TimeSpan now)
+    private void UpdatePruningPayload(MessageId id, TimeSpan now)
     {
-        if (_deciding is { } other && now - _decidingSince < DecisionTime && other.Value < id.Value)
+        if (_pruningPayload is { } other && now - _pruningSince < PruningWindow && other.Value < id.Value)
             return;
-        _deciding = id;
-        _decidingSince = now;
+        _pruningPayload = id;
+        _pruningSince = now;
     }
 
-    private bool IsDeciding(MessageId id) => _upstreamExact || id == _deciding;
+    private bool MayPrune(MessageId id) => _upstreamExact || id == _pruningPayload;
 
     private void Prune(PeerId peer)
     {
@@ -91,14 +91,14 @@ internal sealed partial class PlumTreeCore
     {
         if (!IsNeighbor(from))
             return;
-        TimeSpan? patience = null;
+        TimeSpan? graftDelay = null;
         foreach (var item in message.Items)
         {
             if (_recent.Contains(item.Id))
                 continue;
             AddSource(item, from, now);
             if (_graftTimers.Count < MaxMissing && _graftTimers.Add(item.Id))
-                _effects.Schedule(patience ??= FirstPatience(), new GossipTimer.SendGraft(item.Id));
+                _effects.Schedule(graftDelay ??= GetFirstGraftDelay(), new GossipTimer.SendGraft(item.Id));
         }
     }
 
@@ -106,9 +106,9 @@ internal sealed partial class PlumTreeCore
     /// Allows eight hops (four round trips), because a tree path may be that much longer than the IHave's path before it is worth
     /// replacing.
     /// </summary>
-    private TimeSpan FirstPatience() => _options.GraftTimeout1 + (4 * RoundTrips.Largest(_eager.Concat(_lazy)));
+    private TimeSpan GetFirstGraftDelay() => _options.GraftTimeout1 + (4 * RoundTrips.Largest(_eager.Concat(_lazy)));
 
-    private void AddSource(Announced item, PeerId from, TimeSpan now)
+    private void AddSource(AdvertisedPayload item, PeerId from, TimeSpan now)
     {
         if (!_missing.TryGet(item.Id, out var sources))
         {
@@ -152,17 +152,17 @@ internal sealed partial class PlumTreeCore
             _effects.Send(from, new BroadcastMessage(id, content, GossipScope.SwarmAt(round)));
     }
 
-    private void Keep(BroadcastMessage message, TimeSpan now)
+    private void Cache(BroadcastMessage message, TimeSpan now)
     {
         _recent.Put(message.Id, message.Content, message.Scope.Round, now);
-        MakeRoom();
+        EnforceCacheLimits();
     }
 
-    private void MakeRoom()
+    private void EnforceCacheLimits()
     {
         while (_recent.Count > MaxReceived)
             _recent.RemoveOldest();
-        while (_recent.KeptBytes > MaxCachedBytes)
+        while (_recent.CachedBytes > MaxCachedBytes)
             _recent.DropOldestPayload();
     }
 

@@ -31,7 +31,7 @@ internal sealed partial class PlumTreeCore
     internal const long MaxCachedBytes = 16 * 1024 * 1024;
 
     /// <summary>How long a payload stays selected for pruning. This exceeds the time that it needs to reach all nodes.</summary>
-    private static readonly TimeSpan DecisionTime = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan PruningWindow = TimeSpan.FromSeconds(1);
 
     private readonly GossipOptions _options;
     private readonly Func<PeerId, bool> _isActive;
@@ -39,12 +39,12 @@ internal sealed partial class PlumTreeCore
     private readonly TopicEffects _effects;
     private readonly SortedPeers _eager = new();
     private readonly SortedPeers _lazy = new();
-    private readonly SortedList<PeerId, List<Announced>> _lazyQueue = [];
+    private readonly SortedList<PeerId, List<AdvertisedPayload>> _lazyQueue = [];
     private readonly AgedMap<MessageId, List<Source>> _missing = new();
     private readonly RecentPayloads _recent = new();
     private readonly HashSet<MessageId> _graftTimers = [];
-    private MessageId? _deciding;
-    private TimeSpan _decidingSince;
+    private MessageId? _pruningPayload;
+    private TimeSpan _pruningSince;
     private bool _dispatchScheduled;
     private TimeSpan _nextDispatch;
     private bool _sweepScheduled;
@@ -67,7 +67,7 @@ internal sealed partial class PlumTreeCore
     public IReadOnlyCollection<PeerId> Lazy => _lazy;
 
     /// <summary>The number of cached payloads.</summary>
-    public int Cached => _recent.Kept;
+    public int Cached => _recent.CachedCount;
 
     /// <summary>The number of ids kept for deduplication.</summary>
     public int Remembered => _recent.Count;
@@ -77,14 +77,14 @@ internal sealed partial class PlumTreeCore
 
     public void OnNeighborUp(PeerId peer)
     {
-        Begin();
+        EnsureSweepScheduled();
         ToEager(peer);
         Check();
     }
 
     public void OnNeighborDown(PeerId peer)
     {
-        Begin();
+        EnsureSweepScheduled();
         List<MessageId>? emptied = null;
         foreach ((var id, var sources) in _missing.Entries)
         {
@@ -104,12 +104,12 @@ internal sealed partial class PlumTreeCore
     /// <summary>Originates a broadcast. The caller has checked its size.</summary>
     public void Broadcast(ReadOnlyMemory<byte> content, GossipScope scope, TimeSpan now)
     {
-        Begin();
+        EnsureSweepScheduled();
         var message = BroadcastMessage.Of(content, scope);
         if (scope.IsSwarm)
         {
-            Consider(message.Id, now);
-            Keep(message, now);
+            UpdatePruningPayload(message.Id, now);
+            Cache(message, now);
             LazyPush(message.Id, message.Scope.Round, except: null, now);
         }
 
@@ -120,7 +120,7 @@ internal sealed partial class PlumTreeCore
     /// <summary>Handles a message of the broadcast layer.</summary>
     public void Receive(PeerId from, GossipMessage message, TimeSpan now)
     {
-        Begin();
+        EnsureSweepScheduled();
         switch (message)
         {
             case BroadcastMessage broadcast:
@@ -145,7 +145,7 @@ internal sealed partial class PlumTreeCore
 
     public void OnTimer(GossipTimer timer, TimeSpan now)
     {
-        Begin();
+        EnsureSweepScheduled();
         switch (timer)
         {
             case GossipTimer.SendGraft graft:
@@ -162,7 +162,7 @@ internal sealed partial class PlumTreeCore
         Check();
     }
 
-    private void Begin()
+    private void EnsureSweepScheduled()
     {
         if (_sweepScheduled)
             return;
@@ -201,7 +201,7 @@ internal sealed partial class PlumTreeCore
                 continue;
             if (!_lazyQueue.TryGetValue(peer, out var queue))
                 _lazyQueue[peer] = queue = [];
-            queue.Add(new Announced(id, round));
+            queue.Add(new AdvertisedPayload(id, round));
         }
 
         if (_dispatchScheduled)
@@ -238,7 +238,7 @@ internal sealed partial class PlumTreeCore
     [Conditional("CHECKED")]
     private void Check()
     {
-        Invariant.Holds(_recent.Count <= MaxReceived && _recent.KeptBytes <= MaxCachedBytes);
+        Invariant.Holds(_recent.Count <= MaxReceived && _recent.CachedBytes <= MaxCachedBytes);
         Invariant.Holds(_missing.Count <= MaxMissing && _graftTimers.Count <= MaxMissing);
         Invariant.Holds(_lazyQueue.Count == 0 || _dispatchScheduled, "queued IHave items have a dispatch timer");
         foreach (var peer in _eager)

@@ -12,21 +12,21 @@ internal sealed class RecentPayloads
 {
     private const int SmallestCapacity = 16;
     private const int EndOfChain = -1;
-    private const int Void = -2;
+    private const int Vacant = -2;
 
     private Entry[] _ring = [];
     private int[] _buckets = []; // the first slot of each chain, plus one
     private long _oldest;
-    private long _oldestKept;
+    private long _oldestCached;
     private long _next;
 
     /// <summary>The number of ids.</summary>
     public int Count { get; private set; }
 
     /// <summary>The number of cached payloads.</summary>
-    public int Kept { get; private set; }
+    public int CachedCount { get; private set; }
 
-    public long KeptBytes { get; private set; }
+    public long CachedBytes { get; private set; }
 
     internal int Capacity => _ring.Length;
 
@@ -35,20 +35,20 @@ internal sealed class RecentPayloads
     /// <summary>Returns a cached payload and the hop count to forward it with.</summary>
     public bool TryGet(MessageId id, out ReadOnlyMemory<byte> content, out ushort round)
     {
-        var place = Find(id);
-        var isKept = place >= 0 && _ring[place].IsKept;
-        (content, round) = isKept ? (_ring[place].Content, _ring[place].Round) : default;
-        return isKept;
+        var slot = Find(id);
+        var isCached = slot >= 0 && _ring[slot].IsCached;
+        (content, round) = isCached ? (_ring[slot].Content, _ring[slot].Round) : default;
+        return isCached;
     }
 
     /// <summary>Adds an id as the newest entry and caches its payload.</summary>
     public void Put(MessageId id, ReadOnlyMemory<byte> content, ushort round, TimeSpan now)
     {
-        var place = Append(id, now);
-        ref var entry = ref _ring[place];
-        (entry.Content, entry.Round, entry.IsKept) = (content, round, true);
-        Kept++;
-        KeptBytes += content.Length;
+        var slot = Append(id, now);
+        ref var entry = ref _ring[slot];
+        (entry.Content, entry.Round, entry.IsCached) = (content, round, true);
+        CachedCount++;
+        CachedBytes += content.Length;
     }
 
     /// <summary>Adds an id as the newest entry, without a payload.</summary>
@@ -56,41 +56,41 @@ internal sealed class RecentPayloads
 
     public void RemoveOldest()
     {
-        SkipVoid();
+        SkipVacant();
         if (_oldest == _next)
             return;
-        Remove(PlaceOf(_oldest++));
+        Remove(SlotOf(_oldest++));
     }
 
     /// <summary>Evicts the oldest cached payload but keeps its id.</summary>
     public void DropOldestPayload()
     {
-        _oldestKept = Math.Max(_oldestKept, _oldest);
-        while (_oldestKept < _next && !_ring[PlaceOf(_oldestKept)].IsKept)
-            _oldestKept++;
-        if (_oldestKept < _next)
-            Drop(ref _ring[PlaceOf(_oldestKept)]);
+        _oldestCached = Math.Max(_oldestCached, _oldest);
+        while (_oldestCached < _next && !_ring[SlotOf(_oldestCached)].IsCached)
+            _oldestCached++;
+        if (_oldestCached < _next)
+            Drop(ref _ring[SlotOf(_oldestCached)]);
     }
 
     /// <summary>Evicts the payloads and ids that have reached the given ages.</summary>
     public void RemoveOlderThan(TimeSpan payloadAge, TimeSpan idAge, TimeSpan now)
     {
-        _oldestKept = Math.Max(_oldestKept, _oldest);
-        for (; _oldestKept < _next; _oldestKept++)
+        _oldestCached = Math.Max(_oldestCached, _oldest);
+        for (; _oldestCached < _next; _oldestCached++)
         {
-            ref var entry = ref _ring[PlaceOf(_oldestKept)];
-            if (entry.Chain == Void)
+            ref var entry = ref _ring[SlotOf(_oldestCached)];
+            if (entry.NextInChain == Vacant)
                 continue;
             if (now - entry.Since < payloadAge)
                 break;
             Drop(ref entry);
         }
 
-        for (SkipVoid(); _oldest < _next && now - _ring[PlaceOf(_oldest)].Since >= idAge; SkipVoid())
-            Remove(PlaceOf(_oldest++));
+        for (SkipVacant(); _oldest < _next && now - _ring[SlotOf(_oldest)].Since >= idAge; SkipVacant())
+            Remove(SlotOf(_oldest++));
     }
 
-    private int PlaceOf(long number) => (int)(number % _ring.Length);
+    private int SlotOf(long number) => (int)(number % _ring.Length);
 
     /// <summary>Returns the head of the id's hash chain.</summary>
     private ref int BucketOf(MessageId id) => ref _buckets[(uint)id.GetHashCode() % (uint)_buckets.Length];
@@ -99,10 +99,10 @@ internal sealed class RecentPayloads
     {
         if (_ring.Length == 0)
             return EndOfChain;
-        var place = BucketOf(id) - 1;
-        while (place >= 0 && _ring[place].Id != id)
-            place = _ring[place].Chain;
-        return place;
+        var slot = BucketOf(id) - 1;
+        while (slot >= 0 && _ring[slot].Id != id)
+            slot = _ring[slot].NextInChain;
+        return slot;
     }
 
     private int Append(MessageId id, TimeSpan now)
@@ -112,49 +112,49 @@ internal sealed class RecentPayloads
             Remove(former);
         if (_next - _oldest == _ring.Length)
             Rebuild();
-        var place = PlaceOf(_next++);
+        var slot = SlotOf(_next++);
         ref var bucket = ref BucketOf(id);
-        _ring[place] = new Entry { Id = id, Since = now, Chain = bucket - 1 };
-        bucket = place + 1;
+        _ring[slot] = new Entry { Id = id, Since = now, NextInChain = bucket - 1 };
+        bucket = slot + 1;
         Count++;
-        return place;
+        return slot;
     }
 
     /// <summary>Unlinks an entry from its chain and marks its slot as vacant.</summary>
-    private void Remove(int place)
+    private void Remove(int slot)
     {
-        ref var entry = ref _ring[place];
+        ref var entry = ref _ring[slot];
         Drop(ref entry);
         ref var bucket = ref BucketOf(entry.Id);
-        if (bucket - 1 == place)
+        if (bucket - 1 == slot)
         {
-            bucket = entry.Chain + 1;
+            bucket = entry.NextInChain + 1;
         }
         else
         {
             var before = bucket - 1;
-            while (_ring[before].Chain != place)
-                before = _ring[before].Chain;
-            _ring[before].Chain = entry.Chain;
+            while (_ring[before].NextInChain != slot)
+                before = _ring[before].NextInChain;
+            _ring[before].NextInChain = entry.NextInChain;
         }
 
-        entry.Chain = Void;
+        entry.NextInChain = Vacant;
         Count--;
     }
 
     private void Drop(ref Entry entry)
     {
-        if (!entry.IsKept)
+        if (!entry.IsCached)
             return;
-        Kept--;
-        KeptBytes -= entry.Content.Length;
-        entry.IsKept = false;
+        CachedCount--;
+        CachedBytes -= entry.Content.Length;
+        entry.IsCached = false;
         entry.Content = default;
     }
 
-    private void SkipVoid()
+    private void SkipVacant()
     {
-        while (_oldest < _next && _ring[PlaceOf(_oldest)].Chain == Void)
+        while (_oldest < _next && _ring[SlotOf(_oldest)].NextInChain == Vacant)
             _oldest++;
     }
 
@@ -168,17 +168,17 @@ internal sealed class RecentPayloads
             capacity += capacity / 2;
         _ring = new Entry[capacity];
         _buckets = new int[capacity];
-        (_oldest, _oldestKept, _next) = (0, 0, 0);
+        (_oldest, _oldestCached, _next) = (0, 0, 0);
         for (var number = first; number < end; number++)
         {
             ref var entry = ref former[(int)(number % former.Length)];
-            if (entry.Chain == Void)
+            if (entry.NextInChain == Vacant)
                 continue;
-            var place = PlaceOf(_next++);
+            var slot = SlotOf(_next++);
             ref var bucket = ref BucketOf(entry.Id);
-            _ring[place] = entry;
-            _ring[place].Chain = bucket - 1;
-            bucket = place + 1;
+            _ring[slot] = entry;
+            _ring[slot].NextInChain = bucket - 1;
+            bucket = slot + 1;
         }
     }
 
@@ -188,8 +188,8 @@ internal sealed class RecentPayloads
         public MessageId Id;
         public TimeSpan Since;
         public ReadOnlyMemory<byte> Content;
-        public int Chain;
+        public int NextInChain;
         public ushort Round;
-        public bool IsKept;
+        public bool IsCached;
     }
 }

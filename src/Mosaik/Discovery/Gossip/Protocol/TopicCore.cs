@@ -11,7 +11,7 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 /// </remarks>
 internal sealed class TopicCore
 {
-    private readonly List<GossipEffect> _all;
+    private readonly List<GossipEffect> _effects;
     private readonly bool _upstreamExact;
 
     public TopicCore(
@@ -24,11 +24,11 @@ internal sealed class TopicCore
         RoundTrips roundTrips,
         List<GossipEffect> effects)
     {
-        _all = effects;
+        _effects = effects;
         _upstreamExact = upstreamExact;
-        var own = new TopicEffects(id, effects);
-        Membership = new HyParViewCore(me, myData, options, random, upstreamExact, own) { RoundTrips = roundTrips };
-        Broadcasts = new PlumTreeCore(options, Membership.IsActive, upstreamExact, own) { RoundTrips = roundTrips };
+        var topicEffects = new TopicEffects(id, effects);
+        Membership = new HyParViewCore(me, myData, options, random, upstreamExact, topicEffects) { RoundTrips = roundTrips };
+        Broadcasts = new PlumTreeCore(options, Membership.IsActive, upstreamExact, topicEffects) { RoundTrips = roundTrips };
     }
 
     public HyParViewCore Membership { get; }
@@ -78,14 +78,14 @@ internal sealed class TopicCore
 
     private void Run(Action<HyParViewCore> step)
     {
-        var start = _all.Count;
+        var start = _effects.Count;
         step(Membership);
-        var end = _all.Count;
+        var end = _effects.Count;
         for (var i = start; i < end; i++)
         {
-            if (_all[i] is GossipEffect.Emit { Event: GossipEvent.NeighborUp up })
+            if (_effects[i] is GossipEffect.Emit { Event: GossipEvent.NeighborUp up })
                 Broadcasts.OnNeighborUp(up.Peer);
-            else if (_all[i] is GossipEffect.Emit { Event: GossipEvent.NeighborDown down })
+            else if (_effects[i] is GossipEffect.Emit { Event: GossipEvent.NeighborDown down })
                 Broadcasts.OnNeighborDown(down.Peer);
         }
 

@@ -28,7 +28,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     /// The maximum number of joins between two rounds. A first sync reveals all peers together, and each join causes random walks and may
     /// evict a neighbor.
     /// </summary>
-    public const int MaxJoinsAtOnce = 3;
+    public const int MaxJoinsBetweenRounds = 3;
 
     /// <summary>Neighbors that appear within this time after an announcement share the next one.</summary>
     public static readonly TimeSpan Window = TimeSpan.FromMilliseconds(100);
@@ -37,59 +37,59 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     /// How long to wait for a join, or for gossip to replace the last neighbor from its passive view, before joining more peers. Needless
     /// joins cause churn, because they evict other nodes' neighbors.
     /// </summary>
-    public static readonly TimeSpan AttemptTime = TimeSpan.FromMilliseconds(500);
+    public static readonly TimeSpan AttemptTimeout = TimeSpan.FromMilliseconds(500);
 
     /// <summary>The time that an announcement may need to reach all connected nodes.</summary>
-    public static readonly TimeSpan SpreadTime = TimeSpan.FromSeconds(2);
+    public static readonly TimeSpan PropagationTime = TimeSpan.FromSeconds(2);
 
     /// <summary>The entry is announced again if more than one in this many peers missed it.</summary>
-    private const int ShareOfStrangers = 4;
+    private const int ReannounceDivisor = 4;
 
     private const double FirstBackoffSeconds = 2;
-    private const double LastBackoffSeconds = 60;
+    private const double MaxBackoffSeconds = 60;
 
     private readonly SortedSet<PeerId> _neighbors = [];
     private readonly HashSet<PeerId> _joined = [];
-    private readonly List<PeerId> _next = []; // observed during an attempt
-    private readonly HashSet<PeerId> _awaited = []; // joined while isolated, with no response yet
-    private readonly HashSet<PeerId> _missed = [];
+    private readonly List<PeerId> _queuedJoins = []; // observed during an attempt
+    private readonly HashSet<PeerId> _pendingJoins = []; // joined while isolated, with no response yet
+    private readonly HashSet<PeerId> _unreachable = [];
     private PeerVersion _published;
     private PeerVersion? _announced;
     private TimeSpan? _announcedAt;
-    private int _strangers; // peers that were running at the last announcement but did not receive it
-    private TimeSpan? _shareAt;
+    private int _uninformedPeers; // peers that were running at the last announcement but did not receive it
+    private TimeSpan? _reannounceAt;
     private TimeSpan _rejoinAt;
     private TimeSpan _attemptEnds;
     private double _backoffSeconds = FirstBackoffSeconds;
     private bool _hasHadNeighbor;
     private bool _started;
     private bool _restamping;
-    private bool _left;
+    private bool _hasLeft;
 
     /// <summary>The actions that the caller must perform.</summary>
     public AnnounceEffects Effects { get; } = new();
 
     public int NeighborCount => _neighbors.Count;
 
-    public bool IsAlone => _neighbors.Count == 0;
+    public bool IsIsolated => _neighbors.Count == 0;
 
     /// <summary>Whether the entry published last is too large for gossip.</summary>
     public bool IsOversized { get; private set; }
 
     /// <summary>The time at which <see cref="HandleTimeout"/> must be called next, or null if no timer is pending.</summary>
-    public TimeSpan? NextDue => _left ? null
-        : IsAlone ? (_started ? NextJoin : null)
-        : _awaited.Count > 0 && !(_shareAt < _attemptEnds) ? _attemptEnds
-        : _shareAt;
+    public TimeSpan? NextDue => _hasLeft ? null
+        : IsIsolated ? (_started ? NextJoin : null)
+        : _pendingJoins.Count > 0 && !(_reannounceAt < _attemptEnds) ? _attemptEnds
+        : _reannounceAt;
 
-    private TimeSpan NextJoin => _next.Count > 0 ? Min(_rejoinAt, _attemptEnds) : _rejoinAt;
+    private TimeSpan NextJoin => _queuedJoins.Count > 0 ? Min(_rejoinAt, _attemptEnds) : _rejoinAt;
 
     /// <summary>Starts joining after the topic was subscribed or resubscribed. Existing neighbors are reported afterward.</summary>
     public void OnSubscribed(DiscoveryTime now)
     {
         _started = true;
         _neighbors.Clear();
-        _awaited.Clear();
+        _pendingJoins.Clear();
         RestartBackoff(now.Monotonic);
     }
 
@@ -102,7 +102,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
         _published = version;
         IsOversized = isOversized;
         _restamping = false;
-        if (!IsAlone && (_announced is not { } announced || version.IsNewerThan(announced)))
+        if (!IsIsolated && (_announced is not { } announced || version.IsNewerThan(announced)))
             Announce(now);
     }
 
@@ -113,24 +113,24 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     public void OnNeighborUp(PeerId id, bool isKnown, DiscoveryTime now)
     {
         // Gossip does not replay the announcements that a node missed while it had no neighbors.
-        var wasIsolated = IsAlone && _hasHadNeighbor;
+        var wasIsolated = IsIsolated && _hasHadNeighbor;
         if (!_neighbors.Add(id))
             return;
         _hasHadNeighbor = true;
-        _awaited.Remove(id);
-        _next.Clear();
-        _shareAt ??= _announcedAt is { } last && now.Monotonic - last < Window ? last + Window : now.Monotonic;
+        _pendingJoins.Remove(id);
+        _queuedJoins.Clear();
+        _reannounceAt ??= _announcedAt is { } last && now.Monotonic - last < Window ? last + Window : now.Monotonic;
         if (IsOversized || wasIsolated)
             Effects.Refreshes.Add(id);
         else if (!isKnown)
             Effects.Observed.Add(id);
-        ShareIfDue(now);
+        ReannounceIfDue(now);
     }
 
     public void OnNeighborDown(PeerId id, DiscoveryTime now)
     {
-        if (_neighbors.Remove(id) && IsAlone)
-            RestartBackoff(now.Monotonic + AttemptTime);
+        if (_neighbors.Remove(id) && IsIsolated)
+            RestartBackoff(now.Monotonic + AttemptTimeout);
     }
 
     /// <summary>Replaces the neighbor set after gossip events were dropped.</summary>
@@ -140,7 +140,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
             OnNeighborDown(gone, now);
         foreach (var id in neighbors.Order())
             OnNeighborUp(id, isKnown(id), now);
-        if (IsAlone)
+        if (IsIsolated)
             RestartBackoff(now.Monotonic);
         else
             Effects.Refreshes.Add(AnyNeighbor());
@@ -149,11 +149,11 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     /// <summary>If the node is isolated, joins a newly observed or reached peer after the current attempt.</summary>
     public void OnObserved(PeerId id, DiscoveryTime now)
     {
-        if (!_started || _left || !IsAlone)
+        if (!_started || _hasLeft || !IsIsolated)
             return;
         // Peers over the limit remain candidates for the next round.
-        if (_joined.Count < MaxJoinsAtOnce && _joined.Add(id))
-            _next.Add(id);
+        if (_joined.Count < MaxJoinsBetweenRounds && _joined.Add(id))
+            _queuedJoins.Add(id);
         JoinNext(now.Monotonic);
         // This join replaces the immediate round. The next round follows after the initial backoff.
         _rejoinAt = Min(_rejoinAt, now.Monotonic + Jittered(FirstBackoffSeconds));
@@ -161,10 +161,10 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     }
 
     /// <summary>Records that a peer is unreachable or has left the catalog. Only bootstrap peers are tracked.</summary>
-    public void OnMissed(PeerId id)
+    public void OnUnreachable(PeerId id)
     {
         if (options.BootstrapPeers.Any(p => p.Id == id))
-            _missed.Add(id);
+            _unreachable.Add(id);
     }
 
     /// <summary>
@@ -173,11 +173,11 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     /// </summary>
     public void OnReached(PeerId id, DiscoveryTime now)
     {
-        var wasMissed = _missed.Remove(id);
-        _awaited.Remove(id); // gossip can reach it too, so keep the join
-        if (IsAlone)
+        var wasUnreachable = _unreachable.Remove(id);
+        _pendingJoins.Remove(id); // gossip can reach it too, so keep the join
+        if (IsIsolated)
             OnObserved(id, now);
-        else if (wasMissed && _started && !_left && !_neighbors.Contains(id))
+        else if (wasUnreachable && _started && !_hasLeft && !_neighbors.Contains(id))
             Effects.Joins.Add(id);
     }
 
@@ -185,15 +185,15 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     /// Joins a Rust peer that has synced with us, if the active view has a free slot; one peer per attempt. Without working DNS, such a
     /// peer cannot initiate joins.
     /// </summary>
-    public void OnPlainPeerCame(PeerId id, DiscoveryTime now)
+    public void OnRustPeerSynced(PeerId id, DiscoveryTime now)
     {
-        if (!_started || _left || IsAlone || _neighbors.Contains(id) || Effects.Joins.Contains(id)
+        if (!_started || _hasLeft || IsIsolated || _neighbors.Contains(id) || Effects.Joins.Contains(id)
             || _neighbors.Count >= options.Gossip.ActiveViewCapacity || now.Monotonic < _attemptEnds)
         {
             return;
         }
         Effects.Joins.Add(id);
-        _attemptEnds = now.Monotonic + AttemptTime;
+        _attemptEnds = now.Monotonic + AttemptTimeout;
     }
 
     /// <summary>
@@ -206,21 +206,21 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     /// <param name="now">The current time.</param>
     public void OnDiscovered(long started, int peers, DiscoveryTime now)
     {
-        if (_announcedAt is not { } at || now.Monotonic - at < SpreadTime)
+        if (_announcedAt is not { } at || now.Monotonic - at < PropagationTime)
             return; // the announcement may still be in flight
-        var sinceSpread = now.Monotonic - at - SpreadTime;
+        var sinceSpread = now.Monotonic - at - PropagationTime;
         if (started > Saturating.Subtract(now.WallMs, (long)sinceSpread.TotalMilliseconds))
             return;
-        _strangers++;
-        if (ShareOfStrangers * _strangers > peers && !IsAlone && !IsOversized)
+        _uninformedPeers++;
+        if (ReannounceDivisor * _uninformedPeers > peers && !IsIsolated && !IsOversized)
             Restamp();
     }
 
     /// <summary>Records that a peer's announcement arrived, so the peer is in this partition and need not be joined.</summary>
     public void OnAnnounced(PeerId id)
     {
-        _missed.Remove(id);
-        _awaited.Remove(id);
+        _unreachable.Remove(id);
+        _pendingJoins.Remove(id);
     }
 
     /// <summary>
@@ -228,68 +228,68 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     /// </summary>
     public void OnFound(PeerId id)
     {
-        if (_started && !_left && !IsAlone && !_neighbors.Contains(id))
+        if (_started && !_hasLeft && !IsIsolated && !_neighbors.Contains(id))
             Effects.Joins.Add(id);
     }
 
     /// <summary>Joins peers that the application has specified, regardless of the current neighbors.</summary>
     public void OnDialled(IEnumerable<PeerId> peers)
     {
-        if (!_started || _left)
+        if (!_started || _hasLeft)
             return;
         foreach (var id in peers)
         {
-            _awaited.Remove(id); // never withdraw an explicit join
+            _pendingJoins.Remove(id); // never withdraw an explicit join
             Effects.Joins.Add(id);
         }
     }
 
     /// <summary>Resets the join backoff after an address change or clock jump, because failed joins may succeed now.</summary>
-    public void OnCircumstancesChanged(DiscoveryTime now)
+    public void RetryIfIsolated(DiscoveryTime now)
     {
-        if (IsAlone)
+        if (IsIsolated)
             RestartBackoff(now.Monotonic);
     }
 
     /// <summary>Syncs with a neighbor after a clock jump, to recover announcements that were rejected for their timestamps.</summary>
-    public void OnClockSet(DiscoveryTime now)
+    public void OnClockJump(DiscoveryTime now)
     {
-        OnCircumstancesChanged(now);
-        if (!IsAlone && !_left)
+        RetryIfIsolated(now);
+        if (!IsIsolated && !_hasLeft)
             Effects.Refreshes.Add(AnyNeighbor());
     }
 
     /// <summary>Stops all announcing and joining.</summary>
-    public void Leave() => _left = true;
+    public void Leave() => _hasLeft = true;
 
     /// <summary>Performs the announcements, joins and withdrawals that are due.</summary>
     /// <param name="now">The current time.</param>
     /// <param name="freshPeers">Returns the join candidates. Called only when they are needed.</param>
     public void HandleTimeout(DiscoveryTime now, Func<List<PeerId>> freshPeers)
     {
-        if (!IsAlone)
+        if (!IsIsolated)
         {
-            ShareIfDue(now);
+            ReannounceIfDue(now);
             WithdrawIfDue(now.Monotonic);
         }
-        else if (_started && !_left && now.Monotonic >= _rejoinAt)
+        else if (_started && !_hasLeft && now.Monotonic >= _rejoinAt)
         {
             Rejoin(now.Monotonic, freshPeers());
         }
-        else if (!_left)
+        else if (!_hasLeft)
         {
             JoinNext(now.Monotonic);
         }
     }
 
     /// <summary>Announces the entry for new neighbors once the coalescing window has ended.</summary>
-    private void ShareIfDue(DiscoveryTime now)
+    private void ReannounceIfDue(DiscoveryTime now)
     {
-        if (_left || _shareAt is not { } at || now.Monotonic < at)
+        if (_hasLeft || _reannounceAt is not { } at || now.Monotonic < at)
             return;
         if (IsOversized)
         {
-            _shareAt = null; // the neighbors get the entry through syncs
+            _reannounceAt = null; // the neighbors get the entry through syncs
         }
         else if (Saturating.Subtract(now.WallMs, _published.Update) <= options.MaxAnnouncedAgeMs)
         {
@@ -297,34 +297,34 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
         }
         else
         {
-            _shareAt = null;
+            _reannounceAt = null;
             Restamp();
         }
     }
 
     private void Restamp()
     {
-        Effects.Restamp |= !_restamping && !_left;
+        Effects.Restamp |= !_restamping && !_hasLeft;
         _restamping = true;
     }
 
     /// <summary>Withdraws unanswered joins. Sync retries will find those peers later.</summary>
     private void WithdrawIfDue(TimeSpan now)
     {
-        if (_awaited.Count == 0 || now < _attemptEnds)
+        if (_pendingJoins.Count == 0 || now < _attemptEnds)
             return;
-        foreach (var id in _awaited.Order())
+        foreach (var id in _pendingJoins.Order())
         {
             Effects.Withdrawn.Add(id);
-            OnMissed(id);
+            OnUnreachable(id);
         }
-        _awaited.Clear();
+        _pendingJoins.Clear();
     }
 
     private void Announce(DiscoveryTime now)
     {
-        _shareAt = null;
-        if (_left)
+        _reannounceAt = null;
+        if (_hasLeft)
             return;
         if (IsOversized)
         {
@@ -334,14 +334,14 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
         Effects.Announce = true;
         _announced = _published;
         _announcedAt = now.Monotonic;
-        _strangers = 0;
+        _uninformedPeers = 0;
     }
 
     private PeerId AnyNeighbor() => _neighbors.ElementAt(random.NextBelow(_neighbors.Count));
 
     private void RestartBackoff(TimeSpan at)
     {
-        _shareAt = null;
+        _reannounceAt = null;
         _backoffSeconds = FirstBackoffSeconds;
         _rejoinAt = at;
         _attemptEnds = at;
@@ -349,12 +349,12 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
 
     private void JoinNext(TimeSpan now)
     {
-        if (_next.Count == 0 || now < _attemptEnds)
+        if (_queuedJoins.Count == 0 || now < _attemptEnds)
             return;
-        Effects.Joins.AddRange(_next);
-        _awaited.UnionWith(_next);
-        _next.Clear();
-        _attemptEnds = now + AttemptTime;
+        Effects.Joins.AddRange(_queuedJoins);
+        _pendingJoins.UnionWith(_queuedJoins);
+        _queuedJoins.Clear();
+        _attemptEnds = now + AttemptTimeout;
     }
 
     private void Rejoin(TimeSpan now, List<PeerId> candidates)
@@ -370,13 +370,13 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
             candidates.RemoveAt(candidates.Count - 1);
         }
         Effects.Joins.AddRange(_joined.Order()); // sorted, so that the message order does not depend on hash order
-        _awaited.UnionWith(_joined);
+        _pendingJoins.UnionWith(_joined);
         if (_joined.Count > 0)
-            _attemptEnds = now + AttemptTime;
+            _attemptEnds = now + AttemptTimeout;
         _joined.Clear();
-        _next.Clear();
+        _queuedJoins.Clear();
         _rejoinAt = now + Jittered(_backoffSeconds);
-        _backoffSeconds = Math.Min(LastBackoffSeconds, _backoffSeconds * 2);
+        _backoffSeconds = Math.Min(MaxBackoffSeconds, _backoffSeconds * 2);
     }
 
     private TimeSpan Jittered(double seconds) => TimeSpan.FromSeconds(seconds * (0.8 + (0.4 * random.NextDouble())));

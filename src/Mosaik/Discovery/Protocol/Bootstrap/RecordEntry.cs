@@ -16,7 +16,7 @@ internal sealed record RecordEntry(PeerId Peer, uint TimeToLive, ReadOnlyMemory<
     private const int MaxPeers = 99;
 
     /// <summary>The strings; none if they are malformed.</summary>
-    public ImmutableArray<string> Texts => DnsTexts.TryRead(Data.Span, out var texts) ? texts : [];
+    public ImmutableArray<string> Texts => DnsTxtStrings.TryRead(Data.Span, out var texts) ? texts : [];
 
     /// <summary>The number of peers that the node reported. Poorly connected nodes are evicted from the record first.</summary>
     public int Peers => int.TryParse(Texts.ValueOf(PeersKey), NumberStyles.None, CultureInfo.InvariantCulture, out var peers) ? peers : 0;

@@ -22,8 +22,8 @@ internal sealed class SharedRecord
     private const int MaxRead = 32;
     private const int MaxOwnData = 200;
     private const int MaxData = 255;
-    private const uint LongestTimeToLive = 3600;
-    private const uint OldestWriting = 600; // the most that one write reduces a TTL, which bounds the effect of clock skew
+    private const uint MaxTimeToLive = 3600;
+    private const uint MaxAgingSeconds = 600; // the most that one write reduces a TTL, which bounds the effect of clock skew
     private const int AddressRecordLength = 16;
     private const int OneAddressLength = 77; // an entry with one IPv4 address
     private const ushort Response = 0x8000;
@@ -66,8 +66,8 @@ internal sealed class SharedRecord
     /// <summary>Encodes a record. If space allows, each node's first IPv4 address is repeated as an A record for other software.</summary>
     public byte[] Write(IReadOnlyList<RecordEntry> entries)
     {
-        var room = (MaxLength - Write(entries, 0).Length) / AddressRecordLength;
-        return Write(entries, Math.Max(0, room));
+        var available = (MaxLength - Write(entries, 0).Length) / AddressRecordLength;
+        return Write(entries, Math.Max(0, available));
     }
 
     /// <summary>Returns the other nodes' unexpired entries, with their TTLs reduced by the time since the last write.</summary>
@@ -77,11 +77,11 @@ internal sealed class SharedRecord
     /// <param name="written">The time of the last write in microseconds, by the writer's clock.</param>
     public static List<RecordEntry> Age(IEnumerable<RecordEntry> entries, PeerId self, long now, long written)
     {
-        var seconds = (uint)Math.Clamp((now / 1e6) - (written / 1e6), 0, OldestWriting); // the timestamp is untrusted
+        var seconds = (uint)Math.Clamp((now / 1e6) - (written / 1e6), 0, MaxAgingSeconds); // the timestamp is untrusted
         return
         [
             .. from entry in entries
-               let left = Math.Min(entry.TimeToLive, LongestTimeToLive)
+               let left = Math.Min(entry.TimeToLive, MaxTimeToLive)
                where entry.Peer != self && entry.Data.Length <= MaxData && left > seconds
                select entry with { TimeToLive = left - seconds },
         ];
@@ -89,38 +89,38 @@ internal sealed class SharedRecord
 
     /// <summary>Adds the local entry with as many addresses as fit.</summary>
     /// <param name="others">The other nodes' entries. Evicted entries are removed from this list.</param>
-    /// <param name="make">Creates the local entry with the given number of addresses.</param>
+    /// <param name="createEntry">Creates the local entry with the given number of addresses.</param>
     /// <param name="addresses">The number of local addresses; at least one.</param>
     /// <param name="random">Breaks ties between eviction candidates.</param>
     /// <param name="evicted">The evicted entries.</param>
     /// <returns>All entries, sorted by peer id.</returns>
     public IReadOnlyList<RecordEntry> Add(
-        List<RecordEntry> others, Func<int, RecordEntry> make, int addresses, RandomSource random, out List<RecordEntry> evicted)
+        List<RecordEntry> others, Func<int, RecordEntry> createEntry, int addresses, RandomSource random, out List<RecordEntry> evicted)
     {
         evicted = [];
         for (var count = addresses; count > 0; count--)
         {
-            if (make(count) is { Data.Length: <= MaxOwnData } mine && Fits(others, mine))
-                return Join(others, mine);
+            if (createEntry(count) is { Data.Length: <= MaxOwnData } local && Fits(others, local))
+                return Join(others, local);
         }
 
-        var least = make(1);
-        while (others.Count > 0 && !Fits(others, least))
+        var minimal = createEntry(1);
+        while (others.Count > 0 && !Fits(others, minimal))
         {
             var fewest = others.Min(static e => e.Peers);
-            RecordEntry[] spared = [.. others.Where(e => e.Peers == fewest)];
-            var gone = spared[random.NextBelow(spared.Length)];
-            others.Remove(gone);
-            evicted.Add(gone);
+            RecordEntry[] candidates = [.. others.Where(e => e.Peers == fewest)];
+            var victim = candidates[random.NextBelow(candidates.Length)];
+            others.Remove(victim);
+            evicted.Add(victim);
         }
 
-        return Join(others, least);
+        return Join(others, minimal);
     }
 
-    private static RecordEntry[] Join(List<RecordEntry> others, RecordEntry mine) => [.. others.Append(mine).OrderBy(static e => e.Peer)];
+    private static RecordEntry[] Join(List<RecordEntry> others, RecordEntry local) => [.. others.Append(local).OrderBy(static e => e.Peer)];
 
-    private bool Fits(List<RecordEntry> others, RecordEntry mine) =>
-        others.Count < MaxEntries && Write(Join(others, mine), 0).Length <= MaxLength;
+    private bool Fits(List<RecordEntry> others, RecordEntry local) =>
+        others.Count < MaxEntries && Write(Join(others, local), 0).Length <= MaxLength;
 
     private byte[] Write(IReadOnlyList<RecordEntry> entries, int maxAddresses)
     {

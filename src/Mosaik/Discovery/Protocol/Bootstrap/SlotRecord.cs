@@ -67,7 +67,7 @@ internal sealed class SlotRecord
             if (!reader.TryReadRecord(out var record))
                 return null;
             if (record.Type != DnsType.Txt || record.Class != DnsType.Internet
-                || !DnsTexts.TryRead(message.Slice(record.DataStart, record.DataLength), out var texts) || texts.Length == 0)
+                || !DnsTxtStrings.TryRead(message.Slice(record.DataStart, record.DataLength), out var texts) || texts.Length == 0)
                 continue;
             if (record.Name == $"{IdName}.{_zone}" && Base58.Decode(texts[0]) is { } bytes && PeerId.TryFromRaw(bytes, out var id))
                 node ??= id;
@@ -92,7 +92,7 @@ internal sealed class SlotRecord
         var writer = new DnsWriter();
         writer.WriteHeader(Response, 0, texts.Length, 0);
         foreach (var (name, text) in texts)
-            writer.WriteRecord($"{name}.{_zone}", DnsType.Txt, TimeToLive, data => data.WriteTexts([text]));
+            writer.WriteRecord($"{name}.{_zone}", DnsType.Txt, TimeToLive, data => data.WriteTxtStrings([text]));
         return writer.ToArray();
     }
 }

@@ -21,7 +21,7 @@ internal sealed class CatalogSnapshot
     public static CatalogSnapshot Of(IReadOnlyList<SignedPeerEntry> ascending) => new(ascending);
 
     /// <summary>Includes all entries if they fit the frame limit, otherwise the local entry and a random subset.</summary>
-    public static CatalogSnapshot Fitting(
+    public static CatalogSnapshot CreateWithinLimit(
         IReadOnlyList<SignedPeerEntry> ascending, SignedPeerEntry own, long maxBytes, RandomSource random)
     {
         var size = MaxCountLength + ascending.Sum(static e => (long)e.Bytes.Length);
@@ -34,12 +34,12 @@ internal sealed class CatalogSnapshot
             (shuffled[i], shuffled[other]) = (shuffled[other], shuffled[i]);
         }
         var chosen = new List<SignedPeerEntry> { own };
-        var room = maxBytes - MaxCountLength - own.Bytes.Length;
+        var available = maxBytes - MaxCountLength - own.Bytes.Length;
         foreach (var entry in shuffled)
         {
-            if (entry.Bytes.Length > room)
+            if (entry.Bytes.Length > available)
                 continue;
-            room -= entry.Bytes.Length;
+            available -= entry.Bytes.Length;
             chosen.Add(entry);
         }
         chosen.Sort(static (x, y) => x.Id.CompareTo(y.Id));

@@ -38,7 +38,7 @@ internal sealed record CatalogState
         ImmutableSortedDictionary<GroupId, ImmutableSortedSet<PeerId>>.Empty;
 
     /// <summary>The expiry times of the few entries that do not expire at their update time plus <c>PurgeAfter</c>.</summary>
-    public ImmutableSortedDictionary<PeerId, long> Expiries { get; init; } = ImmutableSortedDictionary<PeerId, long>.Empty;
+    public ImmutableSortedDictionary<PeerId, long> ExpiryOverrides { get; init; } = ImmutableSortedDictionary<PeerId, long>.Empty;
 
     /// <summary>How many known peers are above <see cref="DiscoveryOptions.MaxRtt"/>.</summary>
     public int HiddenCount { get; init; }
@@ -47,16 +47,16 @@ internal sealed record CatalogState
     public long EarliestExpiryMs { get; init; } = long.MaxValue;
 
     /// <param name="nowMs">The wall clock.</param>
-    /// <param name="isPlain">Whether the entry belongs to a Rust peer, whose entries may be older.</param>
-    public CatalogTimes TimesAt(long nowMs, bool isPlain = false) =>
-        new(nowMs, Lifetimes.MaxAgeMs(Options, isPlain), Options.MaxTimeDriftMs);
+    /// <param name="isRustPeer">Whether the entry belongs to a Rust peer, whose entries may be older.</param>
+    public CatalogTimes TimesAt(long nowMs, bool isRustPeer = false) =>
+        new(nowMs, Lifetimes.MaxAgeMs(Options, isRustPeer), Options.MaxTimeDriftMs);
 
     /// <summary>Returns the expiry time of a stored entry.</summary>
     public long ExpiryOf(SignedPeerEntry entry) =>
-        Expiries.TryGetValue(entry.Id, out var expiry) ? expiry : Saturating.Add(entry.Version.Update, Options.PurgeAfterMs);
+        ExpiryOverrides.TryGetValue(entry.Id, out var expiry) ? expiry : Saturating.Add(entry.Version.Update, Options.PurgeAfterMs);
 
     /// <summary>Whether an entry was future-dated on receipt, and therefore expires earlier than its timestamp implies.</summary>
-    public bool CameAhead(SignedPeerEntry entry) => ExpiryOf(entry) < Saturating.Add(entry.Version.Update, Options.PurgeAfterMs);
+    public bool WasFutureDated(SignedPeerEntry entry) => ExpiryOf(entry) < Saturating.Add(entry.Version.Update, Options.PurgeAfterMs);
 
     public long ExpiryOf(UnsignedPeer peer) => Saturating.Add(peer.InsertedMs, Options.PurgeAfterMs);
 
@@ -89,15 +89,15 @@ internal sealed record CatalogState
 
     /// <summary>Runs the upsert checks that need no signature. Returns the reason for rejection, or null.</summary>
     public UpsertResult? Precheck(in ParsedPeerEntry entry, long nowMs) =>
-        Precheck(entry.Id, entry.NetworkId, entry.Version, entry.IsPlain, nowMs);
+        Precheck(entry.Id, entry.NetworkId, entry.Version, entry.IsRustPeer, nowMs);
 
-    private UpsertResult? Precheck(PeerId id, NetworkId network, PeerVersion offered, bool isPlain, long nowMs) => UpsertRules.Precheck(
+    private UpsertResult? Precheck(PeerId id, NetworkId network, PeerVersion offered, bool isRustPeer, long nowMs) => UpsertRules.Precheck(
         network == Network,
         id == Self,
         offered,
         Signed.TryGetValue(id, out var known) ? known.Version : null,
         Tombstones.TryGetValue(id, out var tombstone) && tombstone.IsAlive(nowMs) ? tombstone : null,
-        TimesAt(nowMs, isPlain));
+        TimesAt(nowMs, isRustPeer));
 }
 
 /// <summary>An unsigned entry that the local application inserted.</summary>

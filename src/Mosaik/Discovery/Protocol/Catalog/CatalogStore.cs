@@ -26,7 +26,7 @@ internal sealed class CatalogStore
     private readonly Lifetimes _lifetimes;
     private readonly ImmutableSortedDictionary<PeerId, SignedPeerEntry>.Builder _signed;
     private readonly ImmutableSortedDictionary<PeerId, UnsignedPeer>.Builder _unsigned;
-    private readonly ImmutableSortedDictionary<PeerId, long>.Builder _oddExpiries; // only entries with a nonstandard expiry
+    private readonly ImmutableSortedDictionary<PeerId, long>.Builder _expiryOverrides; // only entries with a nonstandard expiry
     private readonly Tombstones _tombstones = new();
     private readonly ImmutableSortedDictionary<PeerId, RttEstimate>.Builder _rtts;
     private readonly CatalogIndex<StreamId> _streams = new();
@@ -34,8 +34,8 @@ internal sealed class CatalogStore
     private readonly ExpiryHeap _expiries = new();
     private readonly ReceiptOrder _signedReceipts = new();
     private readonly ReceiptOrder _unsignedReceipts = new();
-    private readonly HashSet<CatalogPlace> _places = new(new CatalogPlace.ById()); // also removed peers that are still in the expiry heap
-    private readonly HashSet<CatalogPlace>.AlternateLookup<PeerId> _placeOf;
+    private readonly HashSet<CatalogSlot> _slots = new(new CatalogSlot.ById()); // also removed peers that are still in the expiry heap
+    private readonly HashSet<CatalogSlot>.AlternateLookup<PeerId> _slotById;
     private readonly HashSet<PeerId> _hidden = [];
     private readonly int _maxEntries;
     private bool _dirty;
@@ -45,11 +45,11 @@ internal sealed class CatalogStore
         _options = options;
         _lifetimes = new Lifetimes(options);
         _maxEntries = maxEntries;
-        _placeOf = _places.GetAlternateLookup<PeerId>();
+        _slotById = _slots.GetAlternateLookup<PeerId>();
         State = new CatalogState { Network = network, Self = self, Options = options };
         _signed = State.Signed.ToBuilder();
         _unsigned = State.Unsigned.ToBuilder();
-        _oddExpiries = State.Expiries.ToBuilder();
+        _expiryOverrides = State.ExpiryOverrides.ToBuilder();
         _rtts = State.Rtts.ToBuilder();
     }
 
@@ -77,45 +77,45 @@ internal sealed class CatalogStore
     public List<SignedPeerEntry> TakeOverdue(long nowMs)
     {
         var overdue = new List<SignedPeerEntry>();
-        foreach (var place in _signedReceipts.Until(Saturating.Subtract(nowMs, _lifetimes.ShortestPatienceMs)))
+        foreach (var slot in _signedReceipts.Until(Saturating.Subtract(nowMs, _lifetimes.MinKeepAliveTimeoutMs)))
         {
-            if (place.IsOverdue || nowMs - place.ReceivedMs < _lifetimes.PatienceWith(place))
+            if (slot.IsOverdue || nowMs - slot.ReceivedMs < _lifetimes.KeepAliveTimeoutOf(slot))
                 continue;
-            place.IsOverdue = true;
-            overdue.Add(place.Signed!); // not null in this list
+            slot.IsOverdue = true;
+            overdue.Add(slot.Signed!); // not null in this list
         }
         return overdue;
     }
 
-    public bool IsFreshSigned(PeerId id, long nowMs) => Find(id) is { Signed: not null } place && nowMs <= ExpiryOf(place);
+    public bool IsFreshSigned(PeerId id, long nowMs) => Find(id) is { Signed: not null } slot && nowMs <= ExpiryOf(slot);
 
-    public bool IsFresh(PeerId id, long nowMs) => Find(id) is { } place && nowMs <= ExpiryOf(place);
+    public bool IsFresh(PeerId id, long nowMs) => Find(id) is { } slot && nowMs <= ExpiryOf(slot);
 
     /// <summary>Offers a verified entry.</summary>
     public UpsertResult Upsert(SignedPeerEntry entry, long nowMs)
     {
         var id = entry.Id;
-        var place = Find(id);
-        if (Precheck(place, entry, nowMs) is { } refused)
+        var slot = Find(id);
+        if (Precheck(slot, entry, nowMs) is { } refused)
             return refused;
-        if (place is not null && PurgeIfExpired(place, nowMs))
-            place = null;
-        if (place is { Signed: { } known })
+        if (slot is not null && PurgeIfExpired(slot, nowMs))
+            slot = null;
+        if (slot is { Signed: { } known })
         {
-            place.NoteInterval(nowMs);
-            _signed[id] = place.Signed = entry;
+            slot.RecordRefresh(nowMs);
+            _signed[id] = slot.Signed = entry;
             Reindex(known.Entry, entry.Entry);
             Changes.Add(PeerChange.Updated(known.Entry, entry.Entry, entry));
-            OnStored(place, _signedReceipts, nowMs);
+            OnStored(slot, _signedReceipts, nowMs);
             return UpsertResult.Updated;
         }
         if (_signed.Count >= _maxEntries && !TryEvict(_signedReceipts, nowMs))
             return UpsertResult.Full;
-        if (place is { Unsigned: { } unsigned })
+        if (slot is { Unsigned: { } unsigned })
         {
             _unsigned.Remove(id);
-            _unsignedReceipts.Remove(place);
-            place.Unsigned = null;
+            _unsignedReceipts.Remove(slot);
+            slot.Unsigned = null;
             Reindex(unsigned.Entry, entry.Entry);
             Changes.Add(PeerChange.Updated(unsigned.Entry, entry.Entry, entry));
         }
@@ -124,10 +124,10 @@ internal sealed class CatalogStore
             Reindex(null, entry.Entry);
             Changes.Add(PeerChange.Added(entry.Entry, entry));
         }
-        place ??= PlaceOf(id);
-        _signed[id] = place.Signed = entry;
+        slot ??= GetOrAddSlot(id);
+        _signed[id] = slot.Signed = entry;
         _tombstones.Remove(id); // any tombstone belongs to an earlier run
-        OnStored(place, _signedReceipts, nowMs);
+        OnStored(slot, _signedReceipts, nowMs);
         return UpsertResult.New;
     }
 
@@ -137,31 +137,31 @@ internal sealed class CatalogStore
         var id = entry.Id;
         if (id == State.Self || entry.NetworkId != State.Network)
             return false;
-        var place = Find(id);
-        if (place is not null && PurgeIfExpired(place, nowMs))
-            place = null;
-        if (place is { Signed: not null })
+        var slot = Find(id);
+        if (slot is not null && PurgeIfExpired(slot, nowMs))
+            slot = null;
+        if (slot is { Signed: not null })
             return false;
-        var old = place?.Unsigned?.Entry;
-        if (place is null && _unsigned.Count >= _maxEntries && !TryEvict(_unsignedReceipts, nowMs))
+        var old = slot?.Unsigned?.Entry;
+        if (slot is null && _unsigned.Count >= _maxEntries && !TryEvict(_unsignedReceipts, nowMs))
             return false;
-        place ??= PlaceOf(id);
-        _unsigned[id] = place.Unsigned = new UnsignedPeer(entry, nowMs);
+        slot ??= GetOrAddSlot(id);
+        _unsigned[id] = slot.Unsigned = new UnsignedPeer(entry, nowMs);
         Reindex(old, entry);
         if (old is null)
             Changes.Add(PeerChange.Added(entry, null));
         else if (!old.Equals(entry))
             Changes.Add(PeerChange.Updated(old, entry, null));
-        OnStored(place, _unsignedReceipts, nowMs);
+        OnStored(slot, _unsignedReceipts, nowMs);
         return true;
     }
 
     /// <summary>Removes an unsigned entry; false when there is none.</summary>
     public bool RemoveUnsigned(PeerId id)
     {
-        if (Find(id) is not { Unsigned: not null } place)
+        if (Find(id) is not { Unsigned: not null } slot)
             return false;
-        Drop(place);
+        Drop(slot);
         return true;
     }
 
@@ -179,8 +179,8 @@ internal sealed class CatalogStore
     {
         if (id == State.Self)
             return DepartureDecision.Dropped;
-        var place = Find(id);
-        var known = place?.Signed;
+        var slot = Find(id);
+        var known = slot?.Signed;
         var decision = UpsertRules.Depart(last, timestampMs, known?.Version, State.TimesAt(nowMs));
         if (decision is DepartureDecision.Dropped or DepartureDecision.Ignored)
             return decision;
@@ -188,34 +188,34 @@ internal sealed class CatalogStore
         if (_rtts.Remove(id))
             UpdateHidden(id);
         if (known is not null)
-            Drop(place!); // not null: it has a signed entry
+            Drop(slot!); // not null: it has a signed entry
         return decision;
     }
 
     /// <summary>Removes expired entries and tombstones.</summary>
     public void Purge(long nowMs)
     {
-        while (_expiries.TryTakeExpired(nowMs, out var place))
+        while (_expiries.TryTakeExpired(nowMs, out var slot))
         {
-            if (place.Entry is null)
-                _places.Remove(place);
-            else if (!PurgeIfExpired(place, nowMs))
-                _expiries.Watch(place, ExpiryOf(place));
+            if (slot.Entry is null)
+                _slots.Remove(slot);
+            else if (!PurgeIfExpired(slot, nowMs))
+                _expiries.Schedule(slot, ExpiryOf(slot));
         }
         _dirty |= _tombstones.Purge(nowMs);
     }
 
     /// <summary>Shifts all locally recorded timestamps after a wall clock jump.</summary>
-    public void OnClockSet(long byMs, long nowMs)
+    public void OnClockJump(long byMs, long nowMs)
     {
-        _tombstones.OnClockSet(byMs);
-        foreach (var place in _places.OrderBy(static p => p.Id))
+        _tombstones.OnClockJump(byMs);
+        foreach (var slot in _slots.OrderBy(static p => p.Id))
         {
-            place.ReceivedMs = Saturating.Add(place.ReceivedMs, byMs);
-            if (place.Unsigned is { } unsigned)
-                _unsigned[place.Id] = place.Unsigned = unsigned with { InsertedMs = Saturating.Add(unsigned.InsertedMs, byMs) };
-            if (place.Entry is not null)
-                WatchExpiry(place);
+            slot.ReceivedMs = Saturating.Add(slot.ReceivedMs, byMs);
+            if (slot.Unsigned is { } unsigned)
+                _unsigned[slot.Id] = slot.Unsigned = unsigned with { InsertedMs = Saturating.Add(unsigned.InsertedMs, byMs) };
+            if (slot.Entry is not null)
+                ScheduleExpiry(slot);
         }
         Purge(nowMs);
         _dirty = true;
@@ -246,7 +246,7 @@ internal sealed class CatalogStore
             Signed = _signed.ToImmutable(),
             Unsigned = _unsigned.ToImmutable(),
             Tombstones = _tombstones.ToImmutable(),
-            Expiries = _oddExpiries.ToImmutable(),
+            ExpiryOverrides = _expiryOverrides.ToImmutable(),
             Rtts = _rtts.ToImmutable(),
             ByStream = _streams.ToImmutable(),
             ByGroup = _groups.ToImmutable(),
@@ -262,86 +262,86 @@ internal sealed class CatalogStore
     {
         var entries = _signed.Count + _unsigned.Count;
         Invariant.Holds(!_dirty && Changes.Count == 0 && State.Signed.Count == _signed.Count && State.Unsigned.Count == _unsigned.Count);
-        Invariant.Holds(_signed.Count <= _maxEntries && _unsigned.Count <= _maxEntries && entries <= _places.Count);
-        Invariant.Holds(_hidden.Count <= _rtts.Count && _rtts.Count <= entries && _oddExpiries.Count <= _signed.Count);
+        Invariant.Holds(_signed.Count <= _maxEntries && _unsigned.Count <= _maxEntries && entries <= _slots.Count);
+        Invariant.Holds(_hidden.Count <= _rtts.Count && _rtts.Count <= entries && _expiryOverrides.Count <= _signed.Count);
         Invariant.Holds(entries == 0 || EarliestExpiryMs != long.MaxValue, "every entry is watched for its expiry");
         Invariant.Holds(!Contains(State.Self));
     }
 
     /// <summary>Returns a peer's slot if it contains an entry.</summary>
-    private CatalogPlace? Find(PeerId id) =>
-        _placeOf.TryGetValue(id, out var place) && place.Entry is not null ? place : null;
+    private CatalogSlot? Find(PeerId id) =>
+        _slotById.TryGetValue(id, out var slot) && slot.Entry is not null ? slot : null;
 
-    private CatalogPlace PlaceOf(PeerId id)
+    private CatalogSlot GetOrAddSlot(PeerId id)
     {
-        if (_placeOf.TryGetValue(id, out var place))
-            return place;
-        _places.GrowFrugally();
-        place = new CatalogPlace(id);
-        _places.Add(place);
-        return place;
+        if (_slotById.TryGetValue(id, out var slot))
+            return slot;
+        _slots.GrowFrugally();
+        slot = new CatalogSlot(id);
+        _slots.Add(slot);
+        return slot;
     }
 
-    private UpsertResult? Precheck(CatalogPlace? place, SignedPeerEntry entry, long nowMs) => UpsertRules.Precheck(
+    private UpsertResult? Precheck(CatalogSlot? slot, SignedPeerEntry entry, long nowMs) => UpsertRules.Precheck(
         entry.NetworkId == State.Network,
         entry.Id == State.Self,
         entry.Version,
-        place?.Signed?.Version,
+        slot?.Signed?.Version,
         _tombstones.Find(entry.Id, nowMs),
-        State.TimesAt(nowMs, entry.Entry.IsPlain));
+        State.TimesAt(nowMs, entry.Entry.IsRustPeer));
 
-    private long ExpiryOf(CatalogPlace place) =>
-        place.Signed is { } signed ? _lifetimes.ExpiryOf(place, signed) : State.ExpiryOf(place.Unsigned!); // it has one of the two
+    private long ExpiryOf(CatalogSlot slot) =>
+        slot.Signed is { } signed ? _lifetimes.ExpiryOf(slot, signed) : State.ExpiryOf(slot.Unsigned!); // it has one of the two
 
-    private void WatchExpiry(CatalogPlace place)
+    private void ScheduleExpiry(CatalogSlot slot)
     {
-        var expiry = ExpiryOf(place);
-        if (place.Signed is { } signed && expiry != Saturating.Add(signed.Version.Update, _options.PurgeAfterMs))
-            _oddExpiries[place.Id] = expiry;
+        var expiry = ExpiryOf(slot);
+        if (slot.Signed is { } signed && expiry != Saturating.Add(signed.Version.Update, _options.PurgeAfterMs))
+            _expiryOverrides[slot.Id] = expiry;
         else
-            _oddExpiries.Remove(place.Id);
-        _expiries.Watch(place, expiry);
+            _expiryOverrides.Remove(slot.Id);
+        _expiries.Schedule(slot, expiry);
     }
 
-    private bool PurgeIfExpired(CatalogPlace place, long nowMs)
+    private bool PurgeIfExpired(CatalogSlot slot, long nowMs)
     {
-        if (nowMs <= ExpiryOf(place))
+        if (nowMs <= ExpiryOf(slot))
             return false;
-        if (place.Signed is { } signed && _lifetimes.IsAhead(place, signed))
-            _tombstones.Add(place.Id, Tombstone.OfSilence(signed.Version, Saturating.Add(signed.Version.Update, _options.PurgeAfterMs)), nowMs);
-        Drop(place, isPurge: place.Signed is not null);
+        if (slot.Signed is { } signed && _lifetimes.IsFutureDated(slot, signed))
+            _tombstones.Add(slot.Id, Tombstone.OfExpiry(signed.Version, Saturating.Add(signed.Version.Update, _options.PurgeAfterMs)), nowMs);
+        Drop(slot, isPurge: slot.Signed is not null);
         return true;
     }
 
-    private void Drop(CatalogPlace place, bool isPurge = false)
+    private void Drop(CatalogSlot slot, bool isPurge = false)
     {
-        var id = place.Id;
-        var entry = place.Entry!; // not null: a slot is dropped only once
+        var id = slot.Id;
+        var entry = slot.Entry!; // not null: a slot is dropped only once
         if (_signed.Remove(id))
         {
-            _signedReceipts.Remove(place);
-            _oddExpiries.Remove(id);
+            _signedReceipts.Remove(slot);
+            _expiryOverrides.Remove(id);
             SignedDepartures++;
         }
         else
         {
             _unsigned.Remove(id);
-            _unsignedReceipts.Remove(place);
+            _unsignedReceipts.Remove(slot);
         }
-        (place.Signed, place.Unsigned) = (null, null);
-        if (place.WatchedMs == long.MaxValue)
-            _places.Remove(place);
+        (slot.Signed, slot.Unsigned) = (null, null);
+        if (slot.ExpiryCheckMs == long.MaxValue)
+            _slots.Remove(slot);
         Reindex(entry, null);
         _rtts.Remove(id);
         UpdateHidden(id);
         Changes.Add(PeerChange.Removed(entry) with { IsPurge = isPurge });
     }
 
-    private void OnStored(CatalogPlace place, ReceiptOrder receipts, long nowMs)
+    private void OnStored(CatalogSlot slot, ReceiptOrder receipts, long nowMs)
     {
-        receipts.Touch(place, nowMs);
-        WatchExpiry(place);
-        UpdateHidden(place.Id);
+        receipts.Touch(slot, nowMs);
+        ScheduleExpiry(slot);
+        UpdateHidden(slot.Id);
         _dirty = true;
     }
 

@@ -8,16 +8,16 @@ namespace Mosaik.Discovery.Protocol.Catalog;
 /// </summary>
 internal sealed class ExpiryHeap
 {
-    private readonly PriorityQueue<CatalogPlace, long> _queue = new();
+    private readonly PriorityQueue<CatalogSlot, long> _queue = new();
 
     /// <summary>The earliest bound, or <see cref="long.MaxValue"/> if the heap is empty.</summary>
     public long EarliestMs
     {
         get
         {
-            while (_queue.TryPeek(out var place, out var expiry))
+            while (_queue.TryPeek(out var slot, out var expiry))
             {
-                if (place.WatchedMs == expiry)
+                if (slot.ExpiryCheckMs == expiry)
                     return expiry;
                 _queue.Dequeue(); // stale: an earlier bound replaced it
             }
@@ -26,22 +26,22 @@ internal sealed class ExpiryHeap
     }
 
     /// <summary>Schedules an expiry check, unless an earlier check is pending.</summary>
-    public void Watch(CatalogPlace place, long expiryMs)
+    public void Schedule(CatalogSlot slot, long expiryMs)
     {
-        if (place.WatchedMs <= expiryMs)
+        if (slot.ExpiryCheckMs <= expiryMs)
             return;
-        place.WatchedMs = expiryMs;
-        _queue.Enqueue(place, expiryMs);
+        slot.ExpiryCheckMs = expiryMs;
+        _queue.Enqueue(slot, expiryMs);
     }
 
     /// <summary>Removes and returns a slot whose bound has passed.</summary>
-    public bool TryTakeExpired(long nowMs, [NotNullWhen(true)] out CatalogPlace? place)
+    public bool TryTakeExpired(long nowMs, [NotNullWhen(true)] out CatalogSlot? slot)
     {
-        place = null;
+        slot = null;
         if (EarliestMs >= nowMs)
             return false;
-        place = _queue.Dequeue();
-        place.WatchedMs = long.MaxValue;
+        slot = _queue.Dequeue();
+        slot.ExpiryCheckMs = long.MaxValue;
         return true;
     }
 }

@@ -11,40 +11,40 @@ namespace Mosaik.Discovery.Protocol.Catalog;
 internal sealed class Lifetimes(DiscoveryOptions options)
 {
     /// <summary>The longest announce interval of a Rust peer, plus 10%.</summary>
-    public const long PlainPatienceMs = 74_250;
+    public const long RustKeepAliveTimeoutMs = 74_250;
 
-    private const int LongestToShortest = 3;
+    private const int JitterRatio = 3;
 
-    private readonly long _longestMs = (long)(1.1 * LongestInterval(options));
-    private readonly long _patienceMs = (long)Math.Max(
+    private readonly long _maxIntervalMs = (long)(1.1 * LongestInterval(options));
+    private readonly long _timeoutMs = (long)Math.Max(
         1.1 * LongestInterval(options), Math.Min(2 * LongestInterval(options), 0.75 * options.PurgeAfterMs));
 
     /// <summary>The lower bound of all keep-alive timeouts.</summary>
-    public long ShortestPatienceMs => _patienceMs;
+    public long MinKeepAliveTimeoutMs => _timeoutMs;
 
     /// <summary>Returns the maximum age at which a received entry is accepted.</summary>
-    public static long MaxAgeMs(DiscoveryOptions options, bool isPlain) =>
-        isPlain ? Math.Max(options.PurgeAfterMs, PlainPatienceMs) : options.PurgeAfterMs;
+    public static long MaxAgeMs(DiscoveryOptions options, bool isRustPeer) =>
+        isRustPeer ? Math.Max(options.PurgeAfterMs, RustKeepAliveTimeoutMs) : options.PurgeAfterMs;
 
     /// <summary>Returns how long a peer may go without a keep-alive before it is considered missing.</summary>
-    public long PatienceWith(CatalogPlace place)
+    public long KeepAliveTimeoutOf(CatalogSlot slot)
     {
-        var isPlain = place.Signed is { Entry.IsPlain: true };
-        var longest = isPlain ? PlainPatienceMs : _longestMs;
-        var patience = isPlain ? Math.Max(_patienceMs, PlainPatienceMs) : _patienceMs;
-        return place.PaceMs > longest ? Math.Max(patience, LongestToShortest * place.PaceMs) : patience;
+        var isRustPeer = slot.Signed is { Entry.IsRustPeer: true };
+        var maxInterval = isRustPeer ? RustKeepAliveTimeoutMs : _maxIntervalMs;
+        var timeout = isRustPeer ? Math.Max(_timeoutMs, RustKeepAliveTimeoutMs) : _timeoutMs;
+        return slot.RefreshIntervalMs > maxInterval ? Math.Max(timeout, JitterRatio * slot.RefreshIntervalMs) : timeout;
     }
 
     /// <summary>Returns the expiry time of a slot's signed entry.</summary>
-    public long ExpiryOf(CatalogPlace place, SignedPeerEntry entry)
+    public long ExpiryOf(CatalogSlot slot, SignedPeerEntry entry)
     {
-        var life = entry.Entry.IsPlain ? Math.Max(options.PurgeAfterMs, PatienceWith(place)) : options.PurgeAfterMs;
-        return Saturating.Add(IsAhead(place, entry) ? place.ReceivedMs : entry.Version.Update, life);
+        var lifetime = entry.Entry.IsRustPeer ? Math.Max(options.PurgeAfterMs, KeepAliveTimeoutOf(slot)) : options.PurgeAfterMs;
+        return Saturating.Add(IsFutureDated(slot, entry) ? slot.ReceivedMs : entry.Version.Update, lifetime);
     }
 
     /// <summary>Whether an entry's timestamp is later than its receipt by more than the tolerated clock skew.</summary>
-    public bool IsAhead(CatalogPlace place, SignedPeerEntry entry) =>
-        entry.Version.Update > Saturating.Add(place.ReceivedMs, options.MaxTimeDriftMs);
+    public bool IsFutureDated(CatalogSlot slot, SignedPeerEntry entry) =>
+        entry.Version.Update > Saturating.Add(slot.ReceivedMs, options.MaxTimeDriftMs);
 
     private static double LongestInterval(DiscoveryOptions options) =>
         options.AnnounceInterval.TotalMilliseconds * (1 + options.AnnounceJitter);

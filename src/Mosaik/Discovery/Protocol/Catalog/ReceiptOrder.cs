@@ -5,30 +5,30 @@ namespace Mosaik.Discovery.Protocol.Catalog;
 /// <summary>Peers in the order in which their entries were last received.</summary>
 internal sealed class ReceiptOrder
 {
-    private Chain<CatalogPlace> _places;
+    private Chain<CatalogSlot> _slots;
 
     /// <summary>Records a receipt and moves the slot to the end. The slot must not be in another list.</summary>
-    public void Touch(CatalogPlace place, long nowMs)
+    public void Touch(CatalogSlot slot, long nowMs)
     {
-        place.ReceivedMs = nowMs;
-        place.IsOverdue = false;
-        Remove(place);
-        _places.Add(place);
+        slot.ReceivedMs = nowMs;
+        slot.IsOverdue = false;
+        Remove(slot);
+        _slots.Add(slot);
     }
 
-    public void Remove(CatalogPlace place)
+    public void Remove(CatalogSlot slot)
     {
-        if (_places.Contains(place))
-            _places.Remove(place);
+        if (_slots.Contains(slot))
+            _slots.Remove(slot);
     }
 
     /// <summary>Returns the slots last received at or before <paramref name="untilMs"/>, oldest first.</summary>
-    public IEnumerable<CatalogPlace> Until(long untilMs)
+    public IEnumerable<CatalogSlot> Until(long untilMs)
     {
-        for (var place = _places.First; place is not null && place.ReceivedMs <= untilMs; place = place.Next)
-            yield return place;
+        for (var slot = _slots.First; slot is not null && slot.ReceivedMs <= untilMs; slot = slot.Next)
+            yield return slot;
     }
 
     /// <summary>Returns the least recently received slot if it was received before <paramref name="beforeMs"/>, otherwise null.</summary>
-    public CatalogPlace? Oldest(long beforeMs) => _places.First?.ReceivedMs < beforeMs ? _places.First : null;
+    public CatalogSlot? Oldest(long beforeMs) => _slots.First?.ReceivedMs < beforeMs ? _slots.First : null;
 }

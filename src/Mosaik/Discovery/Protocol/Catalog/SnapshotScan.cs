@@ -66,7 +66,7 @@ internal sealed class SnapshotScan
         }
         for (var i = 0; i < Math.Min(count, MaxEntries); i++)
         {
-            if (!scan.TryTake(ref reader, payload, state, isOwn, sender, nowMs))
+            if (!scan.TryScanEntry(ref reader, payload, state, isOwn, sender, nowMs))
             {
                 error = new DecodeError($"snapshot entry {i}: {reader.Error}", reader.ErrorOffset);
                 return false;
@@ -76,7 +76,7 @@ internal sealed class SnapshotScan
         return true;
     }
 
-    private bool TryTake(
+    private bool TryScanEntry(
         ref PostcardReader reader,
         ReadOnlyMemory<byte> payload,
         CatalogState state,

@@ -17,7 +17,7 @@ internal readonly record struct Tombstone(PeerVersion Last, long EarlierUntilMs,
         new(new PeerVersion(last.Start, long.MaxValue), Math.Min(last.Update, nowMs), expiryMs);
 
     /// <summary>Creates the tombstone for an expired future-dated entry, which would otherwise be accepted again as fresh.</summary>
-    public static Tombstone OfSilence(PeerVersion last, long expiryMs) => new(last, long.MinValue, expiryMs);
+    public static Tombstone OfExpiry(PeerVersion last, long expiryMs) => new(last, long.MinValue, expiryMs);
 
     /// <summary>Whether the tombstone has not expired.</summary>
     public bool IsAlive(long nowMs) => nowMs <= ExpiryMs;

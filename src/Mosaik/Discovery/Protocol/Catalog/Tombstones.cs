@@ -25,7 +25,7 @@ internal sealed class Tombstones
         if (Find(id, nowMs) is { } existing && existing.Last.Start > tombstone.Last.Start)
             return false;
         if (!_all.ContainsKey(id) && _all.Count >= MaxCount)
-            ForgetEarliest();
+            EvictEarliest();
         Put(id, tombstone);
         return true;
     }
@@ -36,17 +36,17 @@ internal sealed class Tombstones
     public bool Purge(long nowMs)
     {
         var any = false;
-        while (_expiries.TryPeek(out var buried, out var expiry) && expiry < nowMs)
+        while (_expiries.TryPeek(out var id, out var expiry) && expiry < nowMs)
         {
             _expiries.Dequeue();
-            if (_all.TryGetValue(buried, out var tombstone) && !tombstone.IsAlive(nowMs))
-                any |= _all.Remove(buried);
+            if (_all.TryGetValue(id, out var tombstone) && !tombstone.IsAlive(nowMs))
+                any |= _all.Remove(id);
         }
         return any;
     }
 
     /// <summary>Shifts all expiry times after a wall clock jump.</summary>
-    public void OnClockSet(long byMs)
+    public void OnClockJump(long byMs)
     {
         foreach ((var id, var tombstone) in _all.ToImmutable())
             Put(id, tombstone with { ExpiryMs = Saturating.Add(tombstone.ExpiryMs, byMs) });
@@ -58,7 +58,7 @@ internal sealed class Tombstones
         _expiries.Enqueue(id, tombstone.ExpiryMs);
     }
 
-    private void ForgetEarliest()
+    private void EvictEarliest()
     {
         // Skip queue items whose tombstones were replaced or removed.
         while (_expiries.TryDequeue(out var id, out var expiry))

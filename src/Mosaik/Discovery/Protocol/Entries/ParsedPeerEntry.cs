@@ -23,8 +23,8 @@ internal readonly record struct ParsedPeerEntry(ReadOnlyMemory<byte> Bytes, Peer
 
     public NetworkId NetworkId => NetworkId.FromRaw(Bytes.Span.Slice(Layout.NetworkStart, UniqueId.Length));
 
-    /// <inheritdoc cref="PeerEntry.IsPlain"/>
-    public bool IsPlain => Layout.IsPlain(Bytes.Span);
+    /// <inheritdoc cref="PeerEntry.IsRustPeer"/>
+    public bool IsRustPeer => Layout.IsRustPeer(Bytes.Span);
 
     /// <summary>Parses an entry and its signature. Trailing bytes are ignored.</summary>
     public static bool TryRead(ReadOnlyMemory<byte> buffer, out ParsedPeerEntry entry)
@@ -44,7 +44,7 @@ internal readonly record struct ParsedPeerEntry(ReadOnlyMemory<byte> Bytes, Peer
         if (Bytes.Length > MaxLength)
             return EntryFault.TooLarge;
         var signature = Signature.FromRaw(Bytes.Span[Layout.Length..]);
-        if (verifier.TryRecall(signature, Bytes.Span, out verified))
+        if (verifier.TryGetVerified(signature, Bytes.Span, out verified))
             return EntryFault.None; // identical bytes have already been verified
         var entry = Bytes.Span[..Layout.Length];
         var digest = UniqueId.Hash(entry);
@@ -55,7 +55,7 @@ internal readonly record struct ParsedPeerEntry(ReadOnlyMemory<byte> Bytes, Peer
             return EntryFault.Signature;
         // Copy the bytes, because the entry outlives the receive buffer.
         verified = new SignedPeerEntry(Bytes.ToArray(), Layout, digest, signature);
-        verifier.Keep(verified);
+        verifier.ShareEntry(verified);
         return EntryFault.None;
     }
 }

@@ -42,8 +42,8 @@ internal readonly record struct PeerEntryLayout
     /// <summary>The length of the whole entry without signature.</summary>
     public int Length { get; private init; }
 
-    /// <inheritdoc cref="PeerEntry.IsPlain"/>
-    public bool IsPlain(ReadOnlySpan<byte> entry) =>
+    /// <inheritdoc cref="PeerEntry.IsRustPeer"/>
+    public bool IsRustPeer(ReadOnlySpan<byte> entry) =>
         !entry[ProtocolStart..NetworkStart].EndsWith(PeerEntry.ImplementationMark);
 
     /// <summary>Parses up to and including the peer id, which is enough to find the stored entry for comparison.</summary>

@@ -18,10 +18,10 @@ internal sealed class MissingPeers
     public static readonly TimeSpan Lifetime = TimeSpan.FromHours(1);
 
     /// <summary>How often the catalog is scanned for overdue keep-alives.</summary>
-    public static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(5);
+    public static readonly TimeSpan ScanInterval = TimeSpan.FromSeconds(5);
 
     // Announcements that a peer sent before it disappeared may still arrive for this long.
-    private static readonly TimeSpan Echo = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan PropagationTime = TimeSpan.FromSeconds(5);
 
     private readonly SortedDictionary<PeerId, Missing> _peers = [];
 
@@ -54,12 +54,12 @@ internal sealed class MissingPeers
     /// <summary>Removes a missing peer and returns true if the given entry version proves that it is back.</summary>
     /// <param name="id">The peer.</param>
     /// <param name="version">The version of the entry.</param>
-    /// <param name="isFirstHand">Whether it came from the peer itself.</param>
+    /// <param name="isDirect">Whether it came from the peer itself.</param>
     /// <param name="now">Monotonic time.</param>
-    public bool TryFind(PeerId id, PeerVersion version, bool isFirstHand, TimeSpan now) =>
+    public bool TryMarkReturned(PeerId id, PeerVersion version, bool isDirect, TimeSpan now) =>
         _peers.TryGetValue(id, out var missing)
         && version.IsNewerThan(missing.Version)
-        && (isFirstHand || now - missing.Since >= Echo)
+        && (isDirect || now - missing.Since >= PropagationTime)
         && _peers.Remove(id);
 
     /// <summary>Removes a peer that has announced its departure.</summary>

@@ -14,7 +14,7 @@ internal sealed class RunningSync(long id, PeerId peer, SyncKind kind)
     /// <summary>Whether the sync counts toward the background limit and is retried on failure.</summary>
     public bool IsBackground { get; set; }
 
-    public bool BroughtNews { get; set; }
+    public bool FoundNewPeers { get; set; }
 
     /// <summary>Whether the snapshot has been captured for sending, so that later changes are not in it.</summary>
     public bool IsSent { get; set; }

@@ -15,11 +15,11 @@ internal sealed class RunningSyncs
     /// <summary>The number of <see cref="SyncKind.Refresh"/> syncs.</summary>
     public int Refreshing { get; private set; }
 
-    /// <summary>The number of <see cref="SyncKind.Learnt"/> syncs.</summary>
+    /// <summary>The number of <see cref="SyncKind.Learned"/> syncs.</summary>
     public int Learning { get; private set; }
 
-    /// <summary>The number of <see cref="SyncKind.Sought"/> syncs.</summary>
-    public int Seeking { get; private set; }
+    /// <summary>The number of <see cref="SyncKind.Reconnect"/> syncs.</summary>
+    public int Reconnecting { get; private set; }
 
     public int CountOf(PeerId peer) => Of(peer).Count;
 
@@ -75,11 +75,11 @@ internal sealed class RunningSyncs
             case SyncKind.Refresh:
                 Refreshing += change;
                 break;
-            case SyncKind.Learnt:
+            case SyncKind.Learned:
                 Learning += change;
                 break;
-            case SyncKind.Sought:
-                Seeking += change;
+            case SyncKind.Reconnect:
+                Reconnecting += change;
                 break;
         }
     }

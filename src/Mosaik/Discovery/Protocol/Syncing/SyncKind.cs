@@ -4,14 +4,14 @@ namespace Mosaik.Discovery.Protocol.Syncing;
 internal enum SyncKind
 {
     /// <summary>A requested sync, or a sync with a bootstrap peer, dialed peer or neighbor.</summary>
-    Named,
+    Priority,
 
     /// <summary>Keeps the local entry from expiring in a peer's catalog.</summary>
     Refresh,
 
     /// <summary>A sync with a peer that was learned from another node.</summary>
-    Learnt,
+    Learned,
 
     /// <summary>Checks whether a missing peer has returned.</summary>
-    Sought,
+    Reconnect,
 }

@@ -23,13 +23,13 @@ internal sealed class SyncPeer
     public bool IsMissing { get; set; }
 
     /// <summary>Whether the first sync was deferred in favor of gossip, which happens at most once.</summary>
-    public bool WasLeftToOthers { get; set; }
+    public bool WasDeferred { get; set; }
 
     /// <summary>Whether another sync must follow the running one.</summary>
-    public bool Again { get; set; }
+    public bool NeedsAnotherSync { get; set; }
 
     /// <summary>Whether the peer is a bootstrap peer, a dialed peer or a gossip neighbor.</summary>
-    public bool IsNamed { get; private set; }
+    public bool HasPriority { get; private set; }
 
     public bool IsBootstrap { get; private set; }
 
@@ -49,11 +49,11 @@ internal sealed class SyncPeer
     /// <summary>Marks the start of a sync, keeping pending timers valid.</summary>
     public void Begin() => Phase = SyncPhase.Syncing;
 
-    public void Replan() => Generation++;
+    public void InvalidateTimers() => Generation++;
 
-    public void Remember(SyncReason reason, TimeSpan now, TimeSpan persistFor)
+    public void RecordReason(SyncReason reason, TimeSpan now, TimeSpan persistFor)
     {
-        IsNamed |= reason != SyncReason.Learnt;
+        HasPriority |= reason != SyncReason.Learned;
         IsBootstrap |= reason == SyncReason.Bootstrap;
         if (reason == SyncReason.Dialled)
             _persistUntil = now + persistFor;

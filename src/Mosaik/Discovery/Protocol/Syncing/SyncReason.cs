@@ -4,7 +4,7 @@ namespace Mosaik.Discovery.Protocol.Syncing;
 internal enum SyncReason
 {
     /// <summary>The peer was learned from another node. These syncs are rate limited and run in random order.</summary>
-    Learnt,
+    Learned,
 
     /// <summary>The peer is a gossip neighbor without a catalog entry. No rate limit applies.</summary>
     Neighbor,

@@ -17,7 +17,7 @@ internal enum SyncOutcome
     Succeeded,
 
     /// <summary>The peer was reached, but the exchange was deferred because enough other nodes sync with it.</summary>
-    LeftToOthers,
+    Deferred,
 
     /// <summary>The sync failed and can be retried.</summary>
     Failed,

@@ -7,7 +7,7 @@ namespace Mosaik.Discovery.Protocol.Syncing;
 /// <remarks>
 /// <para>An observed peer becomes Queued, then Syncing when a slot is free, then Synced or Failed. A failed peer is queued again after a
 /// backoff. A departure or purge removes the peer's state.</para> <para>At most 8 background syncs run concurrently, one per peer.
-/// Bootstrap peers, dialed peers and neighbors have priority. Peers learned from other nodes are rate limited (<see cref="LearntPeers"/>),
+/// Bootstrap peers, dialed peers and neighbors have priority. Peers learned from other nodes are rate limited (<see cref="LearnedPeerQueue"/>),
 /// so that a mass start causes no burst of snapshots. While gossip announces the local entry, only two such syncs run at a time and drained
 /// peers are skipped, so traffic per node does not grow with the network. A sync with a new neighbor first waits for its announcement,
 /// which may make the sync unnecessary.</para> <para>At most two outbound syncs run per peer, including background syncs. A caller joins a
@@ -26,19 +26,19 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
     public const int MaxPerPeer = 2;
     public const int MaxRefreshing = 4;
     public const int MaxLearning = 2;
-    public const int MaxSeeking = 4;
+    public const int MaxReconnecting = 4;
 
     private static readonly TimeSpan ObserveRetryAge = TimeSpan.FromSeconds(1);
 
     private readonly Dictionary<PeerId, SyncPeer> _peers = [];
 
     // Learned peers that were not sampled for a sync. In a large network that is nearly all peers, so only their ids are stored.
-    private readonly HashSet<PeerId> _passedOver = [];
+    private readonly HashSet<PeerId> _skipped = [];
     private readonly RunningSyncs _running = new();
-    private readonly PeerLine _named = new();
-    private readonly PeerLine _stale = new();
-    private readonly PeerLine _sought = new();
-    private readonly LearntPeers _learnt = new(random);
+    private readonly PeerQueue _priorityQueue = new();
+    private readonly PeerQueue _refreshQueue = new();
+    private readonly PeerQueue _reconnectQueue = new();
+    private readonly LearnedPeerQueue _learnedQueue = new(random);
     private TimeSpan? _refreshAfter = refreshAfter;
 
     public int RunningBackground => _running.Background;
@@ -46,19 +46,19 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
     /// <summary>The approximate number of entries in a snapshot.</summary>
     public int CatalogSize
     {
-        get => _learnt.CatalogSize;
-        set => _learnt.CatalogSize = value;
+        get => _learnedQueue.CatalogSize;
+        set => _learnedQueue.CatalogSize = value;
     }
 
     /// <summary>Whether gossip keeps the local entry alive, so that syncs only repair what gossip missed.</summary>
     private bool IsAnnounced => _refreshAfter is null;
 
-    private bool MayLearn => !IsAnnounced || _running.Learning < MaxLearning;
+    private bool HasLearnedSlot => !IsAnnounced || _running.Learning < MaxLearning;
 
     /// <summary>Makes a peer a candidate for a sync.</summary>
     public void Observe(PeerId id, SyncReason reason, TimeSpan now, TimeSpan persistFor)
     {
-        if (reason == SyncReason.Learnt && _passedOver.Contains(id))
+        if (reason == SyncReason.Learned && _skipped.Contains(id))
             return;
         if (Find(id) is not { } peer)
         {
@@ -74,12 +74,12 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
                 Begin(id, peer, reason, now, persistFor);
             return;
         }
-        var wasNamed = peer.IsNamed;
-        peer.Remember(reason, now, persistFor);
+        var hadPriority = peer.HasPriority;
+        peer.RecordReason(reason, now, persistFor);
         if (peer.Phase == SyncPhase.Failed && now - peer.LastAttempt >= ObserveRetryAge)
             Enqueue(id, peer);
-        else if (peer.Phase == SyncPhase.Queued && peer.IsNamed && !wasNamed)
-            _named.Add(id); // promoted; its item in the other queue will be skipped
+        else if (peer.Phase == SyncPhase.Queued && peer.HasPriority && !hadPriority)
+            _priorityQueue.Add(id); // promoted; its item in the other queue will be skipped
     }
 
     /// <summary>
@@ -92,41 +92,41 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
             return; // a retry is already scheduled
         if (peer.Phase == SyncPhase.Syncing)
         {
-            peer.Again = true;
+            peer.NeedsAnotherSync = true;
             return;
         }
         peer.Enter(SyncPhase.Queued);
-        _named.Add(id);
+        _priorityQueue.Add(id);
     }
 
     /// <summary>
     /// Decides whether this node takes part in contacting a peer that all nodes want to reach. About 32 nodes do, at any network size.
     /// </summary>
-    public bool IsDrawn() => _learnt.IsDrawn();
+    public bool IsRandomlySelected() => _learnedQueue.IsRandomlySelected();
 
     /// <summary>Whether the peer was ever observed. Peers known only through fed entries were not.</summary>
-    public bool Knows(PeerId id) => _peers.ContainsKey(id) || _passedOver.Contains(id);
+    public bool Knows(PeerId id) => _peers.ContainsKey(id) || _skipped.Contains(id);
 
-    /// <summary>Retries a missing peer until <see cref="EndLookingFor"/> is called.</summary>
-    public void LookFor(PeerId id, TimeSpan now)
+    /// <summary>Retries a missing peer until <see cref="StopReconnecting"/> is called.</summary>
+    public void StartReconnecting(PeerId id, TimeSpan now)
     {
         FindOrAdd(id).IsMissing = true;
         OnConnectionLost(id, now);
     }
 
-    public void EndLookingFor(PeerId id)
+    public void StopReconnecting(PeerId id)
     {
         if (!_peers.TryGetValue(id, out var peer) || !peer.IsMissing)
             return;
         peer.IsMissing = false;
         if (peer is { Phase: SyncPhase.Queued, IsBootstrap: false })
-            PassOver(peer);
+            Skip(peer);
     }
 
     /// <summary>Discards the state of a peer that has left or expired.</summary>
     public void Forget(PeerId id)
     {
-        if (_passedOver.Remove(id))
+        if (_skipped.Remove(id))
             return;
         if (_peers.TryGetValue(id, out var peer) && !peer.IsBootstrap)
             Remove(id, peer);
@@ -140,11 +140,11 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
 
     /// <summary>Records that a sync found new peers, which suggests that more may exist.</summary>
     /// <param name="syncId">The id of the outbound sync, or null for an inbound sync.</param>
-    public void OnNews(long? syncId)
+    public void OnNewPeersFound(long? syncId)
     {
-        _learnt.OnNews();
+        _learnedQueue.OnNewPeersFound();
         if (syncId is { } own && _running.Find(own) is { } sync)
-            sync.BroughtNews = true;
+            sync.FoundNewPeers = true;
     }
 
     /// <summary>Marks a peer as synced when it starts an inbound sync, since that merges both catalogs.</summary>
@@ -163,8 +163,8 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
     /// <param name="starts">Receives the syncs.</param>
     public void TakeDue(TimeSpan now, Predicate<PeerId> isFresh, List<SyncStart> starts)
     {
-        CarryOutPlans(now, isFresh);
-        _learnt.Refill(now);
+        RunDueTimers(now, isFresh);
+        _learnedQueue.Refill(now);
         while (_running.Background < MaxBackground && TryTakeQueued(out var kind) is { } next)
         {
             if (TryStartBackground(next, kind) is { } start)
@@ -175,10 +175,10 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
     /// <summary>Returns the time at which <see cref="TakeDue"/> must be called next, or null if no timer is pending.</summary>
     public TimeSpan? NextDue(TimeSpan now)
     {
-        var due = NextPlan;
-        if (_running.Background >= MaxBackground || _learnt.IsEmpty || !MayLearn)
+        var due = NextTimer;
+        if (_running.Background >= MaxBackground || _learnedQueue.IsEmpty || !HasLearnedSlot)
             return due;
-        var token = _learnt.NextToken(now, IsAnnounced);
+        var token = _learnedQueue.NextToken(now, IsAnnounced);
         return due < token ? due : token;
     }
 
@@ -187,7 +187,7 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
     {
         if (_running.JoinableOf(id) is { } join)
             return new SyncStart(join.Id, id, IsNew: false);
-        return _running.CountOf(id) < MaxPerPeer ? _running.Start(id, SyncKind.Named, isBackground: false) : null;
+        return _running.CountOf(id) < MaxPerPeer ? _running.Start(id, SyncKind.Priority, isBackground: false) : null;
     }
 
     /// <summary>Called just before a sync sends its snapshot, after which no caller can join it.</summary>
@@ -198,10 +198,10 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
     }
 
     /// <summary>Whether a background sync is the first with a bootstrap peer and has not been deferred before.</summary>
-    public bool IsFirstContact(long syncId) =>
+    public bool IsFirstBootstrapSync(long syncId) =>
         _running.Find(syncId) is { IsBackground: true } sync
         && _peers.TryGetValue(sync.Peer, out var peer)
-        && peer is { IsBootstrap: true, WasLeftToOthers: false } && peer.SyncedAt == default;
+        && peer is { IsBootstrap: true, WasDeferred: false } && peer.SyncedAt == default;
 
     public void OnFinished(long syncId, SyncOutcome outcome, TimeSpan now)
     {
@@ -209,40 +209,40 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
             return;
         if (outcome == SyncOutcome.Succeeded)
             SetSynced(sync.Peer, now);
-        else if (outcome == SyncOutcome.LeftToOthers)
-            LeaveToOthers(sync.Peer, now);
+        else if (outcome == SyncOutcome.Deferred)
+            Defer(sync.Peer, now);
         else if (sync.IsBackground && _peers.TryGetValue(sync.Peer, out var peer)
             && peer.Phase == SyncPhase.Syncing)
         {
             Fail(sync.Peer, peer, outcome, now);
         }
-        if (outcome == SyncOutcome.Succeeded && sync is { Kind: SyncKind.Learnt, BroughtNews: false })
-            OnFruitless();
-        if (!sync.IsBackground || !_peers.TryGetValue(sync.Peer, out var known) || !known.Again)
+        if (outcome == SyncOutcome.Succeeded && sync is { Kind: SyncKind.Learned, FoundNewPeers: false })
+            OnEmptySync();
+        if (!sync.IsBackground || !_peers.TryGetValue(sync.Peer, out var known) || !known.NeedsAnotherSync)
             return;
-        known.Again = false;
+        known.NeedsAnotherSync = false;
         if (outcome == SyncOutcome.Succeeded)
             Refresh(sync.Peer, now);
     }
 
     private void BeginNew(PeerId id, SyncReason reason, TimeSpan now, TimeSpan persistFor)
     {
-        if (IsSpared(reason))
+        if (ShouldSkip(reason))
         {
-            _passedOver.GrowFrugally();
-            _passedOver.Add(id);
+            _skipped.GrowFrugally();
+            _skipped.Add(id);
             return;
         }
         var peer = FindOrAdd(id);
-        peer.Remember(reason, now, persistFor);
+        peer.RecordReason(reason, now, persistFor);
         Enqueue(id, peer);
     }
 
     private void Begin(PeerId id, SyncPeer peer, SyncReason reason, TimeSpan now, TimeSpan persistFor)
     {
-        peer.Remember(reason, now, persistFor);
-        if (IsSpared(reason) || (reason == SyncReason.Learnt && peer.WasLeftToOthers))
-            PassOver(peer);
+        peer.RecordReason(reason, now, persistFor);
+        if (ShouldSkip(reason) || (reason == SyncReason.Learned && peer.WasDeferred))
+            Skip(peer);
         else
             Enqueue(id, peer);
     }
@@ -251,23 +251,23 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
     {
         peer.Enter(SyncPhase.Queued);
         if (peer is { IsMissing: true, IsBootstrap: false })
-            _sought.Add(id);
-        else if (peer.IsNamed)
-            _named.Add(id);
+            _reconnectQueue.Add(id);
+        else if (peer.HasPriority)
+            _priorityQueue.Add(id);
         else
-            _learnt.Add(id);
+            _learnedQueue.Add(id);
     }
 
     /// <summary>Learned peers are synced only if they are randomly sampled.</summary>
-    private bool IsSpared(SyncReason reason) => reason == SyncReason.Learnt && IsAnnounced && !_learnt.IsDrawn();
+    private bool ShouldSkip(SyncReason reason) => reason == SyncReason.Learned && IsAnnounced && !_learnedQueue.IsRandomlySelected();
 
     /// <summary>Returns a peer's state, or null if it is unknown. Creates the state of a skipped peer on demand.</summary>
     private SyncPeer? Find(PeerId id)
     {
-        if (_peers.TryGetValue(id, out var peer) || !_passedOver.Remove(id))
+        if (_peers.TryGetValue(id, out var peer) || !_skipped.Remove(id))
             return peer;
         _peers[id] = peer = new SyncPeer();
-        PassOver(peer);
+        Skip(peer);
         return peer;
     }
 
@@ -275,22 +275,22 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
 
     private void Remove(PeerId id, SyncPeer peer)
     {
-        peer.Replan();
+        peer.InvalidateTimers();
         _peers.Remove(id);
     }
 
     /// <summary>Marks the peer as synced without updating its sync time, so that it is due if periodic syncs are enabled.</summary>
-    private static void PassOver(SyncPeer peer) => peer.Enter(SyncPhase.Synced);
+    private static void Skip(SyncPeer peer) => peer.Enter(SyncPhase.Synced);
 
     /// <summary>Skips the remaining learned peers after several consecutive syncs have found no new peer.</summary>
-    private void OnFruitless()
+    private void OnEmptySync()
     {
-        if (!IsAnnounced || !_learnt.OnFruitless())
+        if (!IsAnnounced || !_learnedQueue.OnEmptySync())
             return;
-        foreach (var id in _learnt.Dissolve())
+        foreach (var id in _learnedQueue.Drain())
         {
-            if (_peers.TryGetValue(id, out var peer) && peer is { Phase: SyncPhase.Queued, IsNamed: false })
-                PassOver(peer);
+            if (_peers.TryGetValue(id, out var peer) && peer is { Phase: SyncPhase.Queued, HasPriority: false })
+                Skip(peer);
         }
     }
 
@@ -298,17 +298,17 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
 
     private PeerId? TryTakeQueued(out SyncKind kind)
     {
-        kind = SyncKind.Named;
-        if (_named.TryTake(IsQueued, out var next))
+        kind = SyncKind.Priority;
+        if (_priorityQueue.TryTake(IsQueued, out var next))
             return next;
         kind = SyncKind.Refresh;
-        if (_running.Refreshing < MaxRefreshing && _stale.TryTake(IsQueued, out next))
+        if (_running.Refreshing < MaxRefreshing && _refreshQueue.TryTake(IsQueued, out next))
             return next;
-        kind = SyncKind.Sought;
-        if (_running.Seeking < MaxSeeking && _sought.TryTake(IsQueued, out next))
+        kind = SyncKind.Reconnect;
+        if (_running.Reconnecting < MaxReconnecting && _reconnectQueue.TryTake(IsQueued, out next))
             return next;
-        kind = SyncKind.Learnt;
-        return MayLearn && _learnt.TryTake(IsQueued, IsAnnounced, out next) ? next : null;
+        kind = SyncKind.Learned;
+        return HasLearnedSlot && _learnedQueue.TryTake(IsQueued, IsAnnounced, out next) ? next : null;
     }
 
     private SyncStart? TryStartBackground(PeerId id, SyncKind kind)

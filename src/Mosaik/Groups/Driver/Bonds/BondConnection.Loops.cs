@@ -31,7 +31,7 @@ internal sealed partial class BondConnection
             {
                 _context.Metrics.Bonds.Received(payload.Length);
                 if (!TryHandle(payload, out var message))
-                    throw _link.Receiver.Undecodable(new DecodeError("not a valid group message", 0));
+                    throw _link.Receiver.AbortUndecodable(new DecodeError("not a valid group message", 0));
                 if (message is not { } raft)
                     continue;
                 delivered = true;

@@ -80,7 +80,7 @@ internal sealed partial class BondManager
     {
         var bytes = EncodeResponse(bond.Link, entries);
         var frame = SharedFrame.Rent(bytes.Length);
-        bytes.CopyTo(frame.Room);
+        bytes.CopyTo(frame.FreeSpan);
         frame.Seal(bytes.Length);
         bond.Send(frame, FrameKind.Message);
         frame.Release();

@@ -50,7 +50,7 @@ internal sealed partial class BondManager
     {
         for (var retries = 0; ; retries++)
         {
-            var mayShare = _context.Node.Options.SharesConnections && !entry.Entry.IsPlain && !_context.Options.IsPlain;
+            var mayShare = _context.Node.Options.SharesConnections && !entry.Entry.IsRustPeer && !_context.Options.IsPlain;
             var link = await _context.Node.Connections.OpenLinkAsync(entry.Entry.Address, mayShare, dial.Token).ConfigureAwait(false);
             var keepLink = false;
             try
@@ -158,7 +158,7 @@ internal sealed partial class BondManager
     // A node closes a connection over its limit with Cancelled (102). All other causes of that code during a handshake are transient. Rust
     // nodes have no limit.
     private bool IsCapacityRejection(DialAttempt dial, CloseCode? code) => code == CloseCode.NoCapacity
-        || (code == CloseCode.Cancelled && !dial.IsShared && _evidence.GetValueOrDefault(dial.Peer)?.Entry?.Entry.IsPlain == false);
+        || (code == CloseCode.Cancelled && !dial.IsShared && _evidence.GetValueOrDefault(dial.Peer)?.Entry?.Entry.IsRustPeer == false);
 
     /// <summary>
     /// Reports whether this node is suspended, or is alone only because members are at their connection limit. It must not start a separate

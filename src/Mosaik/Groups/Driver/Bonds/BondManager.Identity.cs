@@ -26,7 +26,7 @@ internal sealed partial class BondManager
     /// <summary>Checks whether this node must yield to another process with its identity. It runs in every loop step.</summary>
     private void CheckIdentity()
     {
-        var isDuplicate = _context.Discovery.Driver.Twins.MustYield;
+        var isDuplicate = _context.Discovery.Driver.Duplicates.MustYield;
         if (_stopped || isDuplicate == _isDuplicateIdentity)
             return;
         _isDuplicateIdentity = isDuplicate;

@@ -32,7 +32,7 @@ internal sealed class CatalogExchangeCoalescer
 
         try
         {
-            await context.Discovery.MeetAsync(address, cancellationToken).ConfigureAwait(false);
+            await context.Discovery.SyncIgnoringClockSkewAsync(address, cancellationToken).ConfigureAwait(false);
         }
         finally
         {

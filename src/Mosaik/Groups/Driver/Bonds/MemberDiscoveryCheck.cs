@@ -39,7 +39,7 @@ internal sealed class MemberDiscoveryCheck(GroupContext context)
     }
 
     private bool MayHaveRustMembers(CatalogState catalog) =>
-        context.Options.IsPlain || (!context.RequiresQuorum && catalog.Signed.Values.Any(static peer => peer.Entry.IsPlain));
+        context.Options.IsPlain || (!context.RequiresQuorum && catalog.Signed.Values.Any(static peer => peer.Entry.IsRustPeer));
 
     // If two nodes join concurrently and exchange catalogs with the same peer or with each other, the later node learns of the earlier one,
     // however slow gossip is.
@@ -47,7 +47,7 @@ internal sealed class MemberDiscoveryCheck(GroupContext context)
     {
         try
         {
-            await context.Discovery.MeetAsync(peer, CancellationToken.None).ConfigureAwait(false);
+            await context.Discovery.SyncIgnoringClockSkewAsync(peer, CancellationToken.None).ConfigureAwait(false);
             Volatile.Write(ref _isExchangeComplete, true);
             context.Loop.Wake();
         }

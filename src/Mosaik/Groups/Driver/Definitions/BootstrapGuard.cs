@@ -80,8 +80,8 @@ internal sealed class BootstrapGuard(GroupContext context)
         var seeds = context.Discovery.Driver.Seeds;
         if (seeds.FindUnanswered(peer => !bonds.TryGet(peer, out _) && peers.Exists(s => s.Peer == peer && !MayBeAlive(s))) is not { } silent)
             return null;
-        var node = seeds.Look();
-        if (node.Uptime < Surroundings.IsolationPatience)
+        var node = seeds.GetContext();
+        if (node.Uptime < ReadinessContext.IsolationTimeout)
         {
             context.Loop.TimeoutsStartAt = context.Now;
         }
@@ -124,7 +124,7 @@ internal sealed class BootstrapGuard(GroupContext context)
         TimeSpan? retryAt = null;
         try
         {
-            await context.Discovery.MeetAsync(peer, CancellationToken.None).ConfigureAwait(false);
+            await context.Discovery.SyncIgnoringClockSkewAsync(peer, CancellationToken.None).ConfigureAwait(false);
         }
         catch (Exception error) when (error is MosaikException or OperationCanceledException)
         {

@@ -10,7 +10,7 @@ namespace Mosaik.Groups.Driver.Definitions;
 /// <summary>
 /// Drives the node's <see cref="ClusterCore"/>: announces and stores the cluster id, and enforces the configured id. Thread-safe.
 /// </summary>
-internal sealed class ClusterDriver(GroupsContext context) : IReadinessPart
+internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
 {
     private readonly Lock _lock = new();
     private readonly ClusterCore _core = new(context.ClusterId);
@@ -108,14 +108,14 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessPart
         }
     }
 
-    public PartVerdict Check(Surroundings node)
+    public ComponentReadiness Check(ReadinessContext node)
     {
         Refresh();
         lock (_lock)
         {
-            return _core.IsConfirmed ? PartVerdict.Ready
-                : _mismatch is { } mismatch ? PartVerdict.NotReady($"has not been found: {mismatch.Reason}")
-                : PartVerdict.WithoutPeers("has not been found on a peer or in the data directory. Check Mosaik:Peers, the firewall and the volume");
+            return _core.IsConfirmed ? ComponentReadiness.Ready
+                : _mismatch is { } mismatch ? ComponentReadiness.NotReady($"has not been found: {mismatch.Reason}")
+                : ComponentReadiness.WithoutPeers("has not been found on a peer or in the data directory. Check Mosaik:Peers, the firewall and the volume");
         }
     }
 

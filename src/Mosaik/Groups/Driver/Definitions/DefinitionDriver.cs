@@ -99,7 +99,7 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
     private static GroupSighting? Describe(GroupOptions options, GroupSighting group, SightingFacts facts) => options.IsPlain ? null : group with
     {
         Facts = facts | (options.AllowEmptyStart ? SightingFacts.AllowsEmptyStart : SightingFacts.None),
-        Description = options.Collection is { IsTold: false } ? "" : group.Description,
+        Description = options.Collection is { IsReported: false } ? "" : group.Description,
     };
 
     private GroupSighting? Announcement(SightingFacts facts)

@@ -7,12 +7,12 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Reporting;
 
 /// <summary>Collects the inputs of the <see cref="ReadinessRule"/> for one group, including the rule's earlier results. Thread-safe.</summary>
-internal sealed class GroupReadiness(GroupsContext context, GroupInstance group) : IReadinessPart
+internal sealed class GroupReadiness(GroupsContext context, GroupInstance group) : IReadinessComponent
 {
     private readonly Lock _lock = new();
     private readonly TimeSpan _openedAt = context.Now;
     private bool _wasReady;
-    private PartVerdict? _previous;
+    private ComponentReadiness? _previous;
     private TimeSpan? _bootstrappingSince;
     private TimeSpan? _leaderlessSince;
 
@@ -27,9 +27,9 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
 
     /// <summary>Whether too few replicas have opened the group, so that a call would wait for a leader in vain.</summary>
     public bool IsAwaitingReplicas => group.Driver.Status.Current is { TimesOnline: 0, Core.QuorumStatus.Needed: > 0 }
-        && Check(context.Discovery.Driver.Readiness.Survey()).State == PartState.AwaitingReplicas;
+        && Check(context.Discovery.Driver.Readiness.GetContext()).State == ComponentState.AwaitingReplicas;
 
-    public PartVerdict Check(Surroundings node)
+    public ComponentReadiness Check(ReadinessContext node)
     {
         var facts = Gather();
         lock (_lock)
@@ -44,9 +44,9 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
                 LeaderlessFor = now - (_leaderlessSince ?? now),
             };
             var verdict = ReadinessRule.Evaluate(facts, node);
-            _wasReady |= verdict.State == PartState.Ready;
+            _wasReady |= verdict.State == ComponentState.Ready;
             _previous = verdict;
-            _bootstrappingSince = verdict.State == PartState.Bootstrapping ? _bootstrappingSince ?? now : null;
+            _bootstrappingSince = verdict.State == ComponentState.Bootstrapping ? _bootstrappingSince ?? now : null;
             return verdict;
         }
     }

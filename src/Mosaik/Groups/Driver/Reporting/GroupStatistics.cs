@@ -99,5 +99,5 @@ internal sealed class GroupStatistics(GroupsContext node, GroupId group, string?
         RecordEvent(new NodeEvent(NodeEventKind.GroupEnded) { Number = cause is StorageException storage ? 1 + (int)storage.Problem : 0 });
     }
 
-    private void RecordEvent(NodeEvent item) => node.Note(item with { Subject = Group, SubjectName = name ?? "" });
+    private void RecordEvent(NodeEvent item) => node.RecordEvent(item with { Subject = Group, SubjectName = name ?? "" });
 }

@@ -27,7 +27,7 @@ internal sealed class TraceRecordHandler(GroupsContext context, NetworkGroups gr
         while (true)
         {
             if (!TraceRecordCodec.TryDecode(message.Span, out var records))
-                throw link.Receiver.Undecodable(new DecodeError("not a valid trace context message", 0));
+                throw link.Receiver.AbortUndecodable(new DecodeError("not a valid trace context message", 0));
             if (Tracing.IsOn)
                 await DispatchAsync(records).ConfigureAwait(false);
             using var deadline = new Deadline(context.TimeProvider, IdleTimeout, "Receiving trace context", link.RemoteId, null, termination);

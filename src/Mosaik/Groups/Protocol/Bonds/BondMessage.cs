@@ -41,8 +41,8 @@ internal static class BondMessage
     public static SharedFrame OfEntry(byte tag, ReadOnlyMemory<byte> entry)
     {
         var frame = SharedFrame.Rent(1 + entry.Length);
-        frame.Room[0] = tag;
-        entry.Span.CopyTo(frame.Room[1..]);
+        frame.FreeSpan[0] = tag;
+        entry.Span.CopyTo(frame.FreeSpan[1..]);
         frame.Seal(1 + entry.Length);
         return frame;
     }
@@ -50,7 +50,7 @@ internal static class BondMessage
     private static SharedFrame OfTag(byte tag)
     {
         var frame = SharedFrame.Rent(1);
-        frame.Room[0] = tag;
+        frame.FreeSpan[0] = tag;
         frame.Seal(1);
         return frame;
     }

@@ -35,9 +35,9 @@ internal sealed record GroupFacts(RaftStatus Core, TimeSpan Age)
     public bool WasReady { get; init; }
 
     /// <summary>The last verdict, or null before the first.</summary>
-    public PartVerdict? Previous { get; init; }
+    public ComponentReadiness? Previous { get; init; }
 
-    /// <summary>For how long the verdict has been <see cref="PartState.Bootstrapping"/>.</summary>
+    /// <summary>For how long the verdict has been <see cref="ComponentState.Bootstrapping"/>.</summary>
     public TimeSpan BootstrappingFor { get; init; }
 
     /// <summary>For how long enough voters have been present without electing a leader; zero otherwise.</summary>

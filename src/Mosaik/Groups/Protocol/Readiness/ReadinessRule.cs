@@ -21,35 +21,35 @@ internal static class ReadinessRule
     /// <summary>How long it takes until a member that does not connect, or an election that does not finish, counts as failed.</summary>
     private static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(30);
 
-    private static readonly PartVerdict Closed = new(PartState.AwaitingReplicas, $"is closed on its other voters. {Consequence}");
-    private static readonly PartVerdict Reopening = new(PartState.Bootstrapping, "is electing a leader");
-    private static readonly PartVerdict Bootstrapping = new(PartState.Bootstrapping, "is electing its first leader");
+    private static readonly ComponentReadiness Closed = new(ComponentState.AwaitingReplicas, $"is closed on its other voters. {Consequence}");
+    private static readonly ComponentReadiness Reopening = new(ComponentState.Bootstrapping, "is electing a leader");
+    private static readonly ComponentReadiness Bootstrapping = new(ComponentState.Bootstrapping, "is electing its first leader");
 
-    public static PartVerdict Evaluate(GroupFacts group, Surroundings node)
+    public static ComponentReadiness Evaluate(GroupFacts group, ReadinessContext node)
     {
         var core = group.Core;
         if (core.State == RaftState.Terminated)
             return OfTerminated(group.Failure);
         if (core.State == RaftState.Diverged)
-            return new(PartState.NeedsRestart, "has diverged in a network partition, and its state machine cannot be rebuilt without a restart");
+            return new(ComponentState.NeedsRestart, "has diverged in a network partition, and its state machine cannot be rebuilt without a restart");
         if (core.Suspension is { } suspension)
-            return PartVerdict.NotReady($"is suspended on this node: {suspension.Reason}");
+            return ComponentReadiness.NotReady($"is suspended on this node: {suspension.Reason}");
         if (!core.IsAuthorized)
-            return PartVerdict.NotReady("does not admit this node, because the node has no valid ticket");
+            return ComponentReadiness.NotReady("does not admit this node, because the node has no valid ticket");
         if (!core.IsOnline)
         {
             return OfRollOut(group, node) ?? (group.MissingVoters is { } missing
-                ? PartVerdict.WithoutPeers($"has no leader: {missing}")
-                : PartVerdict.NotReady(core.Leader is null ? "has no leader" : "is catching up"));
+                ? ComponentReadiness.WithoutPeers($"has no leader: {missing}")
+                : ComponentReadiness.NotReady(core.Leader is null ? "has no leader" : "is catching up"));
         }
 
         if (!group.HasSettled)
-            return PartVerdict.NotReady($"has not yet made this node a voter in place of one that is gone{VoterRecord.DescribeMissing(core.VoterRecords)}");
-        return group.RequiresQuorum || group.WasReady ? PartVerdict.Ready : node.JudgeJoining(group.Age, group.HasUnreachedMembers);
+            return ComponentReadiness.NotReady($"has not yet made this node a voter in place of one that is gone{VoterRecord.DescribeMissing(core.VoterRecords)}");
+        return group.RequiresQuorum || group.WasReady ? ComponentReadiness.Ready : node.EvaluateJoining(group.Age, group.HasUnreachedMembers);
     }
 
     /// <summary>The verdict for an offline group that waits for a roll-out; null if it may be offline for another reason.</summary>
-    private static PartVerdict? OfRollOut(GroupFacts group, Surroundings node)
+    private static ComponentReadiness? OfRollOut(GroupFacts group, ReadinessContext node)
     {
         var (core, voters) = (group.Core, group.Core.QuorumStatus);
 
@@ -58,7 +58,7 @@ internal static class ReadinessRule
         if (group.HasSettled || voters.Needed == 0)
             return null;
 
-        var wasAwaiting = group.Previous?.State is PartState.AwaitingReplicas or PartState.Bootstrapping;
+        var wasAwaiting = group.Previous?.State is ComponentState.AwaitingReplicas or ComponentState.Bootstrapping;
         var wasClosed = group.Previous == Closed || group.Previous == Reopening;
         var lacksVoters = core.Leader is null && voters.LacksQuorum;
 
@@ -76,26 +76,26 @@ internal static class ReadinessRule
         if (!lacksVoters)
             return !wasAwaiting || group.BootstrappingFor >= StallTimeout ? null : wasClosed ? Reopening : Bootstrapping;
         return group.IsNew && hasHeardMembers && (wasAwaiting || node.HasFoundAll(group.Age))
-            ? new(PartState.AwaitingReplicas, $"has not been bootstrapped: {voters.Present} of the {voters.Needed} replicas that it needs have opened it. {Consequence}")
+            ? new(ComponentState.AwaitingReplicas, $"has not been bootstrapped: {voters.Present} of the {voters.Needed} replicas that it needs have opened it. {Consequence}")
             : null;
     }
 
     /// <summary>
     /// The result for a stopped group. It names only the type of an application's exception, because the message may contain user data.
     /// </summary>
-    private static PartVerdict OfTerminated(Exception? failure) => failure switch
+    private static ComponentReadiness OfTerminated(Exception? failure) => failure switch
     {
-        null => PartVerdict.NotReady("is closed, because the node is stopping"),
-        StorageException { Problem: StorageProblem.Full } => Stopped(PartState.NeedsRestart, "its disk is full"),
-        StorageException { Problem: StorageProblem.Failed } => Stopped(PartState.NeedsRestart, "its disk has failed"),
-        StorageException { Problem: StorageProblem.Damaged } => Stopped(PartState.NotReady, "its directory is corrupted. Restore a backup"),
-        StorageException { Problem: StorageProblem.OldCopy } => Stopped(PartState.NotReady, "its directory is a stale copy. Delete that directory and restart"),
-        StorageException => Stopped(PartState.NotReady, "a newer version of Mosaik has written its directory. Run that version"),
-        GroupDivergedException => Stopped(PartState.NeedsRestart, "its history was replaced, and its state machine cannot be reset without a restart"),
-        OutOfMemoryException => Stopped(PartState.NeedsRestart, "the process ran out of memory"),
-        MosaikDecodeException => Stopped(PartState.NotReady, "it cannot decode its data, probably because a type has changed. See log event 4003"),
-        _ => Stopped(PartState.NotReady, $"it failed with {failure.GetType().Name}. See log event 4003"),
+        null => ComponentReadiness.NotReady("is closed, because the node is stopping"),
+        StorageException { Problem: StorageProblem.Full } => Stopped(ComponentState.NeedsRestart, "its disk is full"),
+        StorageException { Problem: StorageProblem.Failed } => Stopped(ComponentState.NeedsRestart, "its disk has failed"),
+        StorageException { Problem: StorageProblem.Damaged } => Stopped(ComponentState.NotReady, "its directory is corrupted. Restore a backup"),
+        StorageException { Problem: StorageProblem.OldCopy } => Stopped(ComponentState.NotReady, "its directory is a stale copy. Delete that directory and restart"),
+        StorageException => Stopped(ComponentState.NotReady, "a newer version of Mosaik has written its directory. Run that version"),
+        GroupDivergedException => Stopped(ComponentState.NeedsRestart, "its history was replaced, and its state machine cannot be reset without a restart"),
+        OutOfMemoryException => Stopped(ComponentState.NeedsRestart, "the process ran out of memory"),
+        MosaikDecodeException => Stopped(ComponentState.NotReady, "it cannot decode its data, probably because a type has changed. See log event 4003"),
+        _ => Stopped(ComponentState.NotReady, $"it failed with {failure.GetType().Name}. See log event 4003"),
     };
 
-    private static PartVerdict Stopped(PartState state, string cause) => new(state, $"has stopped on this node: {cause}");
+    private static ComponentReadiness Stopped(ComponentState state, string cause) => new(state, $"has stopped on this node: {cause}");
 }

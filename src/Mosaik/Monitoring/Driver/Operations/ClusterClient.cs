@@ -90,7 +90,7 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
             }
 
             if (reply is null || !accept(reply))
-                throw link.Receiver.Undecodable(new DecodeError("invalid cluster reply", 0));
+                throw link.Receiver.AbortUndecodable(new DecodeError("invalid cluster reply", 0));
         }
     }
 }

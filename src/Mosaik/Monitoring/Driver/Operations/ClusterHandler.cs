@@ -32,7 +32,7 @@ internal sealed partial class ClusterHandler(NetworkGroups groups, NetworkCollec
         await using var closing = link.ConfigureAwait(false);
         link.Receiver.MaxPayload = ClusterRequest.MaxBytes;
         var request = ClusterRequest.Decode((await link.ReceiveAsync(first).ConfigureAwait(false)).Span)
-            ?? throw link.Receiver.Undecodable(new DecodeError("invalid cluster request", 0));
+            ?? throw link.Receiver.AbortUndecodable(new DecodeError("invalid cluster request", 0));
         if (request.Network != groups.Context.NetworkId)
         {
             await link.CloseAsync(CloseCode.DifferentNetwork).ConfigureAwait(false);

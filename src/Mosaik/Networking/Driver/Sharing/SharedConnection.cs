@@ -21,8 +21,8 @@ internal sealed class SharedConnection
     internal const int MaxHandshakes = 512;
 
     // The initial stream limit of every transport, and the headroom below which the limit is raised.
-    private const int FirstAllowance = 100;
-    private const int Reserve = 64;
+    private const int InitialStreamLimit = 100;
+    private const int MinStreamHeadroom = 64;
 
     private static readonly TimeSpan OpenDeadline = TimeSpan.FromSeconds(10);
 
@@ -32,20 +32,20 @@ internal sealed class SharedConnection
     private readonly Lock _lock = new();
     private readonly SortedDictionary<long, StreamConnection> _links = []; // sorted, so that links close in a deterministic order
     private readonly HashSet<StreamConnection> _admitted = [];
-    private readonly TimeSpan _idleAfter;
-    private readonly ITimer _idle;
+    private readonly TimeSpan _idleTimeout;
+    private readonly ITimer _idleTimer;
     private int _opening;
-    private int _allowed = FirstAllowance;
-    private long _heardAt;
+    private int _streamLimit = InitialStreamLimit;
+    private long _lastReceivedAt;
     private long _portClosedAt;
-    private bool _isOver;
+    private bool _isClosing;
 
     /// <summary>Takes ownership of a connection. Call <see cref="RunAsync"/> to serve it.</summary>
-    public SharedConnection(LinkContext context, WireProtocol carried, ITransportConnection connection, TimeSpan idleAfter)
+    public SharedConnection(LinkContext context, WireProtocol linkProtocol, ITransportConnection connection, TimeSpan idleTimeout)
     {
-        (Context, Carried, Connection, _idleAfter) = (context, carried, connection, idleAfter);
-        MadeAt = _heardAt = context.TimeProvider.GetTimestamp();
-        _idle = context.TimeProvider.StartTimer(static self => ((SharedConnection)self!).OnIdle(), this, idleAfter, Timeout.InfiniteTimeSpan);
+        (Context, LinkProtocol, Connection, _idleTimeout) = (context, linkProtocol, connection, idleTimeout);
+        CreatedAt = _lastReceivedAt = context.TimeProvider.GetTimestamp();
+        _idleTimer = context.TimeProvider.StartTimer(static self => ((SharedConnection)self!).OnIdle(), this, idleTimeout, Timeout.InfiniteTimeSpan);
         (connection as QuicTransportConnection)?.WatchPort(OnPortClosed);
     }
 
@@ -53,22 +53,22 @@ internal sealed class SharedConnection
     public event EventHandler? PortClosed;
 
     /// <summary>Whether the peer's host has reported that its port is closed, and the peer has been silent since.</summary>
-    public bool IsPortClosed => Volatile.Read(ref _portClosedAt) is not 0 and var at && Context.TimeProvider.GetElapsedTime(at, HeardAt) < ReadLag;
+    public bool IsPortClosed => Volatile.Read(ref _portClosedAt) is not 0 and var closedAt && Context.TimeProvider.GetElapsedTime(closedAt, LastReceivedAt) < ReadLag;
 
     public LinkContext Context { get; }
 
-    public WireProtocol Carried { get; }
+    public WireProtocol LinkProtocol { get; }
 
     public ITransportConnection Connection { get; }
 
     /// <summary>The creation timestamp, on the node's clock.</summary>
-    public long MadeAt { get; }
+    public long CreatedAt { get; }
 
     /// <summary>The timestamp at which any of the links last received data.</summary>
-    public long HeardAt => Volatile.Read(ref _heardAt);
+    public long LastReceivedAt => Volatile.Read(ref _lastReceivedAt);
 
     /// <summary>Whether new links can be opened.</summary>
-    public bool IsOpen => !Volatile.Read(ref _isOver) && Connection.CloseInfo is null;
+    public bool IsOpen => !Volatile.Read(ref _isClosing) && Connection.CloseInfo is null;
 
     /// <summary>Opens a stream for a link, waiting until the peer's stream limit allows it.</summary>
     /// <exception cref="LinkException">
@@ -76,7 +76,7 @@ internal sealed class SharedConnection
     /// </exception>
     public async ValueTask<StreamConnection> OpenAsync(CancellationToken cancellationToken)
     {
-        var (peer, heardAt) = (Connection.RemoteId, HeardAt);
+        var (peer, lastReceivedAt) = (Connection.RemoteId, LastReceivedAt);
         using var deadline = new Deadline(Context.TimeProvider, OpenDeadline, "Opening a stream", peer, null, cancellationToken);
         lock (_lock)
             _opening++;
@@ -86,7 +86,7 @@ internal sealed class SharedConnection
         }
         catch (OperationCanceledException e) when (deadline.IsExpired)
         {
-            throw HeardAt == heardAt
+            throw LastReceivedAt == lastReceivedAt
                 ? deadline.ToException(e)
                 : new LinkException(LinkPhase.Open, LinkErrorKind.Io, peer,
                     $"{peer:N} has reached its limit of QUIC streams on this connection.", CloseCode.NoCapacity, e);
@@ -100,26 +100,26 @@ internal sealed class SharedConnection
             lock (_lock)
             {
                 _opening--;
-                WatchIdleness();
+                StartIdleTimerIfUnused();
             }
         }
     }
 
     /// <summary>Serves inbound links until the connection closes.</summary>
     /// <param name="handler">The handler of the link protocol.</param>
-    /// <param name="used">Called when the first inbound link arrives.</param>
-    public async Task RunAsync(IProtocolHandler handler, Action? used)
+    /// <param name="onFirstLink">Called when the first inbound link arrives.</param>
+    public async Task RunAsync(IProtocolHandler handler, Action? onFirstLink)
     {
         var tasks = new TaskSet(Context.Scheduler);
         using var termination = Context.Termination.UnsafeRegister(static self => ((SharedConnection)self!).Abort(CloseCode.Cancelled), this);
-        tasks.Start(RefuseOthersAsync);
+        tasks.Start(RejectUnidirectionalStreamsAsync);
         try
         {
-            for (; ; used = null)
+            for (; ; onFirstLink = null)
             {
                 var link = Add(await Connection.AcceptStreamAsync(TransportStreamDirection.Bidirectional).ConfigureAwait(false), isDialler: false);
-                var inbound = new InboundConnection(Context, Carried, link, Context.TimeProvider.GetTimestamp());
-                used?.Invoke();
+                var inbound = new InboundConnection(Context, LinkProtocol, link, Context.TimeProvider.GetTimestamp());
+                onFirstLink?.Invoke();
                 tasks.Start(() => ServeAsync(handler, inbound, link));
             }
         }
@@ -128,15 +128,15 @@ internal sealed class SharedConnection
             // The connection closed. WaitClosedAsync returns the reason.
         }
 
-        End(await Connection.WaitClosedAsync().ConfigureAwait(false));
-        await _idle.DisposeAsync().ConfigureAwait(false);
+        CloseAllLinks(await Connection.WaitClosedAsync().ConfigureAwait(false));
+        await _idleTimer.DisposeAsync().ConfigureAwait(false);
         await tasks.WhenEmptyAsync().ConfigureAwait(false);
     }
 
-    public void OnHeard() => Volatile.Write(ref _heardAt, Context.TimeProvider.GetTimestamp());
+    public void OnDataReceived() => Volatile.Write(ref _lastReceivedAt, Context.TimeProvider.GetTimestamp());
 
     /// <summary>Called when either side closes a link.</summary>
-    public void OnClosed(StreamConnection link, TransportCloseInfo info)
+    public void OnLinkClosed(StreamConnection link, TransportCloseInfo info)
     {
         bool isSilent;
         lock (_lock)
@@ -145,8 +145,8 @@ internal sealed class SharedConnection
             _admitted.Remove(link);
 
             // Links that have received data apply their own timeouts. Once none is left, reconnecting reaches the peer sooner than waiting.
-            isSilent = !info.IsRemote && info.Code == Carried.TimeoutCode && !_links.Values.Any(static other => other.WasHeard);
-            WatchIdleness();
+            isSilent = !info.IsRemote && info.Code == LinkProtocol.TimeoutCode && !_links.Values.Any(static other => other.HasReceivedData);
+            StartIdleTimerIfUnused();
         }
 
         if (isSilent)
@@ -167,7 +167,7 @@ internal sealed class SharedConnection
         lock (_lock)
             _links.Add(link.Id, link);
         if (Connection.CloseInfo is { } ended)
-            link.OnEnded(ended); // the other links may already have been notified of the close
+            link.OnConnectionClosed(ended); // the other links may already have been notified of the close
         return link;
     }
 
@@ -181,7 +181,7 @@ internal sealed class SharedConnection
         catch (Exception e)
         {
             if (e is not (MosaikException or OperationCanceledException))
-                NetworkLog.HandlerFailed(Context.Logger, e, Carried.Alpn, link.RemoteId);
+                NetworkLog.HandlerFailed(Context.Logger, e, LinkProtocol.Alpn, link.RemoteId);
             link.Abort(CloseCode.Cancelled, CloseCode.Cancelled.Name);
         }
     }
@@ -189,21 +189,21 @@ internal sealed class SharedConnection
     // Only links that the handler accepted raise the limit, so an unauthorized peer gets no more streams than on any other connection.
     private void Admit(StreamConnection link)
     {
-        int allowed;
+        int streamLimit;
         lock (_lock)
         {
             if (!_links.ContainsKey(link.Id))
                 return;
             _admitted.Add(link);
-            if (_admitted.Count + Reserve <= _allowed || _allowed == MaxLinks + MaxHandshakes)
+            if (_admitted.Count + MinStreamHeadroom <= _streamLimit || _streamLimit == MaxLinks + MaxHandshakes)
                 return;
-            allowed = _allowed = Math.Min(_admitted.Count, MaxLinks) + MaxHandshakes;
+            streamLimit = _streamLimit = Math.Min(_admitted.Count, MaxLinks) + MaxHandshakes;
         }
 
-        Connection.AllowStreams(TransportStreamDirection.Bidirectional, allowed);
+        Connection.AllowStreams(TransportStreamDirection.Bidirectional, streamLimit);
     }
 
-    private async Task RefuseOthersAsync()
+    private async Task RejectUnidirectionalStreamsAsync()
     {
         try
         {
@@ -217,10 +217,10 @@ internal sealed class SharedConnection
         }
     }
 
-    private void WatchIdleness()
+    private void StartIdleTimerIfUnused()
     {
-        if (!_isOver && _links.Count + _opening == 0)
-            _idle.Change(_idleAfter, Timeout.InfiniteTimeSpan);
+        if (!_isClosing && _links.Count + _opening == 0)
+            _idleTimer.Change(_idleTimeout, Timeout.InfiniteTimeSpan);
     }
 
     private void OnIdle()
@@ -229,7 +229,7 @@ internal sealed class SharedConnection
         {
             if (_links.Count + _opening > 0)
                 return;
-            _isOver = true;
+            _isClosing = true;
         }
 
         Abort(CloseCode.Cancelled);
@@ -237,22 +237,22 @@ internal sealed class SharedConnection
 
     private void Abort(CloseCode code)
     {
-        Volatile.Write(ref _isOver, true);
+        Volatile.Write(ref _isClosing, true);
         Connection.Abort(code, code.Name);
     }
 
-    private void End(TransportCloseInfo info)
+    private void CloseAllLinks(TransportCloseInfo info)
     {
         StreamConnection[] links;
         lock (_lock)
         {
-            _isOver = true;
+            _isClosing = true;
             links = [.. _links.Values];
             _links.Clear();
             _admitted.Clear();
         }
 
         foreach (var link in links)
-            link.OnEnded(info);
+            link.OnConnectionClosed(info);
     }
 }

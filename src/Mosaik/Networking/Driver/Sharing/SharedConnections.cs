@@ -10,19 +10,19 @@ namespace Mosaik.Networking.Driver.Sharing;
 /// sharing gets one connection per link (docs/protocol/links.md#shared-connections). Thread-safe.
 /// </summary>
 /// <param name="node">This node.</param>
-/// <param name="sharing">The protocol of the shared connections.</param>
-/// <param name="carried">The protocol of the links.</param>
+/// <param name="connectionProtocol">The protocol of the shared connections.</param>
+/// <param name="linkProtocol">The protocol of the links.</param>
 /// <param name="handler">Serves inbound links.</param>
-/// <param name="idleAfter">How long a connection without links is kept.</param>
+/// <param name="idleTimeout">How long a connection without links is kept.</param>
 internal sealed class SharedConnections(
-    LocalNode node, WireProtocol sharing, WireProtocol carried, IProtocolHandler handler, TimeSpan idleAfter) : IProtocolHandler
+    LocalNode node, WireProtocol connectionProtocol, WireProtocol linkProtocol, IProtocolHandler handler, TimeSpan idleTimeout) : IProtocolHandler
 {
     /// <summary>Callers do not join an older attempt, because its retransmissions have backed off and its addresses may be incomplete.</summary>
-    private static readonly TimeSpan FreshDial = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxJoinableDialAge = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
     private readonly Dictionary<PeerId, List<SharedConnection>> _open = [];
-    private readonly Dictionary<PeerId, Dial> _dials = [];
+    private readonly Dictionary<PeerId, PendingDial> _dials = [];
 
     /// <summary>A simulation hook that receives the stream or dedicated connection on which a link is about to open.</summary>
     public Action<ITransportConnection>? Opening { get; set; }
@@ -35,26 +35,26 @@ internal sealed class SharedConnections(
     {
         var connection = mayShare
             ? await ConnectAsync(address, cancellationToken).ConfigureAwait(false)
-            : await node.ConnectAsync(carried, address, cancellationToken).ConfigureAwait(false);
+            : await node.ConnectAsync(linkProtocol, address, cancellationToken).ConfigureAwait(false);
         Opening?.Invoke(connection);
-        return await Link.OpenAsync(node.Links, carried, connection, node.Termination, cancellationToken).ConfigureAwait(false);
+        return await Link.OpenAsync(node.Links, linkProtocol, connection, node.Termination, cancellationToken).ConfigureAwait(false);
     }
 
     /// <inheritdoc/>
     public async ValueTask ServeAsync(InboundConnection inbound, CancellationToken termination)
     {
         // Register the connection only when its first link arrives. Until then, the peer may drop it in favor of one that this node opened.
-        var shared = new SharedConnection(node.Links, carried, inbound.Connection, idleAfter);
+        var shared = new SharedConnection(node.Links, linkProtocol, inbound.Connection, idleTimeout);
         await RunAsync(shared, () =>
         {
-            Dial? dial;
+            PendingDial? dial;
             lock (_lock)
             {
                 Add(shared);
                 _dials.Remove(inbound.RemoteId, out dial);
             }
 
-            dial?.Ended.TrySetResult(new Outcome(IsWorthWaiting: true, null));
+            dial?.Completed.TrySetResult(new Outcome(CanShare: true, null));
         }).ConfigureAwait(false);
     }
 
@@ -64,49 +64,49 @@ internal sealed class SharedConnections(
         for (var mayWait = true; ;)
         {
             SharedConnection? shared;
-            Dial? joined = null, own = null;
+            PendingDial? joined = null, started = null;
             lock (_lock)
             {
-                shared = Choose(peer);
-                if (shared is null && mayWait && (!_dials.TryGetValue(peer, out joined) || node.Now - joined.BeganAt >= FreshDial))
-                    (joined, own) = (null, _dials[peer] = new Dial(node.Now, new Completion<Outcome>(node.Links.Scheduler)));
+                shared = SelectConnection(peer);
+                if (shared is null && mayWait && (!_dials.TryGetValue(peer, out joined) || node.Now - joined.StartedAt >= MaxJoinableDialAge))
+                    (joined, started) = (null, _dials[peer] = new PendingDial(node.Now, new Completion<Outcome>(node.Links.Scheduler)));
             }
 
             if (shared is not null)
                 return await shared.OpenAsync(cancellationToken).ConfigureAwait(false);
             if (joined is null)
             {
-                if (await DialAsync(address, own, cancellationToken).ConfigureAwait(false) is { } alone)
-                    return alone;
+                if (await DialAsync(address, started, cancellationToken).ConfigureAwait(false) is { } dedicated)
+                    return dedicated;
                 continue;
             }
 
-            var outcome = await joined.Ended.WaitAsync(cancellationToken).ConfigureAwait(false);
+            var outcome = await joined.Completed.WaitAsync(cancellationToken).ConfigureAwait(false);
             if (outcome.Failure is { } failure)
                 throw new LinkException(LinkPhase.Open, LinkErrorKind.Io, peer, failure.Message, null, failure);
-            mayWait = outcome.IsWorthWaiting;
+            mayWait = outcome.CanShare;
         }
     }
 
     /// <returns>A dedicated connection if the peer does not support sharing, or null if a shared connection now exists.</returns>
-    private async ValueTask<ITransportConnection?> DialAsync(EndpointAddress address, Dial? dial, CancellationToken cancellationToken)
+    private async ValueTask<ITransportConnection?> DialAsync(EndpointAddress address, PendingDial? dial, CancellationToken cancellationToken)
     {
-        var outcome = new Outcome(IsWorthWaiting: true, null); // if this caller cancels, a waiter takes over
+        var outcome = new Outcome(CanShare: true, null); // if this caller cancels, a waiter takes over
         try
         {
-            var connection = await node.ConnectAsync(carried, address, rather: sharing, cancellationToken).ConfigureAwait(false);
-            if (connection.Alpn != sharing.Alpn)
+            var connection = await node.ConnectAsync(linkProtocol, address, preferred: connectionProtocol, cancellationToken).ConfigureAwait(false);
+            if (connection.Alpn != connectionProtocol.Alpn)
             {
-                outcome = new Outcome(IsWorthWaiting: false, null);
+                outcome = new Outcome(CanShare: false, null);
                 return connection;
             }
 
-            Keep(connection);
+            RegisterOutbound(connection);
             return null;
         }
         catch (MosaikException e)
         {
-            outcome = new Outcome(IsWorthWaiting: false, e);
+            outcome = new Outcome(CanShare: false, e);
             throw;
         }
         finally
@@ -117,39 +117,39 @@ internal sealed class SharedConnections(
                     _dials.Remove(address.Id);
             }
 
-            dial?.Ended.TrySetResult(outcome);
+            dial?.Completed.TrySetResult(outcome);
         }
     }
 
-    private void Keep(ITransportConnection connection)
+    private void RegisterOutbound(ITransportConnection connection)
     {
         if (connection.CloseInfo is { } ended)
             throw new LinkException(LinkPhase.Open, LinkErrorKind.Io, connection.RemoteId, $"The connection to {connection.RemoteId:N} was {ended}.");
         SharedConnection? shared = null;
         lock (_lock)
         {
-            if (Choose(connection.RemoteId) is null)
-                Add(shared = new SharedConnection(node.Links, carried, connection, idleAfter));
+            if (SelectConnection(connection.RemoteId) is null)
+                Add(shared = new SharedConnection(node.Links, linkProtocol, connection, idleTimeout));
         }
 
         if (shared is null)
             connection.Abort(CloseCode.None, ""); // another connection was registered first
         else
-            node.Own(() => RunAsync(shared, null));
+            node.StartBackgroundTask(() => RunAsync(shared, null));
     }
 
-    private async Task RunAsync(SharedConnection shared, Action? used)
+    private async Task RunAsync(SharedConnection shared, Action? onFirstLink)
     {
         try
         {
-            await shared.RunAsync(handler, used).ConfigureAwait(false);
+            await shared.RunAsync(handler, onFirstLink).ConfigureAwait(false);
         }
         finally
         {
             lock (_lock)
             {
                 var peer = shared.Connection.RemoteId;
-                if (_open.TryGetValue(peer, out var all) && all.Remove(shared) && all.Count == 0)
+                if (_open.TryGetValue(peer, out var connections) && connections.Remove(shared) && connections.Count == 0)
                     _open.Remove(peer);
             }
         }
@@ -157,26 +157,26 @@ internal sealed class SharedConnections(
 
     private void Add(SharedConnection shared)
     {
-        if (!_open.TryGetValue(shared.Connection.RemoteId, out var all))
-            _open[shared.Connection.RemoteId] = all = [];
-        all.Add(shared);
+        if (!_open.TryGetValue(shared.Connection.RemoteId, out var connections))
+            _open[shared.Connection.RemoteId] = connections = [];
+        connections.Add(shared);
     }
 
     /// <summary>
     /// Selects the connection for a new link. After a simultaneous open, both sides prefer the connection opened by the lower id, so the
     /// other becomes idle. A connection that has been silent since a newer one was created is skipped, because its process may have exited.
     /// </summary>
-    private SharedConnection? Choose(PeerId peer)
+    private SharedConnection? SelectConnection(PeerId peer)
     {
-        if (!_open.TryGetValue(peer, out var all) || all.FindLast(static c => c.IsOpen) is not { } newest)
+        if (!_open.TryGetValue(peer, out var connections) || connections.FindLast(static c => c.IsOpen) is not { } newest)
             return null;
-        var alive = all.FindAll(c => c.IsOpen && c.HeardAt >= newest.MadeAt);
+        var alive = connections.FindAll(c => c.IsOpen && c.LastReceivedAt >= newest.CreatedAt);
         return alive.Find(c => c.Connection.IsDialler == node.Id < peer) ?? alive.FirstOrDefault();
     }
 
-    private sealed record Dial(TimeSpan BeganAt, Completion<Outcome> Ended);
+    private sealed record PendingDial(TimeSpan StartedAt, Completion<Outcome> Completed);
 
-    /// <param name="IsWorthWaiting">False if the peer does not support sharing, so each caller must connect separately.</param>
+    /// <param name="CanShare">False if the peer does not support sharing, so each caller must connect separately.</param>
     /// <param name="Failure">The error, if the peer is unreachable.</param>
-    private sealed record Outcome(bool IsWorthWaiting, MosaikException? Failure);
+    private sealed record Outcome(bool CanShare, MosaikException? Failure);
 }

@@ -17,27 +17,27 @@ internal sealed class StreamConnection(SharedConnection shared, ITransportStream
     private static long LastId;
 
     private readonly Completion<TransportCloseInfo> _closed = new(shared.Context.Scheduler);
-    private int _isTaken;
+    private int _isStreamClaimed;
 
     /// <summary>The connection that carries this stream.</summary>
     public SharedConnection Shared => shared;
 
-    public bool WasHeard { get; private set; }
+    public bool HasReceivedData { get; private set; }
 
     /// <summary>A negative id, which cannot collide with the ids that transports assign.</summary>
     public long Id { get; } = Interlocked.Decrement(ref LastId);
 
-    public PeerId RemoteId => Below.RemoteId;
+    public PeerId RemoteId => Underlying.RemoteId;
 
-    public string Alpn => shared.Carried.Alpn;
+    public string Alpn => shared.LinkProtocol.Alpn;
 
     public bool IsDialler => isDialler;
 
-    public IPEndPoint RemoteEndPoint => Below.RemoteEndPoint;
+    public IPEndPoint RemoteEndPoint => Underlying.RemoteEndPoint;
 
-    public TransportAddress RemoteAddress => Below.RemoteAddress;
+    public TransportAddress RemoteAddress => Underlying.RemoteAddress;
 
-    public TimeSpan? Rtt => Below.Rtt;
+    public TimeSpan? Rtt => Underlying.Rtt;
 
     public TransportCloseInfo? CloseInfo => _closed.TryGetResult(out var info) ? info : null;
 
@@ -45,17 +45,17 @@ internal sealed class StreamConnection(SharedConnection shared, ITransportStream
 
     TransportStreamDirection ITransportStream.Direction => TransportStreamDirection.Bidirectional;
 
-    private ITransportConnection Below => shared.Connection;
+    private ITransportConnection Underlying => shared.Connection;
 
     public ValueTask<ITransportStream> OpenStreamAsync(TransportStreamDirection direction, CancellationToken cancellationToken = default) =>
-        isDialler && TryTake(direction) ? new(this) : throw new InvalidOperationException(
+        isDialler && TryClaimStream(direction) ? new(this) : throw new InvalidOperationException(
             "A link has only one stream, which the client opens.");
 
     public async ValueTask<ITransportStream> AcceptStreamAsync(TransportStreamDirection direction, CancellationToken cancellationToken = default)
     {
-        if (!isDialler && TryTake(direction))
+        if (!isDialler && TryClaimStream(direction))
             return this;
-        throw Closed(await _closed.WaitAsync(cancellationToken).ConfigureAwait(false), null);
+        throw CreateClosedException(await _closed.WaitAsync(cancellationToken).ConfigureAwait(false), null);
     }
 
     public ValueTask CloseAsync(CloseCode code, string reason)
@@ -70,14 +70,14 @@ internal sealed class StreamConnection(SharedConnection shared, ITransportStream
 
     public void ExportKeyingMaterial(ReadOnlySpan<byte> label, ReadOnlySpan<byte> context, Span<byte> output)
     {
-        var own = new byte[context.Length + sizeof(long)];
-        context.CopyTo(own);
-        BinaryPrimitives.WriteInt64BigEndian(own.AsSpan(context.Length), stream.Id);
-        Below.ExportKeyingMaterial(label, own, output);
+        var streamContext = new byte[context.Length + sizeof(long)];
+        context.CopyTo(streamContext);
+        BinaryPrimitives.WriteInt64BigEndian(streamContext.AsSpan(context.Length), stream.Id);
+        Underlying.ExportKeyingMaterial(label, streamContext, output);
     }
 
     /// <summary>Called when the underlying connection closes. Data that has already arrived can still be read.</summary>
-    public void OnEnded(TransportCloseInfo info) => _closed.TrySetResult(info);
+    public void OnConnectionClosed(TransportCloseInfo info) => _closed.TrySetResult(info);
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     async ValueTask<int> ITransportStream.ReadAsync(Memory<byte> destination, CancellationToken cancellationToken)
@@ -85,8 +85,8 @@ internal sealed class StreamConnection(SharedConnection shared, ITransportStream
         try
         {
             var read = await stream.ReadAsync(destination, cancellationToken).ConfigureAwait(false);
-            WasHeard = true;
-            shared.OnHeard();
+            HasReceivedData = true;
+            shared.OnDataReceived();
             return read;
         }
         catch (TransportException e)
@@ -110,20 +110,20 @@ internal sealed class StreamConnection(SharedConnection shared, ITransportStream
 
     void ITransportStream.StopSending(CloseCode code) => Abort(code, code.Name);
 
-    private bool TryTake(TransportStreamDirection direction) =>
-        direction == TransportStreamDirection.Bidirectional && Interlocked.Exchange(ref _isTaken, 1) == 0;
+    private bool TryClaimStream(TransportStreamDirection direction) =>
+        direction == TransportStreamDirection.Bidirectional && Interlocked.Exchange(ref _isStreamClaimed, 1) == 0;
 
     private void Close(TransportCloseInfo info)
     {
-        if (Below.CloseInfo is { } ended)
+        if (Underlying.CloseInfo is { } ended)
         {
-            OnEnded(ended);
+            OnConnectionClosed(ended);
         }
         else if (_closed.TrySetResult(info))
         {
             stream.Reset(info.Code);
             stream.StopSending(info.Code);
-            shared.OnClosed(this, info);
+            shared.OnLinkClosed(this, info);
         }
     }
 
@@ -145,10 +145,10 @@ internal sealed class StreamConnection(SharedConnection shared, ITransportStream
         if (error.Kind is TransportErrorKind.StreamReset or TransportErrorKind.StreamStopped)
             Close(new TransportCloseInfo(TransportCloseKind.Application, true, error.StreamCode, error.StreamCode.Name));
         else if (error.CloseInfo is { } ended)
-            OnEnded(ended);
-        return CloseInfo is { } info && info != error.CloseInfo ? Closed(info, error) : error;
+            OnConnectionClosed(ended);
+        return CloseInfo is { } info && info != error.CloseInfo ? CreateClosedException(info, error) : error;
     }
 
-    private TransportException Closed(TransportCloseInfo info, Exception? cause) =>
+    private TransportException CreateClosedException(TransportCloseInfo info, Exception? cause) =>
         new(TransportErrorKind.ConnectionClosed, $"The link to {RemoteId:N} was {info}.", info, cause);
 }

@@ -7,9 +7,9 @@ namespace Mosaik.Networking.Protocol.Routers;
 /// The message that both sides exchange before port guessing, a NAT traversal technique in which one side opens many ports and the other
 /// probes for them. The two offers determine the roles (docs/protocol/routers.md#port-guessing).
 /// </summary>
-/// <param name="View">The sender's external IPv4 address and NAT behavior.</param>
+/// <param name="Observation">The sender's external IPv4 address and NAT behavior.</param>
 /// <param name="Round">In the client's offer, the number of its failed attempts with this peer.</param>
-internal sealed record GuessOffer(OutsideView View, byte Round)
+internal sealed record GuessOffer(NatObservation Observation, byte Round)
 {
     /// <summary>The encoded length in bytes.</summary>
     public const int Length = 8;
@@ -26,13 +26,13 @@ internal sealed record GuessOffer(OutsideView View, byte Round)
     public static GuessOffer? Read(ReadOnlySpan<byte> bytes)
     {
         const byte Loopback = 127, FirstMulticast = 224;
-        if (bytes is not [>= (byte)Steadiness.Steady and <= (byte)Steadiness.Varying, var round, not (0 or Loopback or >= FirstMulticast), _, _, _, _, _]
+        if (bytes is not [>= (byte)NatBehavior.EndpointIndependent and <= (byte)NatBehavior.Symmetric, var round, not (0 or Loopback or >= FirstMulticast), _, _, _, _, _]
             || BinaryPrimitives.ReadUInt16BigEndian(bytes[6..]) is not (> 0 and var port))
         {
             return null;
         }
 
-        return new GuessOffer(new OutsideView(new IPEndPoint(new IPAddress(bytes[2..6]), port), (Steadiness)bytes[0]), round);
+        return new GuessOffer(new NatObservation(new IPEndPoint(new IPAddress(bytes[2..6]), port), (NatBehavior)bytes[0]), round);
     }
 
     /// <summary>
@@ -40,19 +40,19 @@ internal sealed record GuessOffer(OutsideView View, byte Round)
     /// </summary>
     public static bool? DiallerOpens(GuessOffer dialler, GuessOffer acceptor)
     {
-        var (first, second) = (dialler.View.Steadiness, acceptor.View.Steadiness);
-        if (dialler.View.Address.Address.Equals(acceptor.View.Address.Address))
+        var (first, second) = (dialler.Observation.Behavior, acceptor.Observation.Behavior);
+        if (dialler.Observation.Address.Address.Equals(acceptor.Observation.Address.Address))
             return null;
-        return first != second ? first > second : first == Steadiness.Unknown ? dialler.Round % 2 == 0 : null;
+        return first != second ? first > second : first == NatBehavior.Unknown ? dialler.Round % 2 == 0 : null;
     }
 
     /// <summary>Encodes the offer.</summary>
-    public byte[] Write() => [(byte)View.Steadiness, Round, .. View.Address.Address.GetAddressBytes(), (byte)(View.Address.Port >> 8), (byte)View.Address.Port];
+    public byte[] Write() => [(byte)Observation.Behavior, Round, .. Observation.Address.Address.GetAddressBytes(), (byte)(Observation.Address.Port >> 8), (byte)Observation.Address.Port];
 
     /// <summary>
     /// Returns the target of the nth guess at the offer's sender. Guesses are evenly spaced from the sender's known port: this is as good
     /// as random against random port allocation, and succeeds early against sequential allocation.
     /// </summary>
     public IPEndPoint Guess(int number) =>
-        new(View.Address.Address, FirstPort + ((View.Address.Port + PortCount - FirstPort + ((number + 1) * (PortCount / Guesses))) % PortCount));
+        new(Observation.Address.Address, FirstPort + ((Observation.Address.Port + PortCount - FirstPort + ((number + 1) * (PortCount / Guesses))) % PortCount));
 }

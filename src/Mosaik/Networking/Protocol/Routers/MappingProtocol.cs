@@ -9,13 +9,13 @@ internal abstract class MappingProtocol
     public abstract string Name { get; }
 
     /// <summary>The request to send next.</summary>
-    public abstract RouterQuestion Question { get; }
+    public abstract RouterRequest CurrentRequest { get; }
 
     /// <summary>Starts the sequence that creates or renews a mapping.</summary>
-    public abstract void BeginAsking(MappingPlace place, uint seconds);
+    public abstract void BeginMapping(MappingTarget target, uint lifetimeSeconds);
 
     /// <summary>Starts the single request that deletes the last granted mapping.</summary>
-    public abstract void BeginGivingBack();
+    public abstract void BeginRelease();
 
     /// <summary>Handles a datagram from the given port of the router. Returns null if it is not a response to the current request.</summary>
     public abstract MappingStep? Read(int port, ReadOnlySpan<byte> datagram);

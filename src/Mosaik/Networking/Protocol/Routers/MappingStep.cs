@@ -9,7 +9,7 @@ internal abstract record MappingStep
     internal sealed record Next : MappingStep;
 
     /// <summary>The router forwards this external address for the given lifetime.</summary>
-    internal sealed record Granted(IPEndPoint Outside, TimeSpan Lifetime) : MappingStep;
+    internal sealed record Granted(IPEndPoint External, TimeSpan Lifetime) : MappingStep;
 
     /// <summary>The mapping failed. The reason never contains text supplied by the router.</summary>
     internal sealed record Refused(string Reason) : MappingStep;

@@ -6,50 +6,50 @@ namespace Mosaik.Networking.Protocol.Routers;
 /// <summary>The NAT Port Mapping Protocol (RFC 6886 §3). It requests the router's external address, and then a port mapping.</summary>
 internal sealed class NatPmp : MappingProtocol
 {
-    private const byte Version = 0, AskAddress = 0, MapUdp = 1, ResponseBit = 0x80;
+    private const byte Version = 0, GetExternalAddress = 0, MapUdp = 1, ResponseBit = 0x80;
 
-    private MappingPlace _place = null!; // set by BeginMapping
-    private IPAddress? _outside;
+    private MappingTarget _target = null!; // set by BeginMapping
+    private IPAddress? _externalAddress;
     private int? _grantedPort;
-    private uint _seconds;
+    private uint _lifetimeSeconds;
 
     public override string Name => "NAT-PMP";
 
-    public override RouterQuestion Question =>
-        new RouterQuestion.Datagram(_outside is null ? [Version, AskAddress] : MapRequest(), new IPEndPoint(_place.Router, Pcp.Port));
+    public override RouterRequest CurrentRequest =>
+        new RouterRequest.Datagram(_externalAddress is null ? [Version, GetExternalAddress] : MapRequest(), new IPEndPoint(_target.Router, Pcp.Port));
 
-    public override void BeginAsking(MappingPlace place, uint seconds) => (_place, _seconds, _outside) = (place, seconds, null);
+    public override void BeginMapping(MappingTarget target, uint lifetimeSeconds) => (_target, _lifetimeSeconds, _externalAddress) = (target, lifetimeSeconds, null);
 
-    public override void BeginGivingBack() => (_seconds, _outside) = (0, _place.SeenAt);
+    public override void BeginRelease() => (_lifetimeSeconds, _externalAddress) = (0, _target.ObservedAddress);
 
     public override MappingStep? Read(int port, ReadOnlySpan<byte> datagram)
     {
-        if (port != Pcp.Port || datagram is not [Version, var opcode, _, _, ..] || opcode != ((_outside is null ? AskAddress : MapUdp) | ResponseBit))
+        if (port != Pcp.Port || datagram is not [Version, var opcode, _, _, ..] || opcode != ((_externalAddress is null ? GetExternalAddress : MapUdp) | ResponseBit))
             return null;
         if (BinaryPrimitives.ReadUInt16BigEndian(datagram[2..]) is not 0 and var result)
             return new MappingStep.Refused($"result {result}");
-        if (datagram.Length < (_outside is null ? 12 : 16))
+        if (datagram.Length < (_externalAddress is null ? 12 : 16))
             return null;
-        if (_outside is null)
+        if (_externalAddress is null)
         {
-            _outside = new IPAddress(datagram[8..12]);
+            _externalAddress = new IPAddress(datagram[8..12]);
             return new MappingStep.Next();
         }
 
-        if (BinaryPrimitives.ReadUInt16BigEndian(datagram[8..]) != _place.Inside.Port)
+        if (BinaryPrimitives.ReadUInt16BigEndian(datagram[8..]) != _target.InternalEndPoint.Port)
             return null;
-        var outside = new IPEndPoint(_outside, BinaryPrimitives.ReadUInt16BigEndian(datagram[10..]));
-        _grantedPort = _seconds == 0 ? null : outside.Port;
-        return new MappingStep.Granted(outside, TimeSpan.FromSeconds(BinaryPrimitives.ReadUInt32BigEndian(datagram[12..])));
+        var external = new IPEndPoint(_externalAddress, BinaryPrimitives.ReadUInt16BigEndian(datagram[10..]));
+        _grantedPort = _lifetimeSeconds == 0 ? null : external.Port;
+        return new MappingStep.Granted(external, TimeSpan.FromSeconds(BinaryPrimitives.ReadUInt32BigEndian(datagram[12..])));
     }
 
     private byte[] MapRequest()
     {
         var request = new byte[12];
         request[1] = MapUdp;
-        BinaryPrimitives.WriteUInt16BigEndian(request.AsSpan(4), (ushort)_place.Inside.Port);
-        BinaryPrimitives.WriteUInt16BigEndian(request.AsSpan(6), (ushort)(_seconds == 0 ? 0 : _grantedPort ?? _place.Inside.Port));
-        BinaryPrimitives.WriteUInt32BigEndian(request.AsSpan(8), _seconds);
+        BinaryPrimitives.WriteUInt16BigEndian(request.AsSpan(4), (ushort)_target.InternalEndPoint.Port);
+        BinaryPrimitives.WriteUInt16BigEndian(request.AsSpan(6), (ushort)(_lifetimeSeconds == 0 ? 0 : _grantedPort ?? _target.InternalEndPoint.Port));
+        BinaryPrimitives.WriteUInt32BigEndian(request.AsSpan(8), _lifetimeSeconds);
         return request;
     }
 }

@@ -14,35 +14,35 @@ internal sealed class Pcp(byte[] nonce) : MappingProtocol
 
     private const byte Version = 2, Map = 1, ResponseBit = 0x80, Udp = 17;
     private const int Length = 60;
-    private const int ResultAt = 3, LifetimeAt = 4, ClientAt = 8, NonceAt = 24, ProtocolAt = 36, InsidePortAt = 40, OutsidePortAt = 42, OutsideAt = 44;
+    private const int ResultAt = 3, LifetimeAt = 4, ClientAt = 8, NonceAt = 24, ProtocolAt = 36, InternalPortAt = 40, ExternalPortAt = 42, ExternalIpAt = 44;
 
-    private MappingPlace _place = null!; // set by BeginMapping
+    private MappingTarget _target = null!; // set by BeginMapping
     private int? _grantedPort;
-    private uint _seconds;
+    private uint _lifetimeSeconds;
 
     public override string Name => "PCP";
 
-    public override RouterQuestion Question
+    public override RouterRequest CurrentRequest
     {
         get
         {
             // Suggest the previous port, so that a restarted router assigns it again. A delete request suggests no port (§15.1).
-            var wish = _seconds == 0 ? 0 : _grantedPort ?? _place.Inside.Port;
+            var suggestedPort = _lifetimeSeconds == 0 ? 0 : _grantedPort ?? _target.InternalEndPoint.Port;
             var request = new byte[Length];
             (request[0], request[1], request[ProtocolAt]) = (Version, Map, Udp);
-            BinaryPrimitives.WriteUInt32BigEndian(request.AsSpan(LifetimeAt), _seconds);
-            _place.Inside.Address.MapToIPv6().GetAddressBytes().CopyTo(request, ClientAt);
+            BinaryPrimitives.WriteUInt32BigEndian(request.AsSpan(LifetimeAt), _lifetimeSeconds);
+            _target.InternalEndPoint.Address.MapToIPv6().GetAddressBytes().CopyTo(request, ClientAt);
             nonce.CopyTo(request, NonceAt);
-            BinaryPrimitives.WriteUInt16BigEndian(request.AsSpan(InsidePortAt), (ushort)_place.Inside.Port);
-            BinaryPrimitives.WriteUInt16BigEndian(request.AsSpan(OutsidePortAt), (ushort)wish);
-            IPAddress.Any.MapToIPv6().GetAddressBytes().CopyTo(request, OutsideAt);
-            return new RouterQuestion.Datagram(request, new IPEndPoint(_place.Router, Port));
+            BinaryPrimitives.WriteUInt16BigEndian(request.AsSpan(InternalPortAt), (ushort)_target.InternalEndPoint.Port);
+            BinaryPrimitives.WriteUInt16BigEndian(request.AsSpan(ExternalPortAt), (ushort)suggestedPort);
+            IPAddress.Any.MapToIPv6().GetAddressBytes().CopyTo(request, ExternalIpAt);
+            return new RouterRequest.Datagram(request, new IPEndPoint(_target.Router, Port));
         }
     }
 
-    public override void BeginAsking(MappingPlace place, uint seconds) => (_place, _seconds) = (place, seconds);
+    public override void BeginMapping(MappingTarget target, uint lifetimeSeconds) => (_target, _lifetimeSeconds) = (target, lifetimeSeconds);
 
-    public override void BeginGivingBack() => _seconds = 0;
+    public override void BeginRelease() => _lifetimeSeconds = 0;
 
     public override MappingStep? Read(int port, ReadOnlySpan<byte> datagram)
     {
@@ -54,16 +54,16 @@ internal sealed class Pcp(byte[] nonce) : MappingProtocol
             return datagram[ResultAt] == UnsupportedVersion ? new MappingStep.Refused(
                 "the router does not support this protocol version") : null;
         if (datagram.Length < Length || datagram[1] != (Map | ResponseBit) || !datagram.Slice(NonceAt, NonceLength).SequenceEqual(nonce)
-            || datagram[ProtocolAt] != Udp || BinaryPrimitives.ReadUInt16BigEndian(datagram[InsidePortAt..]) != _place.Inside.Port)
+            || datagram[ProtocolAt] != Udp || BinaryPrimitives.ReadUInt16BigEndian(datagram[InternalPortAt..]) != _target.InternalEndPoint.Port)
         {
             return null;
         }
 
         if (datagram[ResultAt] != 0)
             return new MappingStep.Refused($"result {datagram[ResultAt]}");
-        var address = new IPAddress(datagram[OutsideAt..Length]);
-        var outside = new IPEndPoint(address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address, BinaryPrimitives.ReadUInt16BigEndian(datagram[OutsidePortAt..]));
-        _grantedPort = _seconds == 0 ? null : outside.Port;
-        return new MappingStep.Granted(outside, TimeSpan.FromSeconds(BinaryPrimitives.ReadUInt32BigEndian(datagram[LifetimeAt..])));
+        var address = new IPAddress(datagram[ExternalIpAt..Length]);
+        var external = new IPEndPoint(address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address, BinaryPrimitives.ReadUInt16BigEndian(datagram[ExternalPortAt..]));
+        _grantedPort = _lifetimeSeconds == 0 ? null : external.Port;
+        return new MappingStep.Granted(external, TimeSpan.FromSeconds(BinaryPrimitives.ReadUInt32BigEndian(datagram[LifetimeAt..])));
     }
 }

@@ -7,7 +7,7 @@ namespace Mosaik.Networking.Protocol.Routers;
 /// Obtains and renews a port mapping, trying PCP, NAT-PMP and UPnP until the router grants one (docs/protocol/routers.md#port-mapping).
 /// </summary>
 /// <remarks>
-/// One request is pending at a time: <see cref="Ask"/> returns it, and a response or <see cref="OnSilence"/> completes it. A renewal starts
+/// One request is pending at a time: <see cref="GetRequest"/> returns it, and a response or <see cref="OnNoResponse"/> completes it. A renewal starts
 /// with the protocol that last succeeded.
 /// </remarks>
 internal sealed class PortMappingCore
@@ -16,43 +16,43 @@ internal sealed class PortMappingCore
     public static readonly TimeSpan Lifetime = TimeSpan.FromMinutes(10);
 
     /// <summary>The delay after the first failed attempt. It doubles with each further failure.</summary>
-    public static readonly TimeSpan FirstPause = TimeSpan.FromMinutes(1);
+    public static readonly TimeSpan InitialDelay = TimeSpan.FromMinutes(1);
 
-    public static readonly TimeSpan LongestPause = TimeSpan.FromMinutes(30);
+    public static readonly TimeSpan MaxDelay = TimeSpan.FromMinutes(30);
 
     /// <summary>A shorter mapping is rejected, because it would need too many renewals.</summary>
-    private static readonly TimeSpan ShortestLifetime = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan MinLifetime = TimeSpan.FromSeconds(10);
 
     private const int DatagramTries = 3;
 
-    private static readonly TimeSpan FirstDatagramPatience = TimeSpan.FromMilliseconds(250);
-    private static readonly TimeSpan WebPatience = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan InitialDatagramTimeout = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan HttpTimeout = TimeSpan.FromSeconds(3);
 
     private readonly MappingProtocol[] _protocols;
     private readonly List<string> _refusals = [];   // collected during the current attempt
-    private int _turn;
-    private MappingProtocol? _holder;               // null while there is no mapping to release
+    private int _protocolIndex;
+    private MappingProtocol? _grantedBy;               // null while there is no mapping to release
     private Phase _phase;
-    private int _silences;
-    private TimeSpan _pause;
+    private int _timeouts;
+    private TimeSpan _delay;
 
     /// <summary>Creates the state machine. Its first request is due immediately.</summary>
-    public PortMappingCore(MappingPlace place, RandomSource random)
+    public PortMappingCore(MappingTarget target, RandomSource random)
     {
         var nonce = new byte[Pcp.NonceLength];
         random.Fill(nonce);
         _protocols = [new Pcp(nonce), new NatPmp(), new Upnp(random)];
-        Place = place;
+        Target = target;
     }
 
     private enum Phase
     {
-        Resting,
-        Asking,
-        GivingBack,
+        Idle,
+        Requesting,
+        Releasing,
     }
 
-    public MappingPlace Place { get; private set; }
+    public MappingTarget Target { get; private set; }
 
     /// <summary>The external address that the router forwards to this node, or null.</summary>
     public IPEndPoint? Mapped { get; private set; }
@@ -63,70 +63,70 @@ internal sealed class PortMappingCore
     /// <summary>The time at which the next attempt or renewal is due.</summary>
     public TimeSpan NextAttempt { get; private set; }
 
-    public TimeSpan Patience => Speaker.Question is RouterQuestion.Web ? WebPatience : FirstDatagramPatience * (1 << _silences);
+    public TimeSpan RequestTimeout => ActiveProtocol.CurrentRequest is RouterRequest.Http ? HttpTimeout : InitialDatagramTimeout * (1 << _timeouts);
 
-    private MappingProtocol Speaker => _phase == Phase.GivingBack ? _holder! : _protocols[_turn]; // set when releasing
+    private MappingProtocol ActiveProtocol => _phase == Phase.Releasing ? _grantedBy! : _protocols[_protocolIndex]; // set when releasing
 
     /// <summary>Returns the request to send now, or null if none is due before <see cref="NextAttempt"/>.</summary>
-    public RouterQuestion? Ask(TimeSpan now)
+    public RouterRequest? GetRequest(TimeSpan now)
     {
-        if (_phase == Phase.Resting && now >= NextAttempt)
+        if (_phase == Phase.Idle && now >= NextAttempt)
         {
             _refusals.Clear();
-            BeginAsking();
+            BeginMapping();
         }
 
-        return _phase == Phase.Resting ? null : Speaker.Question;
+        return _phase == Phase.Idle ? null : ActiveProtocol.CurrentRequest;
     }
 
     /// <summary>Handles a received datagram. Returns true if it answered the pending request.</summary>
     public bool OnDatagram(TimeSpan now, IPEndPoint from, ReadOnlySpan<byte> datagram) =>
-        _phase != Phase.Resting && from.Address.Equals(Place.Router) && Take(now, Speaker.Read(from.Port, datagram));
+        _phase != Phase.Idle && from.Address.Equals(Target.Router) && ApplyStep(now, ActiveProtocol.Read(from.Port, datagram));
 
-    public void OnWebAnswer(TimeSpan now, int status, string body) => Take(now, Speaker.Read(status, body));
+    public void OnHttpResponse(TimeSpan now, int status, string body) => ApplyStep(now, ActiveProtocol.Read(status, body));
 
     /// <summary>Called when the request could not be sent or timed out.</summary>
-    public void OnSilence(TimeSpan now)
+    public void OnNoResponse(TimeSpan now)
     {
-        if (Speaker.Question is RouterQuestion.Web || ++_silences == DatagramTries)
-            Take(now, new MappingStep.Refused("no answer"));
+        if (ActiveProtocol.CurrentRequest is RouterRequest.Http || ++_timeouts == DatagramTries)
+            ApplyStep(now, new MappingStep.Refused("no answer"));
     }
 
     /// <summary>
     /// Updates the observed address between attempts. A change probably means that the router restarted, so the port is mapped again.
     /// </summary>
-    public void OnSeenAt(IPAddress address)
+    public void OnAddressObserved(IPAddress address)
     {
-        if (!address.Equals(Place.SeenAt))
-            (Place, Mapped, NextAttempt, _pause) = (Place with { SeenAt = address }, null, TimeSpan.Zero, TimeSpan.Zero);
+        if (!address.Equals(Target.ObservedAddress))
+            (Target, Mapped, NextAttempt, _delay) = (Target with { ObservedAddress = address }, null, TimeSpan.Zero, TimeSpan.Zero);
     }
 
     /// <summary>Called at shutdown. The only remaining request, if any, releases the mapping.</summary>
     public void Leave()
     {
         NextAttempt = TimeSpan.MaxValue;
-        GiveBack();
+        BeginRelease();
     }
 
-    private void BeginAsking()
+    private void BeginMapping()
     {
-        (_phase, _silences) = (Phase.Asking, 0);
-        Speaker.BeginAsking(Place, (uint)Lifetime.TotalSeconds);
+        (_phase, _timeouts) = (Phase.Requesting, 0);
+        ActiveProtocol.BeginMapping(Target, (uint)Lifetime.TotalSeconds);
     }
 
-    private void GiveBack()
+    private void BeginRelease()
     {
-        (_phase, _silences, Mapped) = (_holder is null ? Phase.Resting : Phase.GivingBack, 0, null);
-        _holder?.BeginGivingBack();
+        (_phase, _timeouts, Mapped) = (_grantedBy is null ? Phase.Idle : Phase.Releasing, 0, null);
+        _grantedBy?.BeginRelease();
     }
 
-    private bool Take(TimeSpan now, MappingStep? step)
+    private bool ApplyStep(TimeSpan now, MappingStep? step)
     {
         if (step is null)
             return false;
-        _silences = 0;
-        if (_phase == Phase.GivingBack)
-            (_phase, _holder) = (Phase.Resting, null);
+        _timeouts = 0;
+        if (_phase == Phase.Releasing)
+            (_phase, _grantedBy) = (Phase.Idle, null);
         else if (step is MappingStep.Granted granted)
             OnGranted(now, granted);
         else if (step is MappingStep.Refused refused)
@@ -136,44 +136,44 @@ internal sealed class PortMappingCore
 
     private void OnGranted(TimeSpan now, MappingStep.Granted granted)
     {
-        var (outside, lifetime) = granted;
-        if (outside.Port == 0 || lifetime < ShortestLifetime)
+        var (external, lifetime) = granted;
+        if (external.Port == 0 || lifetime < MinLifetime)
         {
-            OnRefused(now, $"the router granted an unusable mapping: port {outside.Port} for {lifetime.TotalSeconds} s");
+            OnRefused(now, $"the router granted an unusable mapping: port {external.Port} for {lifetime.TotalSeconds} s");
             return;
         }
 
-        _holder = Speaker;
-        if (outside.Address.Equals(Place.SeenAt))
+        _grantedBy = ActiveProtocol;
+        if (external.Address.Equals(Target.ObservedAddress))
         {
-            (_phase, Mapped, Outcome, _pause) = (Phase.Resting, outside, _holder.Name, TimeSpan.Zero);
+            (_phase, Mapped, Outcome, _delay) = (Phase.Idle, external, _grantedBy.Name, TimeSpan.Zero);
             NextAttempt = now + ((lifetime < Lifetime ? lifetime : Lifetime) / 2);
             return;
         }
 
         // The other protocols would return the same address.
-        Fail(now, $"{_holder.Name}: the router's external address is {outside.Address}, but peers see this node at {Place.SeenAt}");
-        GiveBack();
+        Fail(now, $"{_grantedBy.Name}: the router's external address is {external.Address}, but peers see this node at {Target.ObservedAddress}");
+        BeginRelease();
     }
 
     private void OnRefused(TimeSpan now, string reason)
     {
-        _refusals.Add($"{Speaker.Name}: {reason}");
-        _turn = (_turn + 1) % _protocols.Length;
+        _refusals.Add($"{ActiveProtocol.Name}: {reason}");
+        _protocolIndex = (_protocolIndex + 1) % _protocols.Length;
         if (_refusals.Count < _protocols.Length)
         {
-            BeginAsking();
+            BeginMapping();
             return;
         }
 
         // Do not release the mapping later: an expired UPnP port may belong to another host by the time this node stops.
-        _holder = null;
+        _grantedBy = null;
         Fail(now, string.Join("; ", _refusals));
     }
 
-    private void Fail(TimeSpan now, string why)
+    private void Fail(TimeSpan now, string reason)
     {
-        _pause = _pause == TimeSpan.Zero ? FirstPause : 2 * _pause < LongestPause ? 2 * _pause : LongestPause;
-        (_phase, Mapped, Outcome, NextAttempt) = (Phase.Resting, null, why, now + _pause);
+        _delay = _delay == TimeSpan.Zero ? InitialDelay : 2 * _delay < MaxDelay ? 2 * _delay : MaxDelay;
+        (_phase, Mapped, Outcome, NextAttempt) = (Phase.Idle, null, reason, now + _delay);
     }
 }

@@ -16,13 +16,13 @@ namespace Mosaik.Networking.Protocol.Routers;
 internal sealed class Upnp(RandomSource random) : MappingProtocol
 {
     /// <summary>The maximum length of a response in bytes.</summary>
-    public const int MaxAnswerLength = 64 * 1024;
+    public const int MaxResponseLength = 64 * 1024;
 
     private const int SearchPort = 1900, Ok = 200, PortIsTaken = 718;
     private const int MaxServices = 4, MaxPorts = 4, FirstFreePort = 1024;
     private const string Gateway = "urn:schemas-upnp-org:device:InternetGatewayDevice:";
 
-    private static readonly IPEndPoint Everybody = new(new IPAddress([239, 255, 255, 250]), SearchPort);
+    private static readonly IPEndPoint SsdpMulticast = new(new IPAddress([239, 255, 255, 250]), SearchPort);
 
     private static readonly string[] ServiceTypes =
     [
@@ -30,12 +30,12 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
         "urn:schemas-upnp-org:service:WANPPPConnection:1",
     ];
 
-    private MappingPlace _place = null!;    // set by BeginMapping
+    private MappingTarget _target = null!;    // set by BeginMapping
     private Uri _description = null!;       // set before Stage.Describing
     private Queue<Service> _services = [];  // the head is the service being tried
     private (Service By, int Port)? _granted;
     private Stage _stage;
-    private uint _seconds;
+    private uint _lifetimeSeconds;
     private int _port;
     private int _portsTried;
 
@@ -43,42 +43,42 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
     {
         Searching,
         Describing,
-        AskingAddress,
+        QueryingAddress,
         Adding,
         Deleting,
     }
 
     public override string Name => "UPnP";
 
-    public override RouterQuestion Question => _stage switch
+    public override RouterRequest CurrentRequest => _stage switch
     {
         // Some routers respond only to unicast, others only to multicast.
-        Stage.Searching => new RouterQuestion.Datagram(
-            Encoding.ASCII.GetBytes($"M-SEARCH * HTTP/1.1\r\nHOST: {Everybody}\r\nMAN: \"ssdp:discover\"\r\nMX: 1\r\nST: {Gateway}1\r\n\r\n"),
-            new IPEndPoint(_place.Router, SearchPort),
-            Everybody),
-        Stage.Describing => new RouterQuestion.Web(_description),
-        Stage.AskingAddress => Call(_services.Peek(), "GetExternalIPAddress", ""),
+        Stage.Searching => new RouterRequest.Datagram(
+            Encoding.ASCII.GetBytes($"M-SEARCH * HTTP/1.1\r\nHOST: {SsdpMulticast}\r\nMAN: \"ssdp:discover\"\r\nMX: 1\r\nST: {Gateway}1\r\n\r\n"),
+            new IPEndPoint(_target.Router, SearchPort),
+            SsdpMulticast),
+        Stage.Describing => new RouterRequest.Http(_description),
+        Stage.QueryingAddress => Call(_services.Peek(), "GetExternalIPAddress", ""),
         Stage.Adding => Call(
             _services.Peek(),
             "AddPortMapping",
-            $"{NameOf(_port)}<NewInternalPort>{_place.Inside.Port}</NewInternalPort><NewInternalClient>{_place.Inside.Address}</NewInternalClient>"
-            + $"<NewEnabled>1</NewEnabled><NewPortMappingDescription>Mosaik</NewPortMappingDescription><NewLeaseDuration>{_seconds}</NewLeaseDuration>"),
-        _ => Call(_granted!.Value.By, "DeletePortMapping", NameOf(_granted.Value.Port)), // only a granted mapping is released
+            $"{MappingKeyXml(_port)}<NewInternalPort>{_target.InternalEndPoint.Port}</NewInternalPort><NewInternalClient>{_target.InternalEndPoint.Address}</NewInternalClient>"
+            + $"<NewEnabled>1</NewEnabled><NewPortMappingDescription>Mosaik</NewPortMappingDescription><NewLeaseDuration>{_lifetimeSeconds}</NewLeaseDuration>"),
+        _ => Call(_granted!.Value.By, "DeletePortMapping", MappingKeyXml(_granted.Value.Port)), // only a granted mapping is released
     };
 
     /// <summary>A renewal also starts with a search, because a restarted router may listen on another port.</summary>
-    public override void BeginAsking(MappingPlace place, uint seconds) =>
-        (_place, _seconds, _stage, _port, _portsTried) = (place, seconds, Stage.Searching, _granted?.Port ?? place.Inside.Port, 0);
+    public override void BeginMapping(MappingTarget target, uint lifetimeSeconds) =>
+        (_target, _lifetimeSeconds, _stage, _port, _portsTried) = (target, lifetimeSeconds, Stage.Searching, _granted?.Port ?? target.InternalEndPoint.Port, 0);
 
-    public override void BeginGivingBack() => _stage = Stage.Deleting;
+    public override void BeginRelease() => _stage = Stage.Deleting;
 
     public override MappingStep? Read(int port, ReadOnlySpan<byte> datagram)
     {
         if (_stage != Stage.Searching || !datagram.StartsWith("HTTP/1.1 200"u8))
             return null;
         var head = Encoding.Latin1.GetString(datagram);
-        if (UpnpText.Header(head, "ST")?.StartsWith(Gateway, StringComparison.Ordinal) != true || OfRouter(null, UpnpText.Header(head, "LOCATION")) is not { } url)
+        if (UpnpText.Header(head, "ST")?.StartsWith(Gateway, StringComparison.Ordinal) != true || ParseRouterUrl(null, UpnpText.Header(head, "LOCATION")) is not { } url)
             return null;
         _description = url;
         return GoTo(Stage.Describing);
@@ -88,15 +88,15 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
     {
         Stage.Searching => null,
         Stage.Describing => OnDescription(status == Ok ? body : ""),
-        Stage.AskingAddress => OnAddress(status == Ok ? body : ""),
+        Stage.QueryingAddress => OnAddress(status == Ok ? body : ""),
         Stage.Adding when status == Ok => OnAdded(),
-        Stage.Adding => OnNotAdded(status, body),
+        Stage.Adding => OnAddFailed(status, body),
         _ => new MappingStep.Refused("the mapping was released"),
     };
 
-    private static string NameOf(int port) => $"<NewRemoteHost></NewRemoteHost><NewExternalPort>{port}</NewExternalPort><NewProtocol>UDP</NewProtocol>";
+    private static string MappingKeyXml(int port) => $"<NewRemoteHost></NewRemoteHost><NewExternalPort>{port}</NewExternalPort><NewProtocol>UDP</NewProtocol>";
 
-    private static RouterQuestion.Web Call(Service service, string action, string arguments) => new(
+    private static RouterRequest.Http Call(Service service, string action, string arguments) => new(
         service.Control,
         $"\"{service.Type}#{action}\"",
         "<?xml version=\"1.0\"?><s:Envelope xmlns:s=\"http://schemas.xmlsoap.org/soap/envelope/\" s:encodingStyle=\"http://schemas.xmlsoap.org/soap/encoding/\">"
@@ -104,37 +104,37 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
 
     private MappingStep OnDescription(string xml)
     {
-        var root = OfRouter(null, UpnpText.Value(xml, "URLBase")) ?? _description;
+        var root = ParseRouterUrl(null, UpnpText.Value(xml, "URLBase")) ?? _description;
         _services = [];
         foreach (var service in UpnpText.Elements(xml, "service"))
         {
             if (_services.Count < MaxServices && UpnpText.Value(service, "serviceType") is { } type && ServiceTypes.Contains(type)
-                && OfRouter(root, UpnpText.Value(service, "controlURL")) is { } control)
+                && ParseRouterUrl(root, UpnpText.Value(service, "controlURL")) is { } control)
             {
                 _services.Enqueue(new Service(type, control));
             }
         }
 
-        return _services.Count > 0 ? GoTo(Stage.AskingAddress) : new MappingStep.Refused("the router offers no port mapping service");
+        return _services.Count > 0 ? GoTo(Stage.QueryingAddress) : new MappingStep.Refused("the router offers no port mapping service");
     }
 
     /// <summary>Skips services without the public address, because a router lists one service for each uplink type that it supports.</summary>
     private MappingStep OnAddress(string xml)
     {
-        if (IPAddress.TryParse(UpnpText.Value(xml, "NewExternalIPAddress"), out var address) && address.Equals(_place.SeenAt))
+        if (IPAddress.TryParse(UpnpText.Value(xml, "NewExternalIPAddress"), out var address) && address.Equals(_target.ObservedAddress))
             return GoTo(Stage.Adding);
         _services.Dequeue();
         return _services.Count > 0 ? new MappingStep.Next() : new MappingStep.Refused(
-            $"the router's external address is not {_place.SeenAt}, where peers see this node");
+            $"the router's external address is not {_target.ObservedAddress}, where peers see this node");
     }
 
     private MappingStep.Granted OnAdded()
     {
         _granted = (_services.Peek(), _port);
-        return new MappingStep.Granted(new IPEndPoint(_place.SeenAt, _port), TimeSpan.FromSeconds(_seconds));
+        return new MappingStep.Granted(new IPEndPoint(_target.ObservedAddress, _port), TimeSpan.FromSeconds(_lifetimeSeconds));
     }
 
-    private MappingStep OnNotAdded(int status, string xml)
+    private MappingStep OnAddFailed(int status, string xml)
     {
         if (!int.TryParse(UpnpText.Value(xml, "errorCode"), NumberStyles.None, CultureInfo.InvariantCulture, out var error))
             return new MappingStep.Refused($"status {status}");
@@ -151,9 +151,9 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
     }
 
     /// <summary>Parses a URL. Returns null unless it is a plain HTTP URL on the router.</summary>
-    private Uri? OfRouter(Uri? root, string? text) =>
+    private Uri? ParseRouterUrl(Uri? root, string? text) =>
         text is { Length: > 0 } && (root is null ? Uri.TryCreate(text, UriKind.Absolute, out var url) : Uri.TryCreate(root, text, out url))
-        && url.Scheme == Uri.UriSchemeHttp && url.Host == _place.Router.ToString() && url is { UserInfo: "", Port: > 0 }
+        && url.Scheme == Uri.UriSchemeHttp && url.Host == _target.Router.ToString() && url is { UserInfo: "", Port: > 0 }
             ? url
             : null;
 

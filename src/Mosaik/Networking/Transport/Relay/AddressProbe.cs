@@ -17,15 +17,15 @@ internal sealed class AddressProbe(TransportOptions options)
     /// <summary>The number of times that a STUN request is sent, to tolerate packet loss.</summary>
     private const int Tries = 3;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan StunTimeout = TimeSpan.FromMilliseconds(500);
 
-    private static readonly TimeSpan QuicPatience = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan QuicTimeout = TimeSpan.FromSeconds(3);
 
     /// <summary>The delay after a failed QUIC query, because a handshake costs a relay more than STUN does.</summary>
-    private static readonly TimeSpan QuicPause = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan QuicRetryDelay = TimeSpan.FromSeconds(20);
 
     private readonly Lock _lock = new();
-    private readonly List<Question> _open = [];
+    private readonly List<StunTransaction> _pending = [];
     private long? _quicFailedAt;
 
     /// <summary>Handles a non-QUIC datagram. Thread-safe and non-blocking.</summary>
@@ -33,12 +33,12 @@ internal sealed class AddressProbe(TransportOptions options)
     {
         lock (_lock)
         {
-            foreach (var question in _open)
+            foreach (var transaction in _pending)
             {
-                if (!StunBinding.TryReadResponse(datagram.Span, question.Id, out var seen))
+                if (!StunBinding.TryReadResponse(datagram.Span, transaction.Id, out var seen))
                     continue;
-                question.Seen = seen;
-                question.Answered.Set();
+                transaction.Seen = seen;
+                transaction.Answered.Set();
                 return;
             }
         }
@@ -50,31 +50,31 @@ internal sealed class AddressProbe(TransportOptions options)
     /// <param name="port">The relay's STUN port.</param>
     /// <param name="stop">Cancels the query.</param>
     /// <returns>The observed address, or null if the relay does not respond.</returns>
-    public async Task<IPEndPoint?> AskAsync(QuicEndpoint endpoint, string host, int port, CancellationToken stop)
+    public async Task<IPEndPoint?> QueryStunAsync(QuicEndpoint endpoint, string host, int port, CancellationToken stop)
     {
-        if (await FindAsync(host, stop).ConfigureAwait(false) is not { } address)
+        if (await ResolveAsync(host, stop).ConfigureAwait(false) is not { } address)
             return null;
         var id = new byte[StunBinding.TransactionIdLength];
         options.Random.Fill(id);
-        var question = new Question(id, new Signal(options.Scheduler, options.TimeProvider));
+        var transaction = new StunTransaction(id, new Signal(options.Scheduler, options.TimeProvider));
         lock (_lock)
-            _open.Add(question);
+            _pending.Add(transaction);
         try
         {
             var request = new byte[StunBinding.RequestLength];
             StunBinding.WriteRequest(request, id);
-            for (var i = 0; i < Tries && question.Seen is null; i++)
+            for (var i = 0; i < Tries && transaction.Seen is null; i++)
             {
                 endpoint.SendForeignDatagram(new IPEndPoint(address, port), request);
-                await question.Answered.WaitAsync(Patience, stop).ConfigureAwait(false);
+                await transaction.Answered.WaitAsync(StunTimeout, stop).ConfigureAwait(false);
             }
 
-            return question.Seen;
+            return transaction.Seen;
         }
         finally
         {
             lock (_lock)
-                _open.Remove(question);
+                _pending.Remove(transaction);
         }
     }
 
@@ -85,17 +85,17 @@ internal sealed class AddressProbe(TransportOptions options)
     /// <param name="logger">Logs failures.</param>
     /// <param name="stop">Cancels the query.</param>
     /// <returns>The observed address, or null if there is no authenticated response.</returns>
-    public async Task<IPEndPoint?> AskByQuicAsync(QuicEndpoint endpoint, string host, int port, ILogger logger, CancellationToken stop)
+    public async Task<IPEndPoint?> QueryQuicAsync(QuicEndpoint endpoint, string host, int port, ILogger logger, CancellationToken stop)
     {
         var clock = options.TimeProvider;
-        if ((_quicFailedAt is { } failedAt && clock.GetElapsedTime(failedAt) < QuicPause) || await FindAsync(host, stop).ConfigureAwait(false) is not { } address)
+        if ((_quicFailedAt is { } failedAt && clock.GetElapsedTime(failedAt) < QuicRetryDelay) || await ResolveAsync(host, stop).ConfigureAwait(false) is not { } address)
             return null;
-        using var time = new CancellationTokenSource(QuicPatience, clock);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(time.Token, stop);
+        using var timeout = new CancellationTokenSource(QuicTimeout, clock);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stop);
         (IPEndPoint? Seen, string? Failure) answer;
         try
         {
-            answer = await QuicAddressQuestion.AskAsync(endpoint, new IPEndPoint(address, port), host, clock, null, either.Token).ConfigureAwait(false);
+            answer = await QuicAddressClient.QueryAsync(endpoint, new IPEndPoint(address, port), host, clock, null, linked.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (!stop.IsCancellationRequested)
         {
@@ -109,7 +109,7 @@ internal sealed class AddressProbe(TransportOptions options)
     }
 
     /// <summary>Resolves a host name. Prefers IPv4, because that is where NAT is used.</summary>
-    private static async Task<IPAddress?> FindAsync(string host, CancellationToken stop)
+    private static async Task<IPAddress?> ResolveAsync(string host, CancellationToken stop)
     {
         try
         {
@@ -122,7 +122,7 @@ internal sealed class AddressProbe(TransportOptions options)
         }
     }
 
-    private sealed class Question(byte[] id, Signal answered)
+    private sealed class StunTransaction(byte[] id, Signal answered)
     {
         private IPEndPoint? _seen;
 

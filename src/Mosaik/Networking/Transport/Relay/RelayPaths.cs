@@ -19,7 +19,7 @@ internal sealed class RelayPaths : IAsyncDisposable
     private const int MaxBatch = 65_000;
 
     /// <summary>The maximum number of a peer's published relays that are tried.</summary>
-    private const int MaxNamed = 3;
+    private const int MaxPeerRelays = 3;
 
     /// <summary>The maximum number of relays that are queried for this node's observed address.</summary>
     private const int MaxAddressServers = 4;
@@ -101,19 +101,19 @@ internal sealed class RelayPaths : IAsyncDisposable
     /// Returns the relayed paths to a peer, its published relays first, or none if it publishes no relay. If the peer uses one of this
     /// node's configured relays, this node's home relays are added, because the peer may have failed over to them.
     /// </summary>
-    public IReadOnlyList<RelayEndPoint> PathsTo(PeerId peer, IEnumerable<string> named)
+    public IReadOnlyList<RelayEndPoint> PathsTo(PeerId peer, IEnumerable<string> peerRelays)
     {
-        string[] urls = [.. named.Where(static u => RelayUrl.IsCanonical(u)).Distinct(StringComparer.Ordinal).Take(MaxNamed)];
+        string[] urls = [.. peerRelays.Where(static u => RelayUrl.IsCanonical(u)).Distinct(StringComparer.Ordinal).Take(MaxPeerRelays)];
         if (urls.Length == 0)
             return [];
-        IReadOnlyList<string> own = [];
+        IReadOnlyList<string> homeRelays = [];
         if (urls.Intersect(_urls, StringComparer.Ordinal).Any())
         {
             lock (_lock)
-                own = _homes.Chosen;
+                homeRelays = _homes.Chosen;
         }
 
-        return [.. urls.Union(own, StringComparer.Ordinal).Select(url => new RelayEndPoint(url, peer))];
+        return [.. urls.Union(homeRelays, StringComparer.Ordinal).Select(url => new RelayEndPoint(url, peer))];
     }
 
     /// <summary>Sends datagrams through a relay on a best-effort basis. Does not block.</summary>
@@ -123,16 +123,16 @@ internal sealed class RelayPaths : IAsyncDisposable
         lock (_lock)
         {
             if (!_isClosed)
-                connection = _pool.Use(to.Url, Now);
+                connection = _pool.GetOrConnect(to.Url, Now);
         }
 
         if (connection is null)
             return;
         var batch = Math.Max(1, MaxBatch / datagrams.SegmentSize) * datagrams.SegmentSize;
-        for (var at = 0; at < datagrams.Payload.Length; at += batch)
+        for (var offset = 0; offset < datagrams.Payload.Length; offset += batch)
         {
-            var length = Math.Min(batch, datagrams.Payload.Length - at);
-            if (!connection.TrySend(to.Peer.AsSpan(), datagrams.Ecn, datagrams.SegmentSize, datagrams.Payload.Slice(at, length)))
+            var length = Math.Min(batch, datagrams.Payload.Length - offset);
+            if (!connection.TrySend(to.Peer.AsSpan(), datagrams.Ecn, datagrams.SegmentSize, datagrams.Payload.Slice(offset, length)))
                 return; // the queue is full, so drop the remaining datagrams too
         }
     }
@@ -162,13 +162,13 @@ internal sealed class RelayPaths : IAsyncDisposable
     {
         try
         {
-            var patience = ShortestProbeInterval;
+            var interval = ShortestProbeInterval;
             while (true)
             {
                 await ProbeAllAsync(_stop.Token).ConfigureAwait(false);
                 // Without a home relay, probe more often, with exponential backoff.
-                patience = Home is null ? Min(2 * patience, ProbeInterval) : ProbeInterval;
-                await RestAsync(patience * (1 - Jitter + (2 * Jitter * _options.Random.NextDouble()))).ConfigureAwait(false);
+                interval = Home is null ? Min(2 * interval, ProbeInterval) : ProbeInterval;
+                await WaitForNextRoundAsync(interval * (1 - Jitter + (2 * Jitter * _options.Random.NextDouble()))).ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException)
@@ -187,7 +187,7 @@ internal sealed class RelayPaths : IAsyncDisposable
     }
 
     /// <summary>Waits until the next probe round, closing idle connections meanwhile.</summary>
-    private async ValueTask RestAsync(TimeSpan time)
+    private async ValueTask WaitForNextRoundAsync(TimeSpan time)
     {
         var (begin, end) = (Now, Now + time);
         while (true)
@@ -195,15 +195,15 @@ internal sealed class RelayPaths : IAsyncDisposable
             var now = Now;
             if (now >= (Volatile.Read(ref _mustProbe) ? begin + ShortestProbeInterval : end))
                 return;
-            IReadOnlyList<IRelayConnection> ended;
+            IReadOnlyList<IRelayConnection> evicted;
             TimeSpan next;
             lock (_lock)
             {
-                ended = _pool.TakeEnded(now);
+                evicted = _pool.TakeEvicted(now);
                 next = Min(Volatile.Read(ref _mustProbe) ? begin + ShortestProbeInterval : end, _pool.NextExpiry ?? end);
             }
 
-            await CloseAsync(ended).ConfigureAwait(false);
+            await CloseAsync(evicted).ConfigureAwait(false);
             await _wake.WaitAsync(next - now, _stop.Token).ConfigureAwait(false);
         }
     }
@@ -214,7 +214,7 @@ internal sealed class RelayPaths : IAsyncDisposable
         using var deadline = new Deadline(_options.TimeProvider, ProbeTimeout, "Probing relays", null, null, cancellationToken);
         await Task.WhenAll(_urls.Select(url => ProbeAsync(url, deadline.Token))).ConfigureAwait(false);
         cancellationToken.ThrowIfCancellationRequested();
-        Change(static homes => homes.OnRoundEnded());
+        UpdateHomes(static homes => homes.OnRoundEnded());
     }
 
     private async Task ProbeAsync(string url, CancellationToken cancellationToken)
@@ -234,10 +234,10 @@ internal sealed class RelayPaths : IAsyncDisposable
             return;
         lock (_lock)
             _pings[url] = ping;
-        Change(homes => homes.OnProbed(url, ping.Latency)); // use the first responder without waiting for the others
+        UpdateHomes(homes => homes.OnProbed(url, ping.Latency)); // use the first responder without waiting for the others
     }
 
-    private void Change(Action<HomeRelays> change)
+    private void UpdateHomes(Action<HomeRelays> change)
     {
         string? before, after;
         lock (_lock)
@@ -270,7 +270,7 @@ internal sealed class RelayPaths : IAsyncDisposable
             isConnected = _pool.Find(url)?.IsConnected ?? false;
         if (!isConnected && url == Home)
             ProbeSoon();
-        Change(homes => homes.OnConnection(url, isConnected));
+        UpdateHomes(homes => homes.OnConnection(url, isConnected));
         if (isConnected)
             Connected?.Invoke();
     }
@@ -299,14 +299,14 @@ internal sealed class RelayPaths : IAsyncDisposable
     /// <summary>Receives the datagrams and state changes of one relay.</summary>
     private sealed class Listener(RelayPaths owner, string url) : IRelayListener
     {
-        private const int Places = 64;
+        private const int CacheSlots = 64;
 
         // A direct-mapped cache of sender endpoints. A colliding sender overwrites the slot.
-        private readonly RelayEndPoint?[] _senders = new RelayEndPoint?[Places];
+        private readonly RelayEndPoint?[] _senders = new RelayEndPoint?[CacheSlots];
 
         public void OnReceived(ReadOnlySpan<byte> source, Ecn ecn, int segmentSize, ReadOnlySpan<byte> datagrams)
         {
-            ref var sender = ref _senders[source[0] % Places];
+            ref var sender = ref _senders[source[0] % CacheSlots];
             if (sender is null || !sender.Peer.AsSpan().SequenceEqual(source))
                 sender = new RelayEndPoint(url, PeerId.FromRawUnchecked(source)); // only a label; QUIC authenticates the peer
             owner.OnReceived(url);

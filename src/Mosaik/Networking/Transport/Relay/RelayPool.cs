@@ -8,31 +8,31 @@ namespace Mosaik.Networking.Transport.Relay;
 /// <remarks>The caller passes the time. Not thread-safe: the owner must lock.</remarks>
 /// <param name="network">Opens connections.</param>
 /// <param name="identity">This node's identity key.</param>
-/// <param name="listen">Creates the listener for a relay.</param>
-internal sealed class RelayPool(IRelayNetwork network, SecretKey identity, Func<string, IRelayListener> listen)
+/// <param name="createListener">Creates the listener for a relay.</param>
+internal sealed class RelayPool(IRelayNetwork network, SecretKey identity, Func<string, IRelayListener> createListener)
 {
     /// <summary>The limit on connections to other than home relays. It is needed because peers can publish any number of relays.</summary>
-    internal const int MaxOthers = 32;
+    internal const int MaxNonHomeRelays = 32;
 
     /// <summary>The idle timeout of a connection to other than a home relay.</summary>
-    internal static readonly TimeSpan IdleTime = TimeSpan.FromSeconds(60);
+    internal static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(60);
 
     /// <summary>The idle time after which a full pool may evict a connection. Active QUIC connections send at least every 5 s.</summary>
-    internal static readonly TimeSpan YieldTime = TimeSpan.FromSeconds(15);
+    internal static readonly TimeSpan MinIdleForEviction = TimeSpan.FromSeconds(15);
 
     private readonly Dictionary<string, Entry> _entries = new(StringComparer.Ordinal);
-    private readonly List<IRelayConnection> _ended = [];
+    private readonly List<IRelayConnection> _evicted = [];
     private IReadOnlyList<string> _homes = [];
 
     /// <summary>The earliest time at which a connection can reach its idle timeout, or null if none can.</summary>
-    public TimeSpan? NextExpiry => Others.Select(static e => (TimeSpan?)(e.Value.UsedAt + IdleTime)).Min();
+    public TimeSpan? NextExpiry => NonHomeEntries.Select(static e => (TimeSpan?)(e.Value.UsedAt + IdleTimeout)).Min();
 
-    private IEnumerable<KeyValuePair<string, Entry>> Others => _entries.Where(e => !_homes.Contains(e.Key, StringComparer.Ordinal));
+    private IEnumerable<KeyValuePair<string, Entry>> NonHomeEntries => _entries.Where(e => !_homes.Contains(e.Key, StringComparer.Ordinal));
 
     public IReadOnlyList<IRelayConnection> All => [.. _entries.Values.Select(static e => e.Connection)];
 
     /// <summary>Gets or opens the connection to a relay. Returns null if the pool is full.</summary>
-    public IRelayConnection? Use(string url, TimeSpan now)
+    public IRelayConnection? GetOrConnect(string url, TimeSpan now)
     {
         if (_entries.TryGetValue(url, out var entry))
         {
@@ -40,12 +40,12 @@ internal sealed class RelayPool(IRelayNetwork network, SecretKey identity, Func<
             return entry.Connection;
         }
 
-        if (Others.Count() >= MaxOthers)
+        if (NonHomeEntries.Count() >= MaxNonHomeRelays)
         {
-            var (oldest, idle) = Others.MinBy(static e => e.Value.UsedAt);
-            if (now - idle.UsedAt < YieldTime)
+            var (oldest, idle) = NonHomeEntries.MinBy(static e => e.Value.UsedAt);
+            if (now - idle.UsedAt < MinIdleForEviction)
                 return null;
-            End(oldest);
+            Evict(oldest);
         }
 
         return Add(url, now).Connection;
@@ -64,8 +64,8 @@ internal sealed class RelayPool(IRelayNetwork network, SecretKey identity, Func<
     /// <summary>Sets the home relays. A former home relay stays connected while it is in use.</summary>
     public void SetHomes(IReadOnlyList<string> urls, TimeSpan now)
     {
-        foreach (var left in _homes.Except(urls, StringComparer.Ordinal))
-            OnUsed(left, now);
+        foreach (var formerHome in _homes.Except(urls, StringComparer.Ordinal))
+            OnUsed(formerHome, now);
         _homes = urls;
         foreach (var url in urls)
         {
@@ -75,30 +75,30 @@ internal sealed class RelayPool(IRelayNetwork network, SecretKey identity, Func<
     }
 
     /// <summary>Removes and returns the idle and evicted connections, which the owner closes outside its lock.</summary>
-    public IReadOnlyList<IRelayConnection> TakeEnded(TimeSpan now)
+    public IReadOnlyList<IRelayConnection> TakeEvicted(TimeSpan now)
     {
-        foreach (var (url, _) in Others.Where(e => now - e.Value.UsedAt >= IdleTime).ToArray())
-            End(url);
-        IRelayConnection[] ended = [.. _ended];
-        _ended.Clear();
-        return ended;
+        foreach (var (url, _) in NonHomeEntries.Where(e => now - e.Value.UsedAt >= IdleTimeout).ToArray())
+            Evict(url);
+        IRelayConnection[] evicted = [.. _evicted];
+        _evicted.Clear();
+        return evicted;
     }
 
     /// <summary>Removes and returns all connections.</summary>
     public IReadOnlyList<IRelayConnection> TakeAll()
     {
         foreach (var url in _entries.Keys.ToArray())
-            End(url);
-        return TakeEnded(TimeSpan.Zero);
+            Evict(url);
+        return TakeEvicted(TimeSpan.Zero);
     }
 
     private Entry Add(string url, TimeSpan now) =>
-        _entries[url] = new Entry(network.Connect(url, identity, listen(url))) { UsedAt = now };
+        _entries[url] = new Entry(network.Connect(url, identity, createListener(url))) { UsedAt = now };
 
-    private void End(string url)
+    private void Evict(string url)
     {
         if (_entries.Remove(url, out var entry))
-            _ended.Add(entry.Connection);
+            _evicted.Add(entry.Connection);
     }
 
     private sealed class Entry(IRelayConnection connection)

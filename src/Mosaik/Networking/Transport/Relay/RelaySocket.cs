@@ -19,12 +19,12 @@ internal sealed class RelaySocket(RelayPaths paths) : IDatagramSocket
 
     /// <summary>
     /// Returns a socket factory that creates a relay socket for <see cref="RelayEndPoint.Local"/>, and delegates real addresses to
-    /// <paramref name="others"/>.
+    /// <paramref name="inner"/>.
     /// </summary>
-    public static Func<IPEndPoint, IDatagramSocket> Beside(Func<IPEndPoint, IDatagramSocket>? others, RelayPaths paths) =>
+    public static Func<IPEndPoint, IDatagramSocket> WrapFactory(Func<IPEndPoint, IDatagramSocket>? inner, RelayPaths paths) =>
         local => local.Address.Equals(RelayEndPoint.Local.Address)
             ? new RelaySocket(paths)
-            : others?.Invoke(local)!; // null selects an operating system socket
+            : inner?.Invoke(local)!; // null selects an operating system socket
 
     public void Start(IDatagramReceiver receiver) => paths.Inbox.Add(_receiver = receiver);
 

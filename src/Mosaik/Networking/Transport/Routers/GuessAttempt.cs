@@ -16,20 +16,20 @@ namespace Mosaik.Networking.Transport.Routers;
 /// <param name="options">Provides the clock, the scheduler and the socket factory.</param>
 internal sealed class GuessAttempt(QuicEndpoint endpoint, IPAddress local, TransportOptions options)
 {
-    private const int KnockLength = 17, GuessesPerSecond = 2000, MaxGuessesAtOnce = 64, Confirmations = 20;
+    private const int ProbeLength = 17, GuessesPerSecond = 2000, MaxGuessesPerTick = 64, Confirmations = 20;
 
     private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(10);
-    private static readonly TimeSpan ConfirmationPause = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan ConfirmationInterval = TimeSpan.FromMilliseconds(100);
 
     /// <summary>The time to wait for a response after the last guess.</summary>
-    private static readonly TimeSpan Afterwards = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan FinalResponseTimeout = TimeSpan.FromSeconds(1);
 
     private readonly Signal _wake = new(options.Scheduler, options.TimeProvider);
-    private Awaited? _awaited;
+    private ExpectedProbe? _expected;
     private Hit? _hit;
 
     /// <summary>The first byte of a probe. The values do not collide with QUIC or STUN.</summary>
-    private enum Knock : byte
+    private enum PunchProbe : byte
     {
         Opening = 0x3c,
         Guess = 0x3d,
@@ -50,14 +50,14 @@ internal sealed class GuessAttempt(QuicEndpoint endpoint, IPAddress local, Trans
     /// <param name="stop">Cancels the attempt.</param>
     public async Task OpenAsync(QuicConnection connection, QuicStream stream, IPEndPoint peer, Action<IPEndPoint> found, CancellationToken stop)
     {
-        Volatile.Write(ref _awaited, new Awaited(peer.Address, Write(connection, Knock.Guess), AtOwnPort: false));
-        var confirmation = Write(connection, Knock.Found);
-        var ports = OpenPorts(peer, Write(connection, Knock.Opening));
+        Volatile.Write(ref _expected, new ExpectedProbe(peer.Address, CreateProbe(connection, PunchProbe.Guess), AtMainPort: false));
+        var confirmation = CreateProbe(connection, PunchProbe.Found);
+        var ports = OpenPorts(peer, CreateProbe(connection, PunchProbe.Opening));
         try
         {
             await stream.WriteAsync(new byte[1], stop).ConfigureAwait(false);
             while (Volatile.Read(ref _hit) is null && connection.CloseInfo is null)
-                await _wake.WaitAsync(ConfirmationPause, stop).ConfigureAwait(false);
+                await _wake.WaitAsync(ConfirmationInterval, stop).ConfigureAwait(false);
         }
         finally
         {
@@ -71,7 +71,7 @@ internal sealed class GuessAttempt(QuicEndpoint endpoint, IPAddress local, Trans
         for (var i = 0; i < Confirmations && connection.CloseInfo is null; i++)
         {
             endpoint.SendForeignDatagram(from, confirmation);
-            await _wake.WaitAsync(ConfirmationPause, stop).ConfigureAwait(false);
+            await _wake.WaitAsync(ConfirmationInterval, stop).ConfigureAwait(false);
         }
     }
 
@@ -83,17 +83,17 @@ internal sealed class GuessAttempt(QuicEndpoint endpoint, IPAddress local, Trans
     /// <param name="stop">Cancels the attempt.</param>
     public async Task GuessAsync(QuicConnection connection, QuicStream stream, GuessOffer peer, Action<IPEndPoint> found, CancellationToken stop)
     {
-        Volatile.Write(ref _awaited, new Awaited(peer.View.Address.Address, Write(connection, Knock.Found), AtOwnPort: true));
-        var (guess, clock) = (Write(connection, Knock.Guess), options.TimeProvider);
+        Volatile.Write(ref _expected, new ExpectedProbe(peer.Observation.Address.Address, CreateProbe(connection, PunchProbe.Found), AtMainPort: true));
+        var (guess, clock) = (CreateProbe(connection, PunchProbe.Guess), options.TimeProvider);
         if (await stream.ReadAsync(new byte[1], stop).ConfigureAwait(false) == 0)
             return;
         var begin = clock.GetTimestamp();
         while (Sent < GuessOffer.Guesses && Volatile.Read(ref _hit) is null && connection.CloseInfo is null)
         {
             var due = (int)((clock.GetElapsedTime(begin) + Tick).TotalSeconds * GuessesPerSecond);
-            for (due = Math.Min(Math.Min(due, Sent + MaxGuessesAtOnce), GuessOffer.Guesses); Sent < due; Sent++)
+            for (due = Math.Min(Math.Min(due, Sent + MaxGuessesPerTick), GuessOffer.Guesses); Sent < due; Sent++)
                 endpoint.SendForeignDatagram(peer.Guess(Sent), guess);
-            await _wake.WaitAsync(Sent < GuessOffer.Guesses ? Tick : Afterwards, stop).ConfigureAwait(false);
+            await _wake.WaitAsync(Sent < GuessOffer.Guesses ? Tick : FinalResponseTimeout, stop).ConfigureAwait(false);
         }
 
         if (Volatile.Read(ref _hit) is { } hit)
@@ -101,27 +101,27 @@ internal sealed class GuessAttempt(QuicEndpoint endpoint, IPAddress local, Trans
     }
 
     /// <summary>Derives a probe from the TLS exporter, so only the two peers know it and one kind reveals nothing about another.</summary>
-    private static byte[] Write(QuicConnection connection, Knock kind)
+    private static byte[] CreateProbe(QuicConnection connection, PunchProbe kind)
     {
-        var knock = new byte[KnockLength];
-        knock[0] = (byte)kind;
-        connection.ExportKeyingMaterial("mosaik port guessing"u8, [(byte)kind], knock.AsSpan(1));
-        return knock;
+        var probe = new byte[ProbeLength];
+        probe[0] = (byte)kind;
+        connection.ExportKeyingMaterial("mosaik port guessing"u8, [(byte)kind], probe.AsSpan(1));
+        return probe;
     }
 
     /// <summary>Opens the sockets and sends one datagram from each, which creates a NAT mapping for the peer.</summary>
-    private List<IDatagramSocket> OpenPorts(IPEndPoint peer, byte[] knock)
+    private List<IDatagramSocket> OpenPorts(IPEndPoint peer, byte[] probe)
     {
         var ports = new List<IDatagramSocket>(GuessOffer.Ports);
         try
         {
             for (; Sent < GuessOffer.Ports; Sent++)
             {
-                var at = new IPEndPoint(local, 0);
-                var port = options.SocketFactory?.Invoke(at) ?? new SparePort(at);
+                var bindAddress = new IPEndPoint(local, 0);
+                var port = options.SocketFactory?.Invoke(bindAddress) ?? new ProbeSocket(bindAddress);
                 ports.Add(port);
                 port.Start(new Listener(this, port.LocalEndPoint));
-                port.Send(new OutgoingDatagrams(knock, knock.Length, peer, Ecn.NotEct));
+                port.Send(new OutgoingDatagrams(probe, probe.Length, peer, Ecn.NotEct));
             }
         }
         catch (SocketException)
@@ -136,14 +136,14 @@ internal sealed class GuessAttempt(QuicEndpoint endpoint, IPAddress local, Trans
 
     private void OnReceived(IPEndPoint from, ReadOnlySpan<byte> datagram, IPEndPoint? port)
     {
-        if (Volatile.Read(ref _awaited) is { } awaited && awaited.AtOwnPort == (port is null) && from.Address.Equals(awaited.From)
-            && CryptographicOperations.FixedTimeEquals(datagram, awaited.Knock) && Interlocked.CompareExchange(ref _hit, new Hit(from, port), null) is null)
+        if (Volatile.Read(ref _expected) is { } expected && expected.AtMainPort == (port is null) && from.Address.Equals(expected.From)
+            && CryptographicOperations.FixedTimeEquals(datagram, expected.PunchProbe) && Interlocked.CompareExchange(ref _hit, new Hit(from, port), null) is null)
         {
             _wake.Set();
         }
     }
 
-    private sealed record Awaited(IPAddress From, byte[] Knock, bool AtOwnPort);
+    private sealed record ExpectedProbe(IPAddress From, byte[] PunchProbe, bool AtMainPort);
 
     private sealed record Hit(IPEndPoint From, IPEndPoint? Port);
 

@@ -17,7 +17,7 @@ namespace Mosaik.Networking.Transport.Routers;
 /// <param name="local">The local address on which ports are opened.</param>
 /// <param name="options">The node's transport options.</param>
 /// <param name="tasks">Runs the attempts.</param>
-/// <param name="found">Called when <see cref="WayTo"/> has a new path for a peer. Must not block or throw.</param>
+/// <param name="found">Called when <see cref="PathTo"/> has a new path for a peer. Must not block or throw.</param>
 /// <param name="logger">Logs the outcome of each attempt.</param>
 /// <param name="stop">Cancels all attempts.</param>
 internal sealed class PortGuesser(
@@ -29,37 +29,37 @@ internal sealed class PortGuesser(
     /// <summary>Application close codes.</summary>
     private const ulong Done = 0, Busy = 1;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(6);
+    private static readonly TimeSpan AttemptTimeout = TimeSpan.FromSeconds(6);
 
     private readonly Lock _lock = new();
-    private readonly GuessPlan _plan = new(options.SecretKey.PeerId);
+    private readonly PortGuessSchedule _schedule = new(options.SecretKey.PeerId);
     private readonly List<GuessAttempt> _attempts = [];
     private readonly long _epoch = options.TimeProvider.GetTimestamp();
-    private OutsideView? _view;
-    private IPAddress? _seenAt;
+    private NatObservation? _observation;
+    private IPAddress? _observedAddress;
 
     private TimeSpan Now => options.TimeProvider.GetElapsedTime(_epoch);
 
     /// <summary>Returns the direct path last found to a peer, or null.</summary>
-    public IPEndPoint? WayTo(PeerId peer)
+    public IPEndPoint? PathTo(PeerId peer)
     {
         lock (_lock)
-            return _plan.WayTo(peer);
+            return _schedule.PathTo(peer);
     }
 
     /// <summary>Sets this node's observed NAT behavior. Null means that it is unknown or that guessing is unnecessary.</summary>
-    public void SetView(OutsideView? view)
+    public void SetObservation(NatObservation? observation)
     {
-        bool hasMoved;
+        bool addressChanged;
         lock (_lock)
         {
-            hasMoved = view is not null && !view.Address.Address.Equals(_seenAt);
-            (_view, _seenAt) = (view, view?.Address.Address ?? _seenAt);
-            if (hasMoved)
-                _plan.Forget();
+            addressChanged = observation is not null && !observation.Address.Address.Equals(_observedAddress);
+            (_observation, _observedAddress) = (observation, observation?.Address.Address ?? _observedAddress);
+            if (addressChanged)
+                _schedule.Clear();
         }
 
-        if (hasMoved)
+        if (addressChanged)
             endpoint.CloseSideSockets();
     }
 
@@ -74,14 +74,14 @@ internal sealed class PortGuesser(
     }
 
     /// <summary>Starts an attempt, if one is due, for an outbound connection that has found no direct path. Does not block.</summary>
-    public void OnStillRelayed(RelayEndPoint at)
+    public void OnStillRelayed(RelayEndPoint relayed)
     {
         lock (_lock)
         {
-            if (_view is not { } view || _plan.TryDial(Now, at.Peer) is not { } round)
+            if (_observation is not { } observation || _schedule.TryDial(Now, relayed.Peer) is not { } round)
                 return;
-            var own = new GuessOffer(view, round);
-            tasks.Start(() => RunAsync(at.Peer, own, token => endpoint.ConnectAsync(at, at.Peer.ToByteArray(), [Alpn], token), isDialler: true));
+            var localOffer = new GuessOffer(observation, round);
+            tasks.Start(() => RunAsync(relayed.Peer, localOffer, token => endpoint.ConnectAsync(relayed, relayed.Peer.ToByteArray(), [Alpn], token), isDialler: true));
         }
     }
 
@@ -92,18 +92,18 @@ internal sealed class PortGuesser(
     {
         var peer = PeerId.FromRawUnchecked(connection.PeerKey.Span); // authenticated by the handshake
         var isKnown = isAdmitted(peer);
-        OutsideView? view;
+        NatObservation? observation;
         lock (_lock)
         {
-            view = isKnown ? _view : null;
-            if (view is not null && _plan.TryAccept(Now, peer))
+            observation = isKnown ? _observation : null;
+            if (observation is not null && _schedule.TryAccept(Now, peer))
             {
-                tasks.Start(() => RunAsync(peer, new GuessOffer(view, 0), _ => new(connection), isDialler: false));
+                tasks.Start(() => RunAsync(peer, new GuessOffer(observation, 0), _ => new(connection), isDialler: false));
                 return;
             }
         }
 
-        connection.Abort(view is null ? Done : Busy);
+        connection.Abort(observation is null ? Done : Busy);
     }
 
     private static async Task<GuessOffer?> ReadOfferAsync(QuicStream stream, CancellationToken token)
@@ -115,10 +115,10 @@ internal sealed class PortGuesser(
         return GuessOffer.Read(bytes.AsSpan(0, length));
     }
 
-    private async Task RunAsync(PeerId peer, GuessOffer own, Func<CancellationToken, ValueTask<QuicConnection>> connect, bool isDialler)
+    private async Task RunAsync(PeerId peer, GuessOffer localOffer, Func<CancellationToken, ValueTask<QuicConnection>> connect, bool isDialler)
     {
-        using var time = new CancellationTokenSource(Patience, options.TimeProvider);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(time.Token, stop);
+        using var timeout = new CancellationTokenSource(AttemptTimeout, options.TimeProvider);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stop);
         var attempt = new GuessAttempt(endpoint, local, options);
         var isFound = false;
         QuicConnection? connection = null;
@@ -126,8 +126,8 @@ internal sealed class PortGuesser(
             _attempts.Add(attempt);
         try
         {
-            connection = await connect(either.Token).ConfigureAwait(false);
-            await TakePartAsync(connection, own, attempt, OnFound, either.Token).ConfigureAwait(false);
+            connection = await connect(linked.Token).ConfigureAwait(false);
+            await NegotiateAndRunAsync(connection, localOffer, attempt, OnFound, linked.Token).ConfigureAwait(false);
         }
         catch (Exception e) when (e is QuicException or OperationCanceledException or ObjectDisposedException)
         {
@@ -142,37 +142,37 @@ internal sealed class PortGuesser(
             lock (_lock)
             {
                 _attempts.Remove(attempt);
-                _plan.End(Now, peer, isDialler, outcome, attempt.Sent);
+                _schedule.End(Now, peer, isDialler, outcome, attempt.Sent);
             }
 
             RouterLog.Guessed(logger, peer, outcome, attempt.Sent);
         }
 
-        void OnFound(IPEndPoint way)
+        void OnFound(IPEndPoint path)
         {
             isFound = true;
             lock (_lock)
-                _plan.OnFound(peer, way);
+                _schedule.OnFound(peer, path);
             found(peer);
         }
     }
 
-    private static async Task TakePartAsync(QuicConnection connection, GuessOffer own, GuessAttempt attempt, Action<IPEndPoint> onFound, CancellationToken token)
+    private static async Task NegotiateAndRunAsync(QuicConnection connection, GuessOffer localOffer, GuessAttempt attempt, Action<IPEndPoint> onFound, CancellationToken token)
     {
         var stream = await (connection.IsClient
             ? connection.OpenStreamAsync(QuicStreamDirection.Bidirectional, token)
             : connection.AcceptStreamAsync(QuicStreamDirection.Bidirectional, token)).ConfigureAwait(false);
-        await stream.WriteAsync(own.Write(), token).ConfigureAwait(false);
+        await stream.WriteAsync(localOffer.Write(), token).ConfigureAwait(false);
         // An external peer must not be able to direct probes at this node's private network.
-        if (await ReadOfferAsync(stream, token).ConfigureAwait(false) is not { } other
-            || (DialOrder.IsPrivate(other.View.Address.Address) && !DialOrder.IsPrivate(own.View.Address.Address))
-            || (connection.IsClient ? GuessOffer.DiallerOpens(own, other) : GuessOffer.DiallerOpens(other, own)) is not { } diallerOpens)
+        if (await ReadOfferAsync(stream, token).ConfigureAwait(false) is not { } peerOffer
+            || (DialOrder.IsPrivate(peerOffer.Observation.Address.Address) && !DialOrder.IsPrivate(localOffer.Observation.Address.Address))
+            || (connection.IsClient ? GuessOffer.DiallerOpens(localOffer, peerOffer) : GuessOffer.DiallerOpens(peerOffer, localOffer)) is not { } diallerOpens)
         {
             return;
         }
 
         await (diallerOpens == connection.IsClient
-            ? attempt.OpenAsync(connection, stream, other.View.Address, onFound, token)
-            : attempt.GuessAsync(connection, stream, other, onFound, token)).ConfigureAwait(false);
+            ? attempt.OpenAsync(connection, stream, peerOffer.Observation.Address, onFound, token)
+            : attempt.GuessAsync(connection, stream, peerOffer, onFound, token)).ConfigureAwait(false);
     }
 }

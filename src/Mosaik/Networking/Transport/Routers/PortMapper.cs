@@ -8,17 +8,17 @@ namespace Mosaik.Networking.Transport.Routers;
 /// <summary>Maintains a port mapping on the router, and releases it at shutdown.</summary>
 /// <remarks>Nothing is sent until the node is observed at a translated address, because otherwise there is no NAT to configure.</remarks>
 /// <param name="options">Provides the clock, the scheduler and randomness.</param>
-/// <param name="findPlace">Returns the gateway and the local socket on the route to an address, or null.</param>
+/// <param name="findTarget">Returns the gateway and the local socket on the route to an address, or null.</param>
 /// <param name="changed">Called when <see cref="Mapped"/> has changed.</param>
 /// <param name="logger">Logs the outcome of each attempt.</param>
-internal sealed class PortMapper(TransportOptions options, Func<IPAddress, MappingPlace?> findPlace, Action changed, ILogger logger)
+internal sealed class PortMapper(TransportOptions options, Func<IPAddress, MappingTarget?> findTarget, Action changed, ILogger logger)
 {
     /// <summary>The maximum time that a stopping node waits for the router.</summary>
-    private static readonly TimeSpan FarewellTime = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan ReleaseTimeout = TimeSpan.FromSeconds(1);
 
     private readonly Signal _wake = new(options.Scheduler, options.TimeProvider);
     private readonly long _epoch = options.TimeProvider.GetTimestamp();
-    private IPAddress? _seenAt;
+    private IPAddress? _observedAddress;
     private IPEndPoint? _mapped;
 
     /// <summary>The external address that the router forwards to this node, or null.</summary>
@@ -27,9 +27,9 @@ internal sealed class PortMapper(TransportOptions options, Func<IPAddress, Mappi
     private TimeSpan Now => options.TimeProvider.GetElapsedTime(_epoch);
 
     /// <summary>Sets the translated address at which the node is observed, or null if none was reported. Thread-safe.</summary>
-    public void OnSeenAt(IPAddress? address)
+    public void OnAddressObserved(IPAddress? address)
     {
-        if (!Equals(Interlocked.Exchange(ref _seenAt, address), address))
+        if (!Equals(Interlocked.Exchange(ref _observedAddress, address), address))
             _wake.Set();
     }
 
@@ -46,19 +46,19 @@ internal sealed class PortMapper(TransportOptions options, Func<IPAddress, Mappi
         {
             while (true)
             {
-                core = Follow(core);
+                core = UpdateCore(core);
                 Publish(core);
-                var rest = core?.NextAttempt - Now;
-                if (rest <= TimeSpan.Zero)
+                var delay = core?.NextAttempt - Now;
+                if (delay <= TimeSpan.Zero)
                     await AttemptAsync(core!, stop).ConfigureAwait(false); // a non-null delay implies a core
                 else
-                    await _wake.WaitAsync(rest ?? Timeout.InfiniteTimeSpan, stop).ConfigureAwait(false);
+                    await _wake.WaitAsync(delay ?? Timeout.InfiniteTimeSpan, stop).ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException)
         {
             if (core is not null && !abort.IsCancellationRequested)
-                await LeaveAsync(core, abort).ConfigureAwait(false);
+                await ReleaseAsync(core, abort).ConfigureAwait(false);
         }
     }
 
@@ -66,14 +66,14 @@ internal sealed class PortMapper(TransportOptions options, Func<IPAddress, Mappi
     /// Returns the core for the node's current network. A previous router's mapping is left to expire, because the new router may have the
     /// same address.
     /// </summary>
-    private PortMappingCore? Follow(PortMappingCore? core)
+    private PortMappingCore? UpdateCore(PortMappingCore? core)
     {
-        var seenAt = Volatile.Read(ref _seenAt);
-        if ((seenAt ?? core?.Place.SeenAt) is not { } address || findPlace(address) is not { } place)
+        var observed = Volatile.Read(ref _observedAddress);
+        if ((observed ?? core?.Target.ObservedAddress) is not { } address || findTarget(address) is not { } target)
             return null;
-        if (core is null || place != core.Place with { SeenAt = address })
-            return seenAt is null ? null : new PortMappingCore(place, options.Random);
-        core.OnSeenAt(address);
+        if (core is null || target != core.Target with { ObservedAddress = address })
+            return observed is null ? null : new PortMappingCore(target, options.Random);
+        core.OnAddressObserved(address);
         return core;
     }
 
@@ -81,19 +81,19 @@ internal sealed class PortMapper(TransportOptions options, Func<IPAddress, Mappi
     {
         await ExchangeAsync(core, stop).ConfigureAwait(false);
         if (core.Mapped is null)
-            RouterLog.NotMapped(logger, core.Place.Router, core.Outcome);
+            RouterLog.NotMapped(logger, core.Target.Router, core.Outcome);
         else if (!core.Mapped.Equals(Mapped))
-            RouterLog.Mapped(logger, core.Place.Router, core.Mapped, core.Outcome);
+            RouterLog.Mapped(logger, core.Target.Router, core.Mapped, core.Outcome);
     }
 
-    private async Task LeaveAsync(PortMappingCore core, CancellationToken abort)
+    private async Task ReleaseAsync(PortMappingCore core, CancellationToken abort)
     {
-        using var time = new CancellationTokenSource(FarewellTime, options.TimeProvider);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(time.Token, abort);
+        using var timeout = new CancellationTokenSource(ReleaseTimeout, options.TimeProvider);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, abort);
         core.Leave();
         try
         {
-            await ExchangeAsync(core, either.Token).ConfigureAwait(false);
+            await ExchangeAsync(core, linked.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {

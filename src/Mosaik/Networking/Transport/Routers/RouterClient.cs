@@ -11,25 +11,25 @@ internal sealed class RouterClient(PortMappingCore core, TimeProvider clock, Fun
     private const int MaxDatagramLength = 2048;
 
     private Socket? _socket;
-    private HttpClient? _web;
+    private HttpClient? _http;
 
     /// <summary>Sends requests until the core has none due.</summary>
     public async Task ExchangeAsync(CancellationToken stop)
     {
-        while (core.Ask(now()) is { } question)
+        while (core.GetRequest(now()) is { } routerRequest)
         {
-            using var time = new CancellationTokenSource(core.Patience, clock);
-            using var either = CancellationTokenSource.CreateLinkedTokenSource(time.Token, stop);
+            using var timeout = new CancellationTokenSource(core.RequestTimeout, clock);
+            using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stop);
             try
             {
-                await (question is RouterQuestion.Web web
-                    ? AskAsync(web, either.Token)
-                    : AskAsync((RouterQuestion.Datagram)question, either.Token)).ConfigureAwait(false);
+                await (routerRequest is RouterRequest.Http http
+                    ? SendAsync(http, linked.Token)
+                    : SendAsync((RouterRequest.Datagram)routerRequest, linked.Token)).ConfigureAwait(false);
             }
             catch (Exception e) when (e is SocketException or HttpRequestException or IOException or OperationCanceledException)
             {
                 stop.ThrowIfCancellationRequested();
-                core.OnSilence(now());
+                core.OnNoResponse(now());
             }
         }
     }
@@ -37,30 +37,30 @@ internal sealed class RouterClient(PortMappingCore core, TimeProvider clock, Fun
     public void Dispose()
     {
         _socket?.Dispose();
-        _web?.Dispose();
+        _http?.Dispose();
     }
 
-    private async Task AskAsync(RouterQuestion.Datagram question, CancellationToken stop)
+    private async Task SendAsync(RouterRequest.Datagram routerRequest, CancellationToken stop)
     {
         _socket ??= new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
         if (!_socket.IsBound)
         {
             // Routers require requests to come from the address being mapped. Without this option, the OS would pick the multicast
             // interface.
-            _socket.SetSocketOption(SocketOptionLevel.IP, SocketOptionName.MulticastInterface, core.Place.Inside.Address.GetAddressBytes());
-            _socket.Bind(new IPEndPoint(core.Place.Inside.Address, 0));
+            _socket.SetSocketOption(SocketOptionLevel.IP, SocketOptionName.MulticastInterface, core.Target.InternalEndPoint.Address.GetAddressBytes());
+            _socket.Bind(new IPEndPoint(core.Target.InternalEndPoint.Address, 0));
         }
 
-        foreach (var to in question.To)
-            await _socket.SendToAsync(question.Bytes, to, stop).ConfigureAwait(false);
+        foreach (var to in routerRequest.To)
+            await _socket.SendToAsync(routerRequest.Bytes, to, stop).ConfigureAwait(false);
         var buffer = new byte[MaxDatagramLength];
         while (true)
         {
             stop.ThrowIfCancellationRequested();
             try
             {
-                var came = await _socket.ReceiveFromAsync(buffer, new IPEndPoint(IPAddress.Any, 0), stop).ConfigureAwait(false);
-                if (core.OnDatagram(now(), (IPEndPoint)came.RemoteEndPoint, buffer.AsSpan(0, came.ReceivedBytes)))
+                var received = await _socket.ReceiveFromAsync(buffer, new IPEndPoint(IPAddress.Any, 0), stop).ConfigureAwait(false);
+                if (core.OnDatagram(now(), (IPEndPoint)received.RemoteEndPoint, buffer.AsSpan(0, received.ReceivedBytes)))
                     return;
             }
             catch (SocketException e) when (e.SocketErrorCode is SocketError.ConnectionReset or SocketError.MessageSize)
@@ -70,23 +70,23 @@ internal sealed class RouterClient(PortMappingCore core, TimeProvider clock, Fun
         }
     }
 
-    private async Task AskAsync(RouterQuestion.Web question, CancellationToken stop)
+    private async Task SendAsync(RouterRequest.Http routerRequest, CancellationToken stop)
     {
-        _web ??= new HttpClient(new SocketsHttpHandler { UseProxy = false, AllowAutoRedirect = false, UseCookies = false, ActivityHeadersPropagator = null })
+        _http ??= new HttpClient(new SocketsHttpHandler { UseProxy = false, AllowAutoRedirect = false, UseCookies = false, ActivityHeadersPropagator = null })
         {
-            MaxResponseContentBufferSize = Upnp.MaxAnswerLength,
+            MaxResponseContentBufferSize = Upnp.MaxResponseLength,
         };
-        using var request = new HttpRequestMessage(question.Action is null ? HttpMethod.Get : HttpMethod.Post, question.Url);
+        using var request = new HttpRequestMessage(routerRequest.Action is null ? HttpMethod.Get : HttpMethod.Post, routerRequest.Url);
         request.Headers.ConnectionClose = true;
-        if (question.Action is not null)
+        if (routerRequest.Action is not null)
         {
-            request.Headers.Add("SOAPAction", question.Action);
-            request.Content = new StringContent(question.Body, Encoding.UTF8, "text/xml");
+            request.Headers.Add("SOAPAction", routerRequest.Action);
+            request.Content = new StringContent(routerRequest.Body, Encoding.UTF8, "text/xml");
         }
 
-        using var response = await _web.SendAsync(request, stop).ConfigureAwait(false);
+        using var response = await _http.SendAsync(request, stop).ConfigureAwait(false);
         // Read bytes, because some routers declare unknown character sets.
         var body = await response.Content.ReadAsByteArrayAsync(stop).ConfigureAwait(false);
-        core.OnWebAnswer(now(), (int)response.StatusCode, Encoding.UTF8.GetString(body));
+        core.OnHttpResponse(now(), (int)response.StatusCode, Encoding.UTF8.GetString(body));
     }
 }

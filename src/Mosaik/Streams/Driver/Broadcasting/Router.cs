@@ -45,7 +45,7 @@ internal sealed class Router
         lock (_lock)
         {
             var version = Subscriber.Add(topic, _context.Now);
-            CarryOut();
+            ApplyEffects();
             if (version <= Subscriber.Confirmed || _isClosed)
                 return default;
             var confirmed = new Completion(_context.Scheduler);
@@ -59,7 +59,7 @@ internal sealed class Router
         lock (_lock)
         {
             Subscriber.Remove(topic);
-            CarryOut();
+            ApplyEffects();
         }
     }
 
@@ -109,7 +109,7 @@ internal sealed class Router
         lock (_lock)
         {
             _inlets.Add(inlet = new Inlet(this, link, wake, _subscriber?.Open()));
-            CarryOut();
+            ApplyEffects();
         }
 
         _context.FailureDetector.Add(link, inlet.Probe);
@@ -137,7 +137,7 @@ internal sealed class Router
                 _subscriber.OnMessage(feed, message, now);
             }
 
-            CarryOut();
+            ApplyEffects();
         }
     }
 
@@ -188,14 +188,14 @@ internal sealed class Router
     {
         if (now < _activeUntil)
             _outlets.ForEach(outlet => outlet.Route.Renew(now));
-        CarryOut();
+        ApplyEffects();
     }
 
     /// <summary>
     /// Wakes the writers that have a control message, completes confirmed subscriptions and starts the timer. The caller must hold the
     /// lock.
     /// </summary>
-    private void CarryOut()
+    private void ApplyEffects()
     {
         if (_subscriber is null || _isClosed)
             return;
@@ -235,7 +235,7 @@ internal sealed class Router
             _inlets.Remove(inlet);
             if (inlet.Feed is { } feed)
                 Subscriber.Close(feed, _context.Now);
-            CarryOut();
+            ApplyEffects();
         }
     }
 
@@ -245,7 +245,7 @@ internal sealed class Router
     /// <summary>A connection on which this node listens. Its reverse direction carries the control messages for that peer.</summary>
     private sealed class Inlet(Router router, Link link, Signal wake, SubscriberCore.Feed? feed) : IBackChannel
     {
-        private int _owesProbe;
+        private int _isProbePending;
 
         public Link Link => link;
 
@@ -255,12 +255,12 @@ internal sealed class Router
 
         public void Probe()
         {
-            Volatile.Write(ref _owesProbe, 1);
+            Volatile.Write(ref _isProbePending, 1);
             wake.Set();
         }
 
         public byte[]? TakeMessage() =>
-            (Interlocked.Exchange(ref _owesProbe, 0) != 0 ? new ControlMessage(ControlKind.Probe, 0, 0) : router.TakeMessage(this))?.Encode();
+            (Interlocked.Exchange(ref _isProbePending, 0) != 0 ? new ControlMessage(ControlKind.Probe, 0, 0) : router.TakeMessage(this))?.Encode();
 
         public void OnEnded() => router.Remove(this);
     }

@@ -8,13 +8,13 @@ namespace Mosaik.Streams.Driver.Broadcasting;
 /// <param name="From">The sender.</param>
 /// <param name="Header">The message's header. Null for a marker, including one for an unreadable header.</param>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct Speech<T>(PeerId From, SpeechHeader? Header)
+internal readonly record struct Speech<T>(PeerId From, BroadcastHeader? Header)
 {
     /// <summary>Whether this item marks the close of the sender's connection.</summary>
-    public bool IsEnd { get; init; }
+    public bool IsDisconnect { get; init; }
 
     /// <summary>Whether the message that the header refers to was sent before this node started listening.</summary>
-    public bool IsOld { get; init; }
+    public bool PredatesListener { get; init; }
 
     /// <summary>Whether <see cref="Datum"/> contains a successfully decoded message.</summary>
     public bool HasDatum { get; init; }

@@ -4,7 +4,7 @@ using Mosaik.Waiting;
 namespace Mosaik.Streams.Protocol.Broadcasting;
 
 /// <summary>What a listener delivers to the application for a received message: nothing, the message, or a gap marker.</summary>
-internal enum Hearing
+internal enum ListenerOutput
 {
     Nothing,
     Datum,
@@ -18,61 +18,61 @@ internal enum Hearing
 internal sealed class ListenerCore
 {
     /// <summary>The maximum number of disconnected senders whose position is retained.</summary>
-    public const int MaxAbsent = 1024;
+    public const int MaxDisconnected = 1024;
 
-    private readonly Dictionary<PeerId, Position> _present = [];
-    private readonly OrderedDictionary<PeerId, Position> _absent = [];
+    private readonly Dictionary<PeerId, Position> _connected = [];
+    private readonly OrderedDictionary<PeerId, Position> _disconnected = [];
 
     /// <summary>Handles a received message.</summary>
     /// <param name="from">The sender.</param>
     /// <param name="header">The message's header.</param>
-    /// <param name="isOld">
+    /// <param name="predatesListener">
     /// Whether the referenced message was sent before this node started listening. It is then neither delivered nor reported as a gap.
     /// </param>
-    public Hearing OnMessage(PeerId from, in SpeechHeader header, bool isOld)
+    public ListenerOutput OnMessage(PeerId from, in BroadcastHeader header, bool predatesListener)
     {
-        if (header.Kind == SpeechKind.Opening)
-            return OnOpening(from, header, isOld);
-        if (!_present.TryGetValue(from, out var position))
-            return Hearing.Gap; // a correct sender always starts with an Opening header
-        if (header.Kind == SpeechKind.Farewell)
+        if (header.Kind == BroadcastFrameKind.Opening)
+            return OnOpening(from, header, predatesListener);
+        if (!_connected.TryGetValue(from, out var position))
+            return ListenerOutput.Gap; // a correct sender always starts with an Opening header
+        if (header.Kind == BroadcastFrameKind.Departure)
         {
-            _present.Remove(from);
-            return header.Number > position.Heard ? Hearing.Gap : Hearing.Nothing;
+            _connected.Remove(from);
+            return header.Sequence > position.LastSequence ? ListenerOutput.Gap : ListenerOutput.Nothing;
         }
 
-        if (header.Number <= position.Heard)
-            return Hearing.Nothing;
+        if (header.Sequence <= position.LastSequence)
+            return ListenerOutput.Nothing;
 
         // A connection loses nothing, so skipped numbers belong to messages for other nodes.
-        position.Heard = header.Number;
-        return isOld ? Hearing.Nothing : Hearing.Datum;
+        position.LastSequence = header.Sequence;
+        return predatesListener ? ListenerOutput.Nothing : ListenerOutput.Datum;
     }
 
     /// <summary>
     /// Handles a closed connection. Without a Departure header this is a gap, because messages may be missing and the sender may never
     /// reconnect.
     /// </summary>
-    public Hearing OnEnded(PeerId from)
+    public ListenerOutput OnEnded(PeerId from)
     {
-        if (!_present.Remove(from, out var position))
-            return Hearing.Nothing;
-        if (_absent.Count == MaxAbsent)
-            _absent.RemoveAt(0);
-        _absent.Add(from, position);
-        return Hearing.Gap;
+        if (!_connected.Remove(from, out var position))
+            return ListenerOutput.Nothing;
+        if (_disconnected.Count == MaxDisconnected)
+            _disconnected.RemoveAt(0);
+        _disconnected.Add(from, position);
+        return ListenerOutput.Gap;
     }
 
-    private Hearing OnOpening(PeerId from, in SpeechHeader header, bool isOld)
+    private ListenerOutput OnOpening(PeerId from, in BroadcastHeader header, bool predatesListener)
     {
-        if (!_absent.Remove(from, out var position) || position.Session != header.Session)
+        if (!_disconnected.Remove(from, out var position) || position.Session != header.Session)
             position = new Position(header.Session);
-        _present[from] = position;
-        Invariant.Holds(_absent.Count <= MaxAbsent);
-        if (header.Number <= position.Heard)
-            return Hearing.Nothing;
-        position.Heard = header.Number;
-        return isOld ? Hearing.Nothing : Hearing.Gap;
+        _connected[from] = position;
+        Invariant.Holds(_disconnected.Count <= MaxDisconnected);
+        if (header.Sequence <= position.LastSequence)
+            return ListenerOutput.Nothing;
+        position.LastSequence = header.Sequence;
+        return predatesListener ? ListenerOutput.Nothing : ListenerOutput.Gap;
     }
 
     private sealed class Position(ulong session)
@@ -80,6 +80,6 @@ internal sealed class ListenerCore
         public ulong Session => session;
 
         /// <summary>The last sequence number that was received or reported as a gap.</summary>
-        public ulong Heard { get; set; }
+        public ulong LastSequence { get; set; }
     }
 }

@@ -12,10 +12,10 @@ internal sealed class RouteCore
     private readonly Dictionary<ushort, ulong> _words = [];
     private ulong _epoch, _version;
     private TimeSpan _leaseUntil, _renewAt;
-    private bool _owesAcknowledgement, _owesRequest;
+    private bool _isAckPending, _isRequestPending;
 
     /// <summary>Whether <see cref="TakeMessage"/> has a message.</summary>
-    public bool HasMessage => _owesAcknowledgement || _owesRequest;
+    public bool HasMessage => _isAckPending || _isRequestPending;
 
     /// <summary>Whether a message for these topics must be sent on the connection.</summary>
     public bool MustSend(ReadOnlySpan<Topic> topics, TimeSpan now) => now >= _leaseUntil || WasSubscribed(topics);
@@ -44,7 +44,7 @@ internal sealed class RouteCore
         }
 
         if (update.Value > _version)
-            (_version, _owesAcknowledgement) = (update.Value, true);
+            (_version, _isAckPending) = (update.Value, true);
     }
 
     public void OnGrant(ControlMessage grant, TimeSpan now)
@@ -57,21 +57,21 @@ internal sealed class RouteCore
     public void Renew(TimeSpan now)
     {
         if (_version > 0 && now >= _renewAt)
-            (_owesRequest, _renewAt) = (true, now + (LeaseTime / 2));
+            (_isRequestPending, _renewAt) = (true, now + (LeaseTime / 2));
     }
 
     /// <summary>The next message for the subscriber, or null.</summary>
     public ControlMessage? TakeMessage(TimeSpan now)
     {
-        if (_owesAcknowledgement)
+        if (_isAckPending)
         {
-            _owesAcknowledgement = false;
+            _isAckPending = false;
             return new ControlMessage(ControlKind.Acknowledge, _epoch, _version);
         }
 
-        if (!_owesRequest)
+        if (!_isRequestPending)
             return null;
-        _owesRequest = false;
+        _isRequestPending = false;
         return new ControlMessage(ControlKind.Request, _epoch, (ulong)now.Ticks);
     }
 }

@@ -83,7 +83,7 @@ internal sealed class PingingHeartbeat : IBondHeartbeat
             _bond.Send(BondMessage.PingFrame, FrameKind.Message);
         if (action != HeartbeatCore.Action.Disconnect)
             return;
-        _context.Node.Note(new NodeEvent(NodeEventKind.Silent, _bond.PeerId));
+        _context.Node.RecordEvent(new NodeEvent(NodeEventKind.Silent, _bond.PeerId));
         _bond.Close(CloseCode.Timeout);
     }
 }

@@ -56,7 +56,7 @@ internal sealed class Pulse(GroupsContext node, SharedConnection connection, Con
     /// <summary>Checks each bond for a timeout and sends a pulse. It is called once per interval, never concurrently.</summary>
     public void Tick(TimeSpan now)
     {
-        var heardAt = node.TimeOf(connection.HeardAt);
+        var heardAt = node.TimeOf(connection.LastReceivedAt);
         PulsedHeartbeat? longestIdle = null;
         foreach (var bond in ListBonds())
         {

@@ -165,7 +165,7 @@ internal static class RaftFrames
     /// <summary>Starts a message in a frame that has room for all of it.</summary>
     public static PostcardWriter Begin(SharedFrame frame, RaftMessageKind kind)
     {
-        var writer = new PostcardWriter(frame.Room);
+        var writer = new PostcardWriter(frame.FreeSpan);
         writer.WriteByte(RaftWire.BondTag);
         writer.WriteByte((byte)kind);
         return writer;
@@ -175,7 +175,7 @@ internal static class RaftFrames
     public static SharedFrame Seal(SharedFrame frame, ref PostcardWriter writer)
     {
         // A writer that outgrows the frame switches to another buffer, which means that the computed size was wrong.
-        if (!writer.Written.Overlaps(frame.Room, out var offset) || offset != 0)
+        if (!writer.Written.Overlaps(frame.FreeSpan, out var offset) || offset != 0)
             throw new UnreachableException("A message is larger than the buffer that was allocated for it.");
         frame.Seal(writer.Position);
         return frame;

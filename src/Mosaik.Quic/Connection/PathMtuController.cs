@@ -1,0 +1,95 @@
+using Mosaik.Quic.Congestion;
+using Mosaik.Quic.Paths;
+using Mosaik.Quic.Recovery;
+
+namespace Mosaik.Quic.Connection;
+
+/// <summary>Runs path MTU discovery for the current path and applies its result (RFC 9000 §14.3, §14.4).</summary>
+internal sealed class PathMtuController(
+    uint path, ConnectionSettings settings, ConnectionHandshake handshake, LossDetector loss, ConnectionTrace? trace)
+{
+    /// <summary>Probing starts after this many sent bytes. Most connections are too short to benefit from larger datagrams.</summary>
+    public const ulong MinBytesBeforeProbing = 100_000;
+
+    /// <summary>A black hole is assumed after this many loss rounds in which no large packet was acknowledged.</summary>
+    private const int BlackHoleRounds = 3;
+
+    private readonly IReadOnlyList<int> _forcedSizes = settings.Knobs.MtuProbes;
+    private int _forcedLeft;
+    private MtuDiscovery? _search;
+    private CongestionController? _searchController;     // identifies the path: it survives a port change on the same host
+
+    private MtuDiscovery Search
+    {
+        get
+        {
+            if (_search is null || !ReferenceEquals(_searchController, loss.Congestion))
+            {
+                _searchController = loss.Congestion;
+                var peerLimit = handshake.PeerParameters?.MaxUdpPayloadSize ?? PathState.MinDatagramSize;
+                _search = new MtuDiscovery(_searchController.MaxDatagramSize, (int)Math.Min(peerLimit, (ulong)settings.MaxDatagramSize));
+            }
+            return _search;
+        }
+    }
+
+    /// <summary>Probes may be sent from now on.</summary>
+    public void OnHandshakeConfirmed() => _forcedLeft = _forcedSizes.Count;
+
+    /// <summary>The probe to send now, if any.</summary>
+    /// <param name="now">The current time.</param>
+    /// <param name="shouldProbe">Whether the address is validated, enough bytes were sent, and more data is queued.</param>
+    /// <param name="size">The size of the probe datagram.</param>
+    /// <param name="frame">The probe's loss recovery record.</param>
+    public bool TryTakeProbe(TimeSpan now, bool shouldProbe, out int size, out SentFrame frame)
+    {
+        if (_forcedLeft > 0)
+        {
+            (size, frame) = (_forcedSizes[^_forcedLeft--], new SentFrame(SentFrameKind.Ping));
+            return true;
+        }
+        (size, frame) = (0, default);
+        var congestion = loss.Congestion;
+        if (!shouldProbe || settings.MaxDatagramSize <= congestion.MaxDatagramSize || !loss.IsHandshakeConfirmed
+            || congestion.Available < settings.MaxDatagramSize || !Search.TryTakeProbe(now, out size))
+        {
+            return false;
+        }
+        frame = new SentFrame(SentFrameKind.MtuProbe, path, 0, size, Fin: false);
+        return true;
+    }
+
+    /// <summary>A probe was acknowledged.</summary>
+    public void OnAcknowledged(int size) => Search.OnAcknowledged(size);
+
+    /// <summary>A probe was lost.</summary>
+    public void OnLost(int size) => Search.OnLost(size);
+
+    /// <summary>Handles the OS rejecting a datagram as too large. Returns false if it already had the minimum size.</summary>
+    public bool OnRefused(TimeSpan now, int size)
+    {
+        if (size <= PathState.MinDatagramSize)
+            return false;
+        Search.OnRefused(now, size);
+        Update(now);
+        return true;
+    }
+
+    /// <summary>Falls back to the minimum size, because the new route may have a smaller MTU.</summary>
+    public void OnRouteChanged(TimeSpan now)
+    {
+        Search.OnBlackHole(now);
+        Update(now);
+    }
+
+    /// <summary>Checks for a black hole and applies the current size. Call after ACKs, losses and timeouts.</summary>
+    public void Update(TimeSpan now)
+    {
+        if (loss.LargeLossRounds >= BlackHoleRounds)
+            Search.OnBlackHole(now);
+        if (_search is null || Search.Current == loss.Congestion.MaxDatagramSize)
+            return;
+        loss.Congestion.MaxDatagramSize = Search.Current;
+        trace?.DatagramSizeChanged(now, Search.Current);
+    }
+}

@@ -1,0 +1,174 @@
+using Mosaik.Quic.Turns;
+using Mosaik.Waiting;
+
+namespace Mosaik.Quic.Driver.Sockets;
+
+/// <summary>
+/// Supervises a socket's receive thread so that it can safely run reader continuations inline. Waking another thread would take longer than
+/// most continuations run.
+/// </summary>
+/// <remarks>
+/// <para>A continuation is user code, which may be slow, block on the network or close the endpoint. If one outlasts a whole
+/// <see cref="ArrivalPolicy.WatchInterval"/>, a watchdog starts a replacement receive thread, and the old thread exits when the
+/// continuation returns. Inlining is disabled until then, so at most one thread is stuck. Slow continuations also cause a cooldown
+/// (<see cref="ArrivalPolicy.CooldownAfter"/>).</para> <para>The state is one integer: the thread's generation times two, plus one while it
+/// runs a continuation. A compare-and-swap on it resolves the race between the returning thread, the watchdog and Dispose.</para>
+/// </remarks>
+internal sealed class ReceiveSupervisor : IDisposable
+{
+    private readonly object _lock = new();
+    private readonly Func<long, Thread> _startThread;
+    private readonly string _name;
+    private readonly TimeSpan _watchInterval;
+    private readonly long _epoch = Clock.GetTimestamp();
+    private Thread? _receiveThread;
+    private Thread? _watchdog;
+    private bool _isClosed;
+    private bool _isWatching;
+    private long _state;
+    private long _runs;
+    private long _cooldownUntil;
+    private volatile bool _hasStuckThread;
+
+    /// <summary>Creates the supervisor without starting a thread.</summary>
+    /// <param name="startThread">Creates and starts the receive thread for a generation.</param>
+    /// <param name="name">The name of the watchdog thread.</param>
+    /// <param name="watchInterval">How long a continuation may run before its thread is replaced.</param>
+    public ReceiveSupervisor(Func<long, Thread> startThread, string name, TimeSpan watchInterval)
+    {
+        _startThread = startThread;
+        _name = name;
+        _watchInterval = watchInterval;
+    }
+
+    /// <summary>Whether the receive thread may run a continuation inline now.</summary>
+    public bool CanRunInline => !_hasStuckThread && ArrivalPolicy.AllowsInlining(RemainingCooldown(Elapsed));
+
+    private static TimeProvider Clock => TimeProvider.System;
+
+    private TimeSpan Elapsed => Clock.GetElapsedTime(_epoch);
+
+    /// <summary>Starts the first thread.</summary>
+    public void Start()
+    {
+        lock (_lock)
+            _receiveThread = _startThread(0);
+    }
+
+    /// <summary>Runs a continuation on the calling thread, or posts it if the socket is being closed.</summary>
+    /// <param name="generation">The calling thread's generation.</param>
+    /// <param name="work">The continuation.</param>
+    /// <returns>False if the calling thread was replaced and must not use the socket again.</returns>
+    public bool Run(long generation, IPoolWork work)
+    {
+        var (idle, running) = (generation * 2, (generation * 2) + 1);
+        Volatile.Write(ref _runs, _runs + 1);
+        Interlocked.Exchange(ref _state, running);
+        // After the fence above, either Dispose sees the running state and does not wait, or this thread sees _isClosed.
+        if (Volatile.Read(ref _isClosed))
+        {
+            ThreadPool.UnsafeQueueUserWorkItem(work, preferLocal: false);
+            return TryResumeReceiving(running, idle);
+        }
+
+        // Likewise, either the watchdog sees this run, or this thread sees that the watchdog is asleep.
+        if (!Volatile.Read(ref _isWatching))
+            WakeWatchdog();
+        var start = Elapsed;
+        PoolTurn.Run(work);
+        var end = Elapsed;
+        Volatile.Write(ref _cooldownUntil, (end + ArrivalPolicy.CooldownAfter(RemainingCooldown(end), end - start)).Ticks);
+        return TryResumeReceiving(running, idle);
+    }
+
+    /// <summary>
+    /// Waits for the receive thread to exit; the socket must already be closed. Does not wait if that thread is the caller or is running a
+    /// continuation, which could deadlock.
+    /// </summary>
+    public void Dispose()
+    {
+        Thread? thread;
+        lock (_lock)
+        {
+            Volatile.Write(ref _isClosed, true);
+            Monitor.Pulse(_lock);
+            Interlocked.MemoryBarrier();
+            var state = Volatile.Read(ref _state);
+            if (IsRunning(state) && Interlocked.CompareExchange(ref _state, state + 1, state) == state)
+                return;
+            thread = _receiveThread;
+        }
+
+        if (thread != Thread.CurrentThread)
+            thread?.Join();
+    }
+
+    private static bool IsRunning(long state) => (state & 1) != 0;
+
+    private TimeSpan RemainingCooldown(TimeSpan time) => TimeSpan.FromTicks(Volatile.Read(ref _cooldownUntil)) - time;
+
+    private bool TryResumeReceiving(long running, long idle)
+    {
+        if (Interlocked.CompareExchange(ref _state, idle, running) == running)
+            return true;
+        _hasStuckThread = false;
+        return false;
+    }
+
+    private void WakeWatchdog()
+    {
+        lock (_lock)
+        {
+            if (_watchdog is null && !_isClosed)
+            {
+                _watchdog = new Thread(RunWatchdog) { IsBackground = true, Name = _name };
+                _watchdog.UnsafeStart();
+            }
+
+            Monitor.Pulse(_lock);
+        }
+    }
+
+    /// <summary>Sleeps until signaled after one check without new runs, to limit the wake-ups per datagram on an idle node.</summary>
+    private void RunWatchdog()
+    {
+        var seen = 0L;
+        lock (_lock)
+        {
+            while (!_isClosed)
+            {
+                Volatile.Write(ref _isWatching, true);
+                if (Monitor.Wait(_lock, _watchInterval))
+                    continue; // a late wake-up must not shorten the interval
+                if (Volatile.Read(ref _runs) is var runs && runs != seen)
+                {
+                    seen = runs;
+                    continue;
+                }
+
+                // Replace the thread if it is still running the same continuation as at the previous check.
+                var state = Volatile.Read(ref _state);
+                if (IsRunning(state) && Volatile.Read(ref _runs) == seen)
+                    Replace(state);
+                Volatile.Write(ref _isWatching, false);
+                Interlocked.MemoryBarrier();
+
+                // A run is counted before it starts, so an already counted run may have just started without waking the watchdog.
+                if (!_isClosed && Volatile.Read(ref _runs) == seen && !IsRunning(Volatile.Read(ref _state)))
+                    Monitor.Wait(_lock);
+                seen = Volatile.Read(ref _runs); // waking up counts as the first check
+            }
+        }
+    }
+
+    private void Replace(long state)
+    {
+        if (_isClosed)
+            return;
+        _hasStuckThread = true;
+        if (Interlocked.CompareExchange(ref _state, state + 1, state) == state)
+            _receiveThread = _startThread((state + 1) / 2);
+        else
+            _hasStuckThread = false;
+    }
+}

@@ -1,0 +1,69 @@
+using System.Net;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using Mosaik.Quic;
+
+namespace Mosaik.Relay.Driver;
+
+/// <summary>
+/// Obtains an endpoint's public address from a relay through QUIC address discovery (docs/protocol/relay.md#public-addresses).
+/// </summary>
+internal static class QuicAddressClient
+{
+    private const string ServerAuthentication = "1.3.6.1.5.5.7.3.1";
+
+    /// <summary>Makes a single attempt.</summary>
+    /// <param name="endpoint">The local endpoint whose public address is requested.</param>
+    /// <param name="server">The relay's address discovery endpoint.</param>
+    /// <param name="host">The host name in the relay's URL, which its certificate must match.</param>
+    /// <param name="timeProvider">The clock for certificate validation.</param>
+    /// <param name="authorities">The trusted root certificates. Null uses the system trust store.</param>
+    /// <param name="cancellationToken">Cancels the request.</param>
+    /// <returns>The observed address, or the reason for the failure.</returns>
+    public static async ValueTask<(IPEndPoint? Seen, string? Failure)> QueryAsync(
+        QuicEndpoint endpoint, IPEndPoint server, string host, TimeProvider timeProvider, X509Certificate2Collection? authorities,
+        CancellationToken cancellationToken)
+    {
+        host = host.TrimEnd('.');
+        try
+        {
+            var name = IPAddress.TryParse(host, out _) ? null : host; // RFC 6066 §3
+            var report = await endpoint.DiscoverAddressAsync(server, name, QuicAddressService.Alpn, cancellationToken).ConfigureAwait(false);
+            // Validate after the handshake. Loading the system trust store during it would block all connections of the endpoint.
+            return ValidateCertificates(report.Certificates, host, timeProvider.GetUtcNow(), authorities) is { } failure ? (null, failure) : (report.ObservedAddress, null);
+        }
+        catch (Exception error) when (error is QuicException or CryptographicException)
+        {
+            return (null, error.Message);
+        }
+    }
+
+    /// <summary>Validates the chain and host name without network access. Returns the error, or null if the certificate is valid.</summary>
+    private static string? ValidateCertificates(IReadOnlyList<byte[]> presented, string host, DateTimeOffset now, X509Certificate2Collection? authorities)
+    {
+        using var leaf = X509CertificateLoader.LoadCertificate(presented[0]);
+        using var chain = new X509Chain();
+        var policy = chain.ChainPolicy;
+        try
+        {
+            foreach (var intermediate in presented.Skip(1))
+                policy.ExtraStore.Add(X509CertificateLoader.LoadCertificate(intermediate));
+            policy.ApplicationPolicy.Add(new Oid(ServerAuthentication));
+            (policy.RevocationMode, policy.DisableCertificateDownloads, policy.VerificationTime) = (X509RevocationMode.NoCheck, true, now.LocalDateTime);
+            if (authorities is not null)
+            {
+                policy.TrustMode = X509ChainTrustMode.CustomRootTrust;
+                policy.CustomTrustStore.AddRange(authorities);
+            }
+
+            if (!chain.Build(leaf))
+                return $"its certificate is not trusted: {string.Join(", ", chain.ChainStatus.Select(static s => s.Status))}";
+            return leaf.MatchesHostname(host) ? null : $"its certificate is not valid for {host}";
+        }
+        finally
+        {
+            foreach (var certificate in policy.ExtraStore.Concat(chain.ChainElements.Select(static e => e.Certificate)))
+                certificate.Dispose();
+        }
+    }
+}

@@ -1,0 +1,74 @@
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
+using Mosaik.Quic;
+using Mosaik.Quic.Driver.Sockets;
+using Mosaik.Relay.Protocol;
+
+namespace Mosaik.Relay.Driver;
+
+/// <summary>
+/// Answers STUN binding requests with the sender's public address (docs/protocol/relay.md#public-addresses). Each response is sent from the
+/// address that received the request. On a multihomed host, the OS could otherwise pick a source address that the sender's NAT drops.
+/// </summary>
+internal sealed class StunService : IDatagramReceiver, IDisposable
+{
+    private readonly byte[] _response = new byte[StunBinding.MaxResponseLength];
+    private readonly IDatagramSocket _socket;
+    private readonly ILogger _logger;
+    private long _answered;
+
+    /// <summary>Binds the socket, and answers until it is disposed.</summary>
+    /// <param name="endPoint">The endpoint to bind.</param>
+    /// <param name="all">All STUN endpoints of the relay.</param>
+    /// <param name="logger">Logs a socket failure.</param>
+    /// <exception cref="SocketException">The address cannot be bound.</exception>
+    public StunService(IPEndPoint endPoint, IEnumerable<IPEndPoint> all, ILogger logger)
+    {
+        _logger = logger;
+        var (local, isDual) = Sockets.Choose(endPoint, all);
+        _socket = UdpSocketDriver.Open(local, isDual, NullLogger.Instance); // short answers need no large buffers
+        _socket.Start(this);
+    }
+
+    public int Port => _socket.LocalEndPoint.Port;
+
+    /// <summary>How many requests were answered.</summary>
+    public long Answered => Volatile.Read(ref _answered);
+
+    /// <inheritdoc/>
+    public void OnReceived(ReceivedDatagrams datagrams)
+    {
+        var all = datagrams.Buffer.AsSpan(0, datagrams.Length);
+        var segmentSize = datagrams.SegmentSize > 0 && datagrams.SegmentSize < all.Length ? datagrams.SegmentSize : all.Length;
+        while (!all.IsEmpty)
+        {
+            var datagram = all[..Math.Min(segmentSize, all.Length)];
+            all = all[datagram.Length..];
+            if (StunBinding.Answer(_response, datagram, datagrams.Remote) is var length && length > 0)
+                Send(length, datagrams);
+        }
+
+        datagrams.Release();
+    }
+
+    /// <inheritdoc/>
+    public void OnDrained()
+    {
+        // Responses are sent immediately, so there is nothing to flush.
+    }
+
+    /// <inheritdoc/>
+    public void OnFailed(Exception exception) => RelayServerLog.StunStopped(_logger, Port, exception.Message);
+
+    /// <inheritdoc/>
+    public void Dispose() => _socket.Dispose();
+
+    private void Send(int length, ReceivedDatagrams request)
+    {
+        var answer = new OutgoingDatagrams(_response.AsSpan(0, length), length, request.Remote, Ecn.NotEct) { LocalAddress = request.LocalAddress };
+        if (_socket.Send(answer) == DatagramSendResult.Sent) // no retry: the client repeats its request
+            Interlocked.Increment(ref _answered);
+    }
+}

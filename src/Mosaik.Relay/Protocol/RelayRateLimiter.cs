@@ -1,0 +1,18 @@
+namespace Mosaik.Relay.Protocol;
+
+/// <summary>Limits a client's send rate by delaying reads, which applies backpressure.</summary>
+/// <param name="bytesPerSecond">The rate. The burst size is one second of data.</param>
+internal sealed class RelayRateLimiter(int bytesPerSecond)
+{
+    private static readonly TimeSpan Burst = TimeSpan.FromSeconds(1);
+
+    private TimeSpan _paidUntil = -Burst;
+
+    /// <summary>Accounts for received bytes.</summary>
+    /// <returns>How long to wait before more is read.</returns>
+    public TimeSpan Consume(int bytes, TimeSpan now)
+    {
+        _paidUntil = (_paidUntil > now - Burst ? _paidUntil : now - Burst) + TimeSpan.FromSeconds((double)bytes / bytesPerSecond);
+        return _paidUntil > now ? _paidUntil - now : TimeSpan.Zero;
+    }
+}

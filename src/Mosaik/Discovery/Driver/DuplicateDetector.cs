@@ -1,0 +1,84 @@
+using Mosaik.Discovery.Protocol.Entries;
+using Mosaik.Networking.Driver;
+using Mosaik.Networking.Protocol;
+using Mosaik.Primitives;
+
+namespace Mosaik.Discovery.Driver;
+
+/// <summary>Probes for a duplicate (another process with this node's identity key), and answers such probes.</summary>
+/// <remarks>
+/// A probe pings the local node id at an address that is not local, and a response proves that the responder has the same key. The response
+/// contains the real start time of the process, which its published version may have moved past, so both agree on which started first. A
+/// probe can also reach this process through an address that it does not know. It recognizes that case by the response's signature.
+/// </remarks>
+internal sealed class DuplicateDetector(DiscoveryDriver driver)
+{
+    /// <summary>A running process responds within a few round trips.</summary>
+    private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(2);
+
+    private const int MaxResponses = 16;
+
+    private readonly Lock _lock = new();
+    private readonly Queue<Signature> _sentResponses = new();
+    private DuplicateNode? _known;
+
+    /// <summary>Called on any thread when <see cref="MustYield"/> changes. Must not block or throw.</summary>
+    public Action? Changed { get; set; }
+
+    /// <summary>
+    /// Whether a duplicate started before this process. If so, this process must avoid actions for which a shared id is unsafe.
+    /// </summary>
+    public bool MustYield => Volatile.Read(ref _known) is { WasFirst: true };
+
+    /// <summary>Publishes the result of the latest probe.</summary>
+    public void Publish(DuplicateNode? duplicate)
+    {
+        var before = MustYield;
+        Volatile.Write(ref _known, duplicate);
+        if (MustYield != before)
+            Changed?.Invoke();
+    }
+
+    /// <summary>Probes the addresses. Returns null if no other process responds.</summary>
+    public async ValueTask<DuplicateNode?> FindAsync(IEnumerable<TransportAddress> addresses, CancellationToken cancellationToken)
+    {
+        TransportAddress[] others = [.. addresses.Except(driver.Local.Entry.Address.Addresses)];
+        if (others.Length == 0)
+            return null;
+        using var deadline = new Deadline(driver.TimeProvider, ProbeTimeout, "A ping", driver.Node.Id, null, cancellationToken);
+        try
+        {
+            var link = await driver.Node
+                .OpenLinkToDuplicateAsync(WireProtocol.Ping, others, driver.Node.Termination, deadline.Token).ConfigureAwait(false);
+            await using (link.ConfigureAwait(false))
+            {
+                var at = link.Connection.RemoteEndPoint;
+                var response = await Ping.ExchangeAsync(driver, link, driver.Node.Id, deadline).ConfigureAwait(false);
+                return IsOwn(response.Entry) ? null : new DuplicateNode(at.ToString(), response.Entry.Version.Start <= driver.Local.FirstStart);
+            }
+        }
+        catch (Exception e) when (e is MosaikException or OperationCanceledException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>Signs and remembers the response to a probe.</summary>
+    public ReadOnlyMemory<byte> CreateResponse()
+    {
+        var response = driver.Local.SignForDuplicate(driver.WallMs);
+        lock (_lock)
+        {
+            if (_sentResponses.Count == MaxResponses)
+                _sentResponses.Dequeue();
+            _sentResponses.Enqueue(response.Signature);
+        }
+        return response.Bytes;
+    }
+
+    private bool IsOwn(SignedPeerEntry response)
+    {
+        lock (_lock)
+            return _sentResponses.Contains(response.Signature);
+    }
+}

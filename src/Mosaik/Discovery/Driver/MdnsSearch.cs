@@ -1,0 +1,141 @@
+using System.Collections.Immutable;
+using System.Net.Sockets;
+using Microsoft.Extensions.Logging;
+using Mosaik.Mdns;
+using Mosaik.Mdns.Driver;
+using Mosaik.Mdns.Protocol;
+using Mosaik.Networking;
+using Mosaik.Networking.Driver;
+using Mosaik.Networking.Protocol;
+using Mosaik.Primitives;
+using Mosaik.Quic;
+using Mosaik.Waiting;
+
+namespace Mosaik.Discovery.Driver;
+
+/// <summary>Discovers peers and announces this node through multicast DNS (docs/protocol/discovery.md#on-the-local-network).</summary>
+/// <remarks>
+/// Announcements are only address hints. Nodes that claim to belong to this network are contacted. The addresses of all other nodes are
+/// only recorded, in case the application connects to them.
+/// </remarks>
+internal sealed class MdnsSearch : ISubsystem, IAddressLookup
+{
+    private const string Service = "_mosaik._udp.local";
+    private const string RelayKey = "relay";
+    private const string NetworkKey = "mosaik-net";
+    private const int MarkerBytes = 8;
+
+    private static readonly TimeSpan LookupTimeout = TimeSpan.FromSeconds(5);
+
+    private readonly Lock _lock = new();
+    private readonly List<(PeerId Peer, Completion Found)> _lookups = [];
+    private readonly LocalNode _node;
+    private readonly DiscoveryDriver _discovery;
+    private readonly ILogger _logger;
+    private readonly MdnsDriver _search;
+    private readonly string _instance;
+    private readonly string _networkMarker;
+
+    public MdnsSearch(LocalNode node, DiscoveryDriver discovery, RandomSource random, ILogger logger, IMulticast multicast)
+    {
+        _node = node;
+        _discovery = discovery;
+        _logger = logger;
+        _instance = Base32.Encode(node.Id.AsSpan());
+        _networkMarker = Convert.ToHexStringLower(node.NetworkId.Derive("mosaik.mdns.v1").AsSpan()[..MarkerBytes]);
+        var options = new MdnsOptions
+        {
+            Service = Service,
+            NormalizeInstance = static label => PeerId.TryParse(label, null, out var id) ? Base32.Encode(id.AsSpan()) : null,
+            GetLocalAnnouncement = CreateAnnouncement,
+            IsIsolated = () => discovery.IsIsolated,
+            OnAnnouncement = OnAnnouncement,
+            OnAvailabilityChanged = OnAvailabilityChanged,
+            Random = random.NextDouble,
+            TimeProvider = node.Links.TimeProvider,
+            Scheduler = node.Links.Scheduler,
+        };
+        _search = new MdnsDriver(options, multicast);
+    }
+
+    /// <inheritdoc/>
+    public string Name => "mDNS discovery";
+
+    /// <inheritdoc/>
+    public ValueTask StartAsync(CancellationToken cancellationToken)
+    {
+        _node.AddLookup(this);
+        return default;
+    }
+
+    /// <inheritdoc/>
+    public void OnOnline() => _search.Start();
+
+    /// <inheritdoc/>
+    public ValueTask LeaveAsync(CancellationToken cancellationToken) => DisposeAsync(); // stops answering queries
+
+    /// <inheritdoc/>
+    public ValueTask DisposeAsync() => _search.DisposeAsync();
+
+    /// <inheritdoc/>
+    public async ValueTask<IReadOnlyList<TransportAddress>> LookupAsync(PeerId peer, CancellationToken cancellationToken)
+    {
+        var lookup = (peer, Found: new Completion(_node.Links.Scheduler));
+        lock (_lock)
+            _lookups.Add(lookup);
+        _search.BoostQueryRate();
+        using var deadline = new Deadline(_node.Links.TimeProvider, LookupTimeout, "The mDNS lookup", peer, null, cancellationToken);
+        try
+        {
+            await lookup.Found.WaitAsync(deadline.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (deadline.IsExpired)
+        {
+            return [];
+        }
+        finally
+        {
+            lock (_lock)
+                _lookups.Remove(lookup);
+        }
+
+        return _node.ResolveKnown(peer);
+    }
+
+    private MdnsAnnouncement CreateAnnouncement()
+    {
+        var address = _node.Address;
+        ImmutableArray<string> texts = _discovery.Options.IsObserver ? [] : [$"{NetworkKey}={_networkMarker}"]; // peers contact only nodes with the marker
+        if (address.Addresses.OfType<TransportAddress.Relay>().FirstOrDefault() is { } relay)
+            texts = texts.Add($"{RelayKey}={relay.Url}");
+        return new MdnsAnnouncement(_instance, [.. address.EndPoints], texts);
+    }
+
+    private void OnAnnouncement(MdnsAnnouncement announcement, TimeSpan lifetime, bool isNewOrMoved)
+    {
+        var peer = PeerId.Parse(announcement.Instance, null); // already validated by the mDNS driver
+        IEnumerable<TransportAddress> addresses = announcement.EndPoints.Select(static e => new TransportAddress.Ip(e));
+        if (announcement.Texts.ValueOf(RelayKey) is { } url && RelayUrl.IsCanonical(url))
+            addresses = addresses.Append(new TransportAddress.Relay(url));
+        _node.UpdateAddresses((book, now) => book.Add(peer, AddressSource.Mdns, addresses, now, lifetime));
+        lock (_lock)
+        {
+            foreach (var (_, found) in _lookups.Where(l => l.Peer == peer))
+                found.TrySetResult();
+        }
+
+        // The first attempt may fail, so an isolated node retries on every announcement.
+        if (announcement.Texts.ValueOf(NetworkKey) == _networkMarker && (isNewOrMoved || _discovery.IsIsolated))
+            _discovery.OnHint(peer);
+        if (isNewOrMoved)
+            DiscoveryLog.MdnsPeerFound(_logger, peer, string.Join(", ", announcement.EndPoints));
+    }
+
+    private void OnAvailabilityChanged(Exception? problem)
+    {
+        if (problem is null)
+            DiscoveryLog.MdnsStarted(_logger);
+        else
+            DiscoveryLog.MdnsUnavailable(_logger, (problem as SocketException)?.SocketErrorCode.ToString() ?? problem.Message);
+    }
+}

@@ -1,0 +1,59 @@
+using Microsoft.Extensions.Logging;
+using Mosaik.Diagnostics;
+using Mosaik.Networking;
+using Mosaik.Networking.Driver;
+using Mosaik.Networking.Protocol;
+using Mosaik.Primitives;
+using Mosaik.Quic;
+
+namespace Mosaik.Discovery.Driver;
+
+/// <summary>
+/// The node services shared by all classes of a module that builds on discovery: identity, clock, scheduler, catalog and opening links.
+/// </summary>
+/// <param name="discovery">The node's discovery.</param>
+/// <param name="protocol">The module's wire protocol.</param>
+/// <param name="logger">The module's logger.</param>
+internal abstract class ModuleContext(NetworkDiscovery discovery, WireProtocol protocol, ILogger logger)
+{
+    private readonly LocalNode _node = discovery.Driver.Node;
+    private readonly long _epoch = discovery.Driver.Node.Links.TimeProvider.GetTimestamp();
+
+    public NetworkId NetworkId => _node.NetworkId;
+
+    public PeerId LocalId => _node.Id;
+
+    public string LocalName => _node.Name;
+
+    public NetworkDiscovery Discovery => discovery;
+
+    public TimeProvider TimeProvider { get; } = discovery.Driver.Node.Links.TimeProvider;
+
+    public TaskScheduler Scheduler { get; } = discovery.Driver.Node.Links.Scheduler;
+
+    public RandomSource Random => discovery.Driver.Random;
+
+    public ILogger Logger => logger;
+
+    /// <summary>Rate limits log messages that a remote peer can trigger.</summary>
+    public LogLimiter LogLimiter { get; } = new(discovery.Driver.Node.Links.TimeProvider);
+
+    /// <summary>Peers with a longer round-trip time are rejected. Null means no limit.</summary>
+    public TimeSpan? MaxRtt => discovery.Driver.MaxRtt;
+
+    /// <inheritdoc cref="LocalNode.Termination"/>
+    public CancellationToken Termination => _node.Termination;
+
+    /// <summary>The monotonic time to pass to the protocol state machines.</summary>
+    public TimeSpan Now => TimeProvider.GetElapsedTime(_epoch);
+
+    /// <summary>Adds an event to the node's diagnostic history.</summary>
+    public void RecordEvent(NodeEvent item) => _node.RecordEvent(item);
+
+    /// <summary>Opens a link to a peer with the module's protocol.</summary>
+    public ValueTask<Link> OpenLinkAsync(EndpointAddress address, CancellationToken cancellationToken) =>
+        _node.OpenLinkAsync(protocol, address, _node.Termination, cancellationToken);
+
+    /// <summary>Converts a clock timestamp to the time scale of <see cref="Now"/>.</summary>
+    public TimeSpan TimeOf(long timestamp) => TimeProvider.GetElapsedTime(_epoch, timestamp);
+}

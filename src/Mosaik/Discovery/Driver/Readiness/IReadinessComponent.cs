@@ -1,0 +1,21 @@
+using Mosaik.Discovery.Protocol.Readiness;
+
+namespace Mosaik.Discovery.Driver.Readiness;
+
+/// <summary>A group, collection, cache or broadcast that reports its state to the <see cref="ReadinessRegistry"/>. Thread-safe.</summary>
+internal interface IReadinessComponent
+{
+    /// <summary>The kind of component, such as "map".</summary>
+    string Kind { get; }
+
+    string Name { get; }
+
+    /// <summary>Whether the node's readiness depends on this component.</summary>
+    bool AffectsReadiness { get; }
+
+    /// <summary>Whether the component is an online group with several voters.</summary>
+    bool HasQuorum => false;
+
+    /// <summary>Evaluates the component's current state without blocking.</summary>
+    ComponentReadiness Check(ReadinessContext node);
+}

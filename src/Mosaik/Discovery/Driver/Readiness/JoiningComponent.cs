@@ -1,0 +1,34 @@
+using Mosaik.Discovery.Protocol.Readiness;
+
+namespace Mosaik.Discovery.Driver.Readiness;
+
+/// <summary>The readiness of a cache or a broadcast: it is ready once it has joined the other replicas, and then stays ready.</summary>
+/// <param name="time">The node's clock.</param>
+/// <param name="isJoining">Returns whether the component is still connecting to peers that advertise it.</param>
+internal sealed class JoiningComponent(TimeProvider time, Func<bool> isJoining) : IReadinessComponent
+{
+    private readonly long _openedAt = time.GetTimestamp();
+    private volatile bool _hasJoined;
+
+    public required string Kind { get; init; }
+
+    public required string Name { get; init; }
+
+    public required bool AffectsReadiness { get; init; }
+
+    /// <summary>Returns whether the other replicas' data has been copied. Null for a component without data.</summary>
+    public Func<bool>? HasData { get; init; }
+
+    public ComponentReadiness Check(ReadinessContext node)
+    {
+        if (_hasJoined)
+            return ComponentReadiness.Ready;
+        var readiness = node.EvaluateJoining(time.GetElapsedTime(_openedAt), isJoining());
+        if (readiness.State != ComponentState.Ready)
+            return readiness;
+        if (HasData?.Invoke() == false)
+            return ComponentReadiness.NotReady("is looking for the other replicas, or copying their entries");
+        _hasJoined = true;
+        return readiness;
+    }
+}

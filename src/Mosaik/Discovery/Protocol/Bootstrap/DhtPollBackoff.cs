@@ -1,0 +1,25 @@
+namespace Mosaik.Discovery.Protocol.Bootstrap;
+
+/// <summary>
+/// Computes the DHT polling interval. It is short while the node is isolated, and backs off after many polls that find no peer.
+/// </summary>
+internal sealed class DhtPollBackoff(TimeSpan minInterval, Func<double> random)
+{
+    private const int EmptyPollsBeforeBackoff = 24;
+
+    private readonly TimeSpan _maxInterval = minInterval * 12;
+    private int _emptyPolls;
+
+    /// <summary>Adds up to a third as jitter, so that nodes that start together do not stay synchronized.</summary>
+    public static TimeSpan Jittered(TimeSpan time, Func<double> random) => time * (1 + (random() / 3));
+
+    /// <summary>How long to wait after a poll.</summary>
+    /// <param name="isIsolated">Whether the node has no neighbor.</param>
+    /// <param name="hasFound">Whether the poll found a new node.</param>
+    public TimeSpan Next(bool isIsolated, bool hasFound)
+    {
+        _emptyPolls = isIsolated && !hasFound ? _emptyPolls + 1 : 0;
+        var pause = minInterval * Math.Pow(2, Math.Clamp(_emptyPolls - EmptyPollsBeforeBackoff, 0, 4));
+        return Jittered(isIsolated && pause < _maxInterval ? pause : _maxInterval, random);
+    }
+}

@@ -1,0 +1,129 @@
+using Mosaik.Primitives;
+using Mosaik.Quic;
+
+namespace Mosaik.Discovery.Protocol.Syncing;
+
+/// <summary>
+/// The sync queue for peers that were learned from other nodes. Peers are dequeued in random order, limited by a token bucket.
+/// </summary>
+/// <remarks>
+/// <para>While the local entry is announced by gossip, syncs only repair what gossip missed. About 32 new peers are sampled regardless of
+/// the catalog size, and a sync costs one token per 32 catalog entries. The queue is drained after three consecutive syncs find no new
+/// peer.</para> <para>The first sync starts 300 ms after the first peer is queued, or 1 s to 3 s after it if the catalog has more than 32
+/// entries. That lets gossip deliver most entries first when many nodes start together. With a smaller catalog, one peer is kept for a
+/// final sync at 2 s, because partitions that started separately may not have merged before the earlier syncs.</para>
+/// </remarks>
+internal sealed class LearnedPeerQueue(RandomSource random)
+{
+    /// <summary>The number of snapshot entries per token, which is also the sample size.</summary>
+    public const int EntriesPerToken = 32;
+
+    public const int EmptySyncsBeforeDrain = 3;
+
+    private const int Burst = 16;
+    private const double TokensPerSecond = 2;
+
+    private const double MinLongDelaySeconds = 1;
+    private const double MaxLongDelaySeconds = 3;
+
+    private static readonly TimeSpan ShortDelay = TimeSpan.FromMilliseconds(300);
+    private static readonly TimeSpan FinalSyncDelay = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan OneTick = TimeSpan.FromTicks(1);
+
+    private readonly List<PeerId> _queue = [];
+    private readonly HashSet<PeerId> _queued = [];
+    private double _tokens = Burst;
+    private TimeSpan _tokensAt;
+    private TimeSpan? _firstAt;
+    private TimeSpan _longDelay;
+    private int _emptySyncs;
+    private bool _wasDrained;
+
+    /// <summary>The approximate number of entries in a snapshot.</summary>
+    public int CatalogSize { get; set; }
+
+    private TimeSpan DelayedUntil =>
+        _firstAt.GetValueOrDefault() + (_wasDrained ? FinalSyncDelay : CatalogSize > EntriesPerToken ? _longDelay : ShortDelay);
+
+    public bool IsEmpty => _queue.Count == 0;
+
+    /// <summary>Returns true with a probability that selects about 32 of all peers.</summary>
+    public bool IsRandomlySelected() => CatalogSize <= EntriesPerToken || random.NextBelow(CatalogSize) < EntriesPerToken;
+
+    /// <summary>Queues a peer unless it is already queued.</summary>
+    public void Add(PeerId id)
+    {
+        if (_queued.Add(id))
+            _queue.Add(id);
+    }
+
+    /// <summary>Dequeues a random peer if a token is available. Skipped peers cost no token.</summary>
+    /// <param name="isWaiting">Returns whether a queued peer still needs a sync.</param>
+    /// <param name="isAnnounced">Whether gossip keeps the local entry alive.</param>
+    /// <param name="next">The peer.</param>
+    public bool TryTake(Predicate<PeerId> isWaiting, bool isAnnounced, out PeerId next)
+    {
+        while (_queue.Count > 0 && _tokens >= 1 && (!isAnnounced || _tokensAt >= DelayedUntil))
+        {
+            var at = random.NextBelow(_queue.Count);
+            next = _queue[at];
+            _queue[at] = _queue[^1];
+            _queue.RemoveAt(_queue.Count - 1);
+            _queued.Remove(next);
+            if (!isWaiting(next))
+                continue;
+            // The balance may go negative, which delays the next sync.
+            _tokens -= isAnnounced ? Math.Max(1, (double)CatalogSize / EntriesPerToken) : 1;
+            return true;
+        }
+        next = default;
+        return false;
+    }
+
+    /// <summary>Returns the time at which the next peer can be dequeued.</summary>
+    public TimeSpan NextToken(TimeSpan now, bool isAnnounced)
+    {
+        Refill(now);
+        if (isAnnounced && now < DelayedUntil)
+            return DelayedUntil;
+        // Round up by a tick. The remaining wait may be less than a tick, and waking early would cause a busy loop.
+        return _tokens >= 1 ? now : now + TimeSpan.FromSeconds((1 - _tokens) / TokensPerSecond) + OneTick;
+    }
+
+    /// <summary>Refills the token bucket, and starts the initial delay when the first peer has been queued.</summary>
+    public void Refill(TimeSpan now)
+    {
+        if (_firstAt is null && !IsEmpty)
+        {
+            _firstAt = now;
+            _longDelay = TimeSpan.FromSeconds(
+                MinLongDelaySeconds + (random.NextDouble() * (MaxLongDelaySeconds - MinLongDelaySeconds)));
+        }
+
+        if (now <= _tokensAt)
+            return;
+        _tokens = Math.Min(Burst, _tokens + ((now - _tokensAt).TotalSeconds * TokensPerSecond));
+        _tokensAt = now;
+    }
+
+    /// <summary>Resets the count of empty syncs, because more unknown peers may exist.</summary>
+    public void OnNewPeersFound() => _emptySyncs = 0;
+
+    /// <summary>Counts a sync that found no new peer. Returns true if the queue should be drained.</summary>
+    public bool OnEmptySync() => ++_emptySyncs >= EmptySyncsBeforeDrain;
+
+    /// <summary>Empties the queue and returns the removed peers. With a small catalog, the first call keeps one peer for a final sync.</summary>
+    public PeerId[] Drain()
+    {
+        PeerId? last = !_wasDrained && CatalogSize <= EntriesPerToken && !IsEmpty ? _queue[random.NextBelow(_queue.Count)] : null;
+        if (last is not null)
+            _emptySyncs = 0; // syncs still in flight must not drain the kept peer
+        _wasDrained = true;
+        PeerId[] waiting = [.. _queue.Where(id => id != last)];
+        _queue.Clear();
+        _queued.Clear();
+        if (last is { } kept)
+            Add(kept);
+        return waiting;
+    }
+}

@@ -1,0 +1,172 @@
+using Mosaik.Primitives;
+using static Mosaik.Primitives.TimeMath;
+
+namespace Mosaik.Discovery.Protocol.Syncing;
+
+// Per-peer timers, which retry failed syncs and repeat successful ones.
+internal sealed partial class SyncTable
+{
+    /// <summary>How long to wait for a new neighbor's announcement before syncing with it.</summary>
+    internal static readonly TimeSpan AnnouncementTimeout = TimeSpan.FromMilliseconds(500);
+
+    private static readonly TimeSpan MinResyncInterval = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan RecheckInterval = TimeSpan.FromSeconds(30);
+
+    private readonly PriorityQueue<(PeerId Id, int Generation), TimeSpan> _timers = new();
+
+    private TimeSpan? NextTimer => _timers.TryPeek(out _, out var at) ? at : null;
+
+    /// <summary>Sets the interval for periodic syncs, or disables them (null). Peers last synced more than an interval ago become due.</summary>
+    public void SetRefreshInterval(TimeSpan? interval, TimeSpan now)
+    {
+        if (interval == _refreshAfter)
+            return;
+        _refreshAfter = interval;
+        if (interval is null)
+            return; // pending refresh timers will do nothing
+        foreach (var id in _skipped.ToArray())
+            Find(id); // creates state for skipped peers, which now need syncs
+        foreach ((var id, var peer) in _peers.OrderBy(static p => p.Key))
+        {
+            if (peer.Phase != SyncPhase.Synced)
+                continue;
+            peer.InvalidateTimers();
+            ScheduleRefresh(id, peer, Max(peer.SyncedAt + interval.Value, now));
+        }
+    }
+
+    /// <summary>Retries all failed syncs immediately and resets their backoff.</summary>
+    public void RetryFailed()
+    {
+        foreach ((var id, var peer) in _peers.OrderBy(static p => p.Key))
+        {
+            if (peer.Phase != SyncPhase.Failed)
+                continue;
+            peer.Failures = 0;
+            Enqueue(id, peer);
+        }
+    }
+
+    /// <summary>Schedules a sync with a bootstrap, dialed or missing peer after a connection was lost without a close.</summary>
+    public void OnConnectionLost(PeerId id, TimeSpan now)
+    {
+        if (!_peers.TryGetValue(id, out var peer) || !peer.IsPersistent(now))
+            return;
+        if (peer.Phase == SyncPhase.Failed && now - peer.LastAttempt >= ObserveRetryAge)
+            Enqueue(id, peer);
+        if (peer.Phase != SyncPhase.Synced || peer.IsLost)
+            return; // a sync is already running or scheduled
+        peer.IsLost = true;
+        Schedule(id, peer, Max(peer.SyncedAt + MinResyncInterval, now));
+    }
+
+    private void SetSynced(PeerId id, TimeSpan now)
+    {
+        var peer = FindOrAdd(id);
+        peer.Enter(SyncPhase.Synced);
+        peer.SyncedAt = now;
+        peer.IsLost = false;
+        peer.Failures = 0;
+        if (_refreshAfter is { } interval)
+            ScheduleRefresh(id, peer, now + interval);
+        else if (peer.IsBootstrap || peer.IsMissing)
+            ScheduleRecheck(id, peer, now);
+    }
+
+    /// <summary>Waits briefly for the peer's entry to arrive by gossip, and syncs after all if it does not.</summary>
+    private void Defer(PeerId id, TimeSpan now)
+    {
+        var peer = FindOrAdd(id);
+        peer.WasDeferred = true;
+        Expect(id, peer, now);
+    }
+
+    private void Expect(PeerId id, SyncPeer peer, TimeSpan now)
+    {
+        peer.Enter(SyncPhase.Expected);
+        Schedule(id, peer, now + AnnouncementTimeout);
+    }
+
+    private void Fail(PeerId id, SyncPeer peer, SyncOutcome outcome, TimeSpan now)
+    {
+        peer.Enter(SyncPhase.Failed);
+        peer.LastAttempt = now;
+        if (outcome == SyncOutcome.DifferentNetwork)
+            return; // not retried automatically
+        // Persistent peers are this node's entry points to the network, so they use the same backoff as gossip joins.
+        double first = peer.IsPersistent(now) ? 2 : 1;
+        var mean = Math.Min(60, first * Math.Pow(2, Math.Min(peer.Failures, 6)));
+        peer.Failures++;
+        Schedule(id, peer, now + TimeSpan.FromSeconds(mean * (0.8 + (0.4 * random.NextDouble()))));
+    }
+
+    /// <summary>Schedules a check of whether a bootstrap peer is still in the catalog, or a missing peer is still missing.</summary>
+    private void ScheduleRecheck(PeerId id, SyncPeer peer, TimeSpan now) => Schedule(id, peer, now + RecheckInterval);
+
+    /// <summary>Adds jitter, so that two peers rarely sync with each other at the same time.</summary>
+    private void ScheduleRefresh(PeerId id, SyncPeer peer, TimeSpan at) =>
+        Schedule(id, peer, at + (_refreshAfter.GetValueOrDefault() * (0.2 * random.NextDouble())));
+
+    /// <summary>Sets a timer, which a phase change invalidates.</summary>
+    private void Schedule(PeerId id, SyncPeer peer, TimeSpan at) => _timers.Enqueue((id, peer.Generation), at);
+
+    private void RunDueTimers(TimeSpan now, Predicate<PeerId> isFresh)
+    {
+        while (_timers.TryPeek(out var timer, out var at) && at <= now)
+        {
+            _timers.Dequeue();
+            if (!_peers.TryGetValue(timer.Id, out var peer) || peer.Generation != timer.Generation)
+                continue;
+            if (peer.Phase == SyncPhase.Synced)
+                RecheckSynced(timer.Id, peer, now, isFresh);
+            else if (peer.Phase == SyncPhase.Expected)
+                Begin(timer.Id, peer, SyncReason.Neighbor, now, TimeSpan.Zero); // no acceptable entry arrived by gossip
+            else if (isFresh(timer.Id) || peer.IsPersistent(now))
+                Enqueue(timer.Id, peer);
+            else if (!peer.IsBootstrap)
+                Remove(timer.Id, peer);
+        }
+    }
+
+    private void RecheckSynced(PeerId id, SyncPeer peer, TimeSpan now, Predicate<PeerId> isFresh)
+    {
+        if (peer.IsLost)
+        {
+            peer.IsLost = false;
+            Enqueue(id, peer);
+        }
+        else if (peer.IsMissing)
+        {
+            Enqueue(id, peer);
+        }
+        else if (_refreshAfter is not null)
+        {
+            RefreshSynced(id, peer, now, isFresh);
+        }
+        else if (peer.IsBootstrap && isFresh(id))
+        {
+            ScheduleRecheck(id, peer, now);
+        }
+        else if (peer.IsBootstrap)
+        {
+            Enqueue(id, peer);
+        }
+    }
+
+    private void RefreshSynced(PeerId id, SyncPeer peer, TimeSpan now, Predicate<PeerId> isFresh)
+    {
+        if (isFresh(id))
+        {
+            peer.Enter(SyncPhase.Queued);
+            _refreshQueue.Add(id);
+        }
+        else if (peer.IsPersistent(now))
+        {
+            Enqueue(id, peer);
+        }
+        else
+        {
+            Remove(id, peer);
+        }
+    }
+}

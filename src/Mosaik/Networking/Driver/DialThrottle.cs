@@ -1,0 +1,120 @@
+using Mosaik.Networking.Protocol;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.Networking.Driver;
+
+/// <summary>
+/// Throttles connection attempts according to a <see cref="DialBudget"/>. Most attempts to an unresponsive peer wait, and resume as soon as
+/// one attempt succeeds or the peer connects to this node.
+/// </summary>
+internal sealed class DialThrottle(TimeProvider timeProvider, TaskScheduler scheduler)
+{
+    /// <summary>
+    /// After this wait, a caller stops competing for the budget: the rest of its 10 s timeout may be too short for a response.
+    /// </summary>
+    private static readonly TimeSpan MaxQueueTime = TimeSpan.FromSeconds(7);
+
+    private readonly Lock _lock = new();
+    private readonly DialBudget _budget = new();
+    private readonly HashSet<(PeerId Peer, Signal Wake)> _waiting = []; // an entry lasts only for the few seconds of one connect call
+    private readonly long _epoch = timeProvider.GetTimestamp();
+
+    private TimeSpan Now => timeProvider.GetElapsedTime(_epoch);
+
+    /// <summary>Waits until a connection attempt to a peer is allowed, which is usually immediately.</summary>
+    /// <param name="peer">The peer.</param>
+    /// <param name="cancellationToken">Cancels the wait, which may otherwise last indefinitely.</param>
+    public async ValueTask WaitAsync(PeerId peer, CancellationToken cancellationToken)
+    {
+        var cutoff = Now + MaxQueueTime;
+        var wake = new Signal(scheduler, timeProvider);
+        TimeSpan wait;
+        try
+        {
+            while (!TryReserve(peer, wake, cutoff, out wait))
+                await wake.WaitAsync(wait, cancellationToken).ConfigureAwait(false);
+        }
+        finally
+        {
+            lock (_lock)
+                _waiting.Remove((peer, wake));
+        }
+
+        if (wait > TimeSpan.Zero)
+            await new Signal(scheduler, timeProvider).WaitAsync(wait, cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Tries to reserve an additional attempt in parallel with a pending one.</summary>
+    public bool TryReserveAdditional(PeerId peer)
+    {
+        var now = Now;
+        lock (_lock)
+            return _budget.TryReserveAdditional(peer, now);
+    }
+
+    /// <summary>Called when a connection attempt to the peer succeeds.</summary>
+    public void OnSuccess(PeerId peer)
+    {
+        lock (_lock)
+        {
+            _budget.OnSuccess(peer);
+            Wake(peer);
+        }
+    }
+
+    /// <summary>Called when the peer connects to this node.</summary>
+    public void OnSeen(PeerId peer)
+    {
+        var now = Now;
+        lock (_lock)
+        {
+            _budget.OnSeen(peer, now);
+            Wake(peer);
+        }
+    }
+
+    /// <summary>Called when this host's address changes.</summary>
+    public void OnAddressChanged()
+    {
+        lock (_lock)
+        {
+            _budget.OnAddressChanged();
+            foreach (var waiting in _waiting)
+                waiting.Wake.Set();
+        }
+    }
+
+    private void Wake(PeerId peer)
+    {
+        foreach (var waiting in _waiting)
+        {
+            if (waiting.Peer == peer)
+                waiting.Wake.Set();
+        }
+    }
+
+    /// <param name="peer">The peer.</param>
+    /// <param name="wake">Signaled when the caller should retry before the wait has elapsed.</param>
+    /// <param name="cutoff">The time after which the caller retries only when signaled.</param>
+    /// <param name="wait">On success, the delay before connecting. Otherwise, the delay before retrying.</param>
+    private bool TryReserve(PeerId peer, Signal wake, TimeSpan cutoff, out TimeSpan wait)
+    {
+        var now = Now;
+        lock (_lock)
+        {
+            wait = _budget.GetPeerDelay(peer, now);
+            if (wait == TimeSpan.Zero)
+            {
+                wait = _budget.Reserve(peer, now);
+                return true;
+            }
+
+            _waiting.Add((peer, wake));
+        }
+
+        if (now + wait > cutoff)
+            wait = Timeout.InfiniteTimeSpan;
+        return false;
+    }
+}

@@ -1,0 +1,128 @@
+using Mosaik.Networking.Transport;
+using Mosaik.Waiting;
+
+namespace Mosaik.Networking.Driver;
+
+/// <summary>
+/// A connect operation that starts additional attempts while the peer does not respond. A handshake retransmits its first message only
+/// after 1, 3 and 7 s (RFC 9002 §6.2), and the peer may start up in between.
+/// </summary>
+/// <remarks>
+/// The first attempt runs to completion, because the path may be slow. Each additional attempt runs in parallel for <see cref="HedgeTimeout"/>
+/// and sends its first message once. A local address change starts another full attempt, because earlier packets may have been lost
+/// (<see cref="OnAddressChanged"/>). The first result, whether success or refusal, wins and cancels the other attempts. An instance can run only
+/// once.
+/// </remarks>
+internal sealed class HedgedDial
+{
+    /// <summary>The timeout of an additional attempt. It is shorter than the first retransmission delay.</summary>
+    internal static readonly TimeSpan HedgeTimeout = TimeSpan.FromMilliseconds(900);
+
+    private const int MaxAddressChanges = 8;
+
+    private readonly Func<CancellationToken, ValueTask<ITransportConnection>> _connect;
+    private readonly TimeProvider _timeProvider;
+    private readonly Completion<ITransportConnection> _outcome;
+    private readonly Signal _changed;
+    private int _addressChanges;
+
+    /// <summary>Creates the operation without starting it.</summary>
+    /// <param name="connect">Performs one attempt.</param>
+    /// <param name="timeProvider">The clock.</param>
+    /// <param name="scheduler">Runs continuations.</param>
+    public HedgedDial(
+        Func<CancellationToken, ValueTask<ITransportConnection>> connect, TimeProvider timeProvider, TaskScheduler scheduler)
+    {
+        _connect = connect;
+        _timeProvider = timeProvider;
+        _outcome = new Completion<ITransportConnection>(scheduler);
+        _changed = new Signal(scheduler, timeProvider);
+    }
+
+    /// <summary>Runs attempts until one produces a result.</summary>
+    /// <param name="hedgeDelays">The start times of additional attempts, relative to this call and in ascending order.</param>
+    /// <param name="mayDial">Called before each additional attempt. Returning false skips it.</param>
+    /// <param name="cancellationToken">Cancels all attempts.</param>
+    /// <exception cref="TransportException">The connection failed.</exception>
+    public async ValueTask<ITransportConnection> RunAsync(
+        IReadOnlyList<TimeSpan> hedgeDelays, Func<bool> mayDial, CancellationToken cancellationToken)
+    {
+        var startedAt = _timeProvider.GetTimestamp();
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        List<Task> attempts = [AttemptAsync(stop.Token)];
+        try
+        {
+            int next = 0, handledChanges = 0;
+            while (!_outcome.IsCompleted)
+            {
+                if (handledChanges < Math.Min(Volatile.Read(ref _addressChanges), MaxAddressChanges))
+                {
+                    handledChanges++;
+                    attempts.Add(AttemptAsync(stop.Token));
+                }
+                else if (next == hedgeDelays.Count)
+                {
+                    await _changed.WaitAsync(cancellationToken).ConfigureAwait(false);
+                }
+                else if (hedgeDelays[next] - _timeProvider.GetElapsedTime(startedAt) is var wait && wait > TimeSpan.Zero)
+                {
+                    await _changed.WaitAsync(wait, cancellationToken).ConfigureAwait(false);
+                }
+                else
+                {
+                    next++;
+                    if (mayDial())
+                        attempts.Add(AttemptWithTimeoutAsync(stop.Token));
+                }
+            }
+
+            return await _outcome.WaitAsync(cancellationToken).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException)
+        {
+            _outcome.TrySetCanceled(cancellationToken);
+            if (_outcome.TryGetResult(out var lateConnection))
+                lateConnection!.Abort(CloseCode.None, ""); // not null if TryGetResult succeeds
+            throw;
+        }
+        finally
+        {
+            stop.Cancel();
+            await Task.WhenAll(attempts).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Called when this host's address changes. Thread-safe.</summary>
+    public void OnAddressChanged()
+    {
+        Interlocked.Increment(ref _addressChanges);
+        _changed.Set();
+    }
+
+    private async Task AttemptWithTimeoutAsync(CancellationToken stop)
+    {
+        using var timeout = new CancellationTokenSource(HedgeTimeout, _timeProvider);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stop);
+        await AttemptAsync(linked.Token).ConfigureAwait(false);
+    }
+
+    private async Task AttemptAsync(CancellationToken stop)
+    {
+        try
+        {
+            var connection = await _connect(stop).ConfigureAwait(false);
+            if (!_outcome.TrySetResult(connection))
+                connection.Abort(CloseCode.None, ""); // another attempt finished first
+        }
+        catch (OperationCanceledException) when (stop.IsCancellationRequested)
+        {
+            return; // the attempt timed out or is no longer needed
+        }
+        catch (Exception e)
+        {
+            _outcome.TrySetException(e);
+        }
+
+        _changed.Set();
+    }
+}

@@ -1,0 +1,60 @@
+using Mosaik.Diagnostics;
+using Mosaik.Networking.Protocol;
+using Mosaik.Networking.Transport;
+using Mosaik.Primitives;
+
+namespace Mosaik.Networking;
+
+/// <content>The events and state that this node reports to monitoring tools.</content>
+public sealed partial class LocalNode
+{
+    /// <summary>The display name of this node: <c>NetworkOptions.Name</c> if it is set, otherwise the host name.</summary>
+    public string Name { get; internal init; } = "";
+
+    /// <summary>The node's recent events.</summary>
+    internal NodeEventLog Events { get; } = new();
+
+    /// <summary>The key, peer name and identity errors that currently prevent this node from working with other nodes.</summary>
+    internal ContactFaults Faults { get; }
+
+    /// <summary>Called on any thread when a connection opens for gossip, a stream or a group. Must not block or throw.</summary>
+    internal Action<PeerId>? ActivePeerConnected { get; set; }
+
+    /// <summary>Whether this node is shutting down gracefully. Set before <see cref="Termination"/> is cancelled.</summary>
+    internal bool IsGracefulShutdown { get; set; }
+
+    /// <summary>Records an event with the current time.</summary>
+    internal void RecordEvent(NodeEvent item) => Events.Add(item with { At = Now });
+
+    /// <summary>Records the current path to a peer. The event history ignores an unchanged path.</summary>
+    internal void RecordPath(PeerId peer, TransportAddress path) =>
+        RecordEvent(new NodeEvent(path is TransportAddress.Relay ? NodeEventKind.Relayed : NodeEventKind.Direct, peer) { Text = path.ToString() });
+
+    /// <summary>Returns the peers that have a connection for gossip, a stream or a group, ordered by id.</summary>
+    internal IReadOnlyList<PeerId> GetActivePeers()
+    {
+        lock (_lock)
+            return _connections.PeersWith(IsCoreProtocol);
+    }
+
+    private static bool IsCoreProtocol(ITransportConnection connection) => connection.Alpn is var alpn
+        && (alpn == WireProtocol.Announce.Alpn || alpn == WireProtocol.Streams.Alpn
+            || alpn == WireProtocol.Groups.Alpn || alpn == WireProtocol.SharedGroups.Alpn);
+
+    private void RecordOpened(ITransportConnection connection)
+    {
+        RecordEvent(new NodeEvent(NodeEventKind.Back, connection.RemoteId));
+        if (!IsCoreProtocol(connection))
+            return;
+        RecordPath(connection.RemoteId, connection.RemoteAddress);
+        ActivePeerConnected?.Invoke(connection.RemoteId);
+    }
+
+    private void RecordClosed(ITransportConnection connection)
+    {
+        if (AuthenticatedTransport == Endpoint && connection.CloseInfo?.RemoteCode == CloseCode.WrongKey) // with a key, KeyedTransport reports it
+            Faults.Report(new ContactFault(ContactFaultKind.KeyRequired, connection.RemoteAddress.ToString()) { Peer = connection.RemoteId });
+        if (connection.CloseInfo?.Kind == TransportCloseKind.TimedOut && TryGetRtt(connection.RemoteId) is null)
+            RecordEvent(new NodeEvent(NodeEventKind.Silent, connection.RemoteId));
+    }
+}

@@ -1,0 +1,26 @@
+using System.Net;
+
+namespace Mosaik.Networking.Protocol.Routers;
+
+/// <summary>This node's external address and NAT behavior, as observed by relays and peers.</summary>
+/// <param name="Address">The address reported by the first observer.</param>
+/// <param name="Behavior">Whether all observers see the same address.</param>
+internal sealed record NatObservation(IPEndPoint Address, NatBehavior Behavior)
+{
+    /// <summary>Combines the reports of relays and peers. Returns null if none of them observed a translated address.</summary>
+    /// <param name="answers">The observed addresses, relays first, each with the address of the queried peer (null for a relay).</param>
+    /// <param name="localAddresses">The node's local addresses.</param>
+    /// <param name="mapped">The mapped external address, if any. A peer that connected to it also observes it as the source.</param>
+    public static NatObservation? Of(IReadOnlyList<(IPEndPoint Seen, IPAddress? Asked)> answers, IReadOnlyList<IPEndPoint> localAddresses, IPEndPoint? mapped)
+    {
+        var translated = answers.Where(a => !IPAddress.IsLoopback(a.Seen.Address) && !localAddresses.Contains(a.Seen)).ToList();
+        // Ignore peers queried at this node's own public address: they are behind the same NAT and see only its internal translation.
+        translated.RemoveAll(a => answers.Any(other => other.Seen.Address.Equals(a.Asked)));
+        if (translated.Count == 0)
+            return null;
+        IPEndPoint[] seen = [.. translated.Select(static a => a.Seen).Where((address, i) => i == 0 || !address.Equals(mapped))];
+        return new NatObservation(
+            seen[0],
+            seen.Distinct().Count() > 1 ? NatBehavior.Symmetric : seen.Length > 1 || localAddresses.Any(e => e.Port == seen[0].Port) ? NatBehavior.EndpointIndependent : NatBehavior.Unknown);
+    }
+}

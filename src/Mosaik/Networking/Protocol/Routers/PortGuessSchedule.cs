@@ -1,0 +1,103 @@
+using System.Net;
+using Mosaik.Primitives;
+
+namespace Mosaik.Networking.Protocol.Routers;
+
+/// <summary>Schedules port guessing attempts (NAT traversal), and stores the direct paths that they find.</summary>
+/// <remarks>
+/// Each datagram of an attempt occupies a NAT table entry for half a minute. A node therefore runs one attempt at a time, whether inbound
+/// or outbound, followed by a cooldown proportional to the number of datagrams sent.
+/// </remarks>
+/// <param name="self">This node's id, which breaks the tie when two nodes start attempts simultaneously.</param>
+internal sealed class PortGuessSchedule(PeerId self)
+{
+    /// <summary>The maximum number of tracked peers. On overflow, the peer whose next attempt is due first is evicted.</summary>
+    public const int MaxPeers = 1024;
+
+    public static readonly TimeSpan CooldownPerDatagram = TimeSpan.FromMilliseconds(10);
+
+    /// <summary>The initial delay before retrying the same peer. It grows sixfold with each failure.</summary>
+    public static readonly TimeSpan InitialDelay = TimeSpan.FromSeconds(5);
+
+    public static readonly TimeSpan MaxDelay = TimeSpan.FromMinutes(30);
+
+    private static readonly TimeSpan InitialBusyDelay = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxBusyDelay = TimeSpan.FromMinutes(1);
+
+    private readonly Dictionary<PeerId, Entry> _peers = [];
+    private PeerId? _dialled;
+    private bool _isAccepting;
+    private TimeSpan _cooldownUntil;
+
+    /// <summary>Returns the direct path last found to a peer, or null.</summary>
+    public IPEndPoint? PathTo(PeerId peer) => _peers.GetValueOrDefault(peer)?.Path;
+
+    /// <summary>Starts an outbound attempt if one is due. The caller must then call <see cref="End"/>.</summary>
+    /// <returns>The round number for the offer, or null if no attempt is due.</returns>
+    public byte? TryDial(TimeSpan now, PeerId peer)
+    {
+        if (_dialled is not null || _isAccepting || now < _cooldownUntil || now < _peers.GetValueOrDefault(peer)?.NotBefore)
+            return null;
+        _dialled = peer;
+        return GetOrAddEntry(peer).Misses;
+    }
+
+    /// <summary>
+    /// Tries to accept a peer's attempt. On success, the caller must call <see cref="End"/>. If both sides start simultaneously, the
+    /// greater id accepts.
+    /// </summary>
+    public bool TryAccept(TimeSpan now, PeerId peer)
+    {
+        if (_isAccepting || now < _cooldownUntil || (_dialled is { } dialled && (dialled != peer || self < peer)))
+            return false;
+        return _isAccepting = true;
+    }
+
+    /// <summary>Records a direct path to a peer.</summary>
+    public void OnFound(PeerId peer, IPEndPoint path) => GetOrAddEntry(peer).Path = path;
+
+    /// <summary>Records the outcome of an attempt, and schedules the cooldown and the next attempt.</summary>
+    public void End(TimeSpan now, PeerId peer, bool isDialler, GuessOutcome outcome, int sentDatagrams)
+    {
+        if (isDialler)
+            _dialled = null;
+        else
+            _isAccepting = false;
+        _cooldownUntil = (now > _cooldownUntil ? now : _cooldownUntil) + (sentDatagrams * CooldownPerDatagram);
+        var entry = GetOrAddEntry(peer);
+        entry.Delay = outcome switch
+        {
+            GuessOutcome.Found => TimeSpan.Zero,
+            GuessOutcome.Busy => Clamp(2 * entry.Delay, InitialBusyDelay, entry.Delay > MaxBusyDelay ? entry.Delay : MaxBusyDelay),
+            _ => Clamp(6 * entry.Delay, InitialDelay, MaxDelay),
+        };
+        entry.NotBefore = now + (outcome == GuessOutcome.Found ? InitialDelay : entry.Delay);
+        if (outcome == GuessOutcome.Missed)
+            (entry.Path, entry.Misses) = (null, (byte)(entry.Misses + (isDialler ? 1 : 0)));
+    }
+
+    /// <summary>Discards all paths and failures, after the node has moved behind another NAT.</summary>
+    public void Clear() => _peers.Clear();
+
+    private static TimeSpan Clamp(TimeSpan time, TimeSpan min, TimeSpan max) => time < min ? min : time > max ? max : time;
+
+    private Entry GetOrAddEntry(PeerId peer)
+    {
+        if (_peers.TryGetValue(peer, out var entry))
+            return entry;
+        if (_peers.Count == MaxPeers)
+            _peers.Remove(_peers.MinBy(static p => (p.Value.NotBefore, p.Key)).Key);
+        return _peers[peer] = new Entry();
+    }
+
+    private sealed class Entry
+    {
+        public IPEndPoint? Path { get; set; }
+
+        public TimeSpan Delay { get; set; }
+
+        public TimeSpan NotBefore { get; set; }
+
+        public byte Misses { get; set; }
+    }
+}

@@ -1,0 +1,13 @@
+using System.Net;
+
+namespace Mosaik.Networking.Protocol.Routers;
+
+/// <summary>A port mapping request to a router.</summary>
+internal abstract record RouterRequest
+{
+    /// <summary>A UDP datagram that is sent to each of the given endpoints.</summary>
+    internal sealed record Datagram(byte[] Bytes, params IPEndPoint[] To) : RouterRequest;
+
+    /// <summary>An HTTP request: POST if it has a SOAP action and a body, otherwise GET.</summary>
+    internal sealed record Http(Uri Url, string? Action = null, string Body = "") : RouterRequest;
+}

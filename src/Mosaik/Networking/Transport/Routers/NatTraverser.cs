@@ -1,0 +1,115 @@
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.Extensions.Logging;
+using Mosaik.Networking.Driver;
+using Mosaik.Networking.Protocol.Routers;
+using Mosaik.Primitives;
+using Mosaik.Quic;
+
+namespace Mosaik.Networking.Transport.Routers;
+
+/// <summary>
+/// Coordinates NAT traversal for a node that uses relays: address discovery, port mapping and port guessing (docs/protocol/routers.md).
+/// </summary>
+/// <remarks>Thread-safe.</remarks>
+internal sealed class NatTraverser : IAsyncDisposable
+{
+    private readonly QuicTransport _transport;
+    private readonly AddressFinder _finder;
+    private readonly PortMapper? _mapper;
+    private readonly TaskSet _tasks;
+    private readonly Action _changed;
+    private readonly CancellationTokenSource _stop = new();
+    private readonly CancellationTokenSource _abort = new();
+    private NatObservation? _observation;
+
+    /// <summary>Creates the components. Nothing is sent before <see cref="Start"/>.</summary>
+    /// <param name="transport">The owning transport.</param>
+    /// <param name="endpoint">The transport's QUIC endpoint.</param>
+    /// <param name="options">The transport's options.</param>
+    /// <param name="changed">Called when <see cref="Addresses"/> may have changed. Must not block or throw.</param>
+    /// <param name="found">Called when port guessing finds a path to a peer. Must not block or throw.</param>
+    /// <param name="logger">The logger.</param>
+    public NatTraverser(QuicTransport transport, QuicEndpoint endpoint, TransportOptions options, Action changed, Action<PeerId> found, ILogger logger)
+    {
+        (_transport, _changed) = (transport, changed);
+        _tasks = new TaskSet(options.Scheduler);
+        _finder = new AddressFinder(() => transport.AuthenticatedTransport, () => transport.DirectPeers(), transport.QueryRelaysAsync, options.TimeProvider, options.Scheduler);
+        // Sockets from a custom factory are not this host's sockets, so they cannot be mapped.
+        if (options is { PortMapping: true, SocketFactory: null })
+            _mapper = new PortMapper(options, FindMappingTarget, Publish, logger);
+        if (options.PortGuessing)
+        {
+            var local = transport.LocalEndPoints.Select(static e => e.Address).FirstOrDefault(static a => IsIpv4(a) && !IPAddress.IsLoopback(a));
+            Guesser = new PortGuesser(endpoint, local ?? IPAddress.Any, options, _tasks, found, logger, _stop.Token);
+        }
+    }
+
+    /// <summary>The port guesser, or null if port guessing is disabled.</summary>
+    public PortGuesser? Guesser { get; }
+
+    /// <summary>
+    /// The node's external addresses, best first. A symmetric NAT's address is omitted, because it works only for the peer that observed
+    /// it.
+    /// </summary>
+    public IReadOnlyList<IPEndPoint> Addresses =>
+        [.. new[] { _mapper?.Mapped, Volatile.Read(ref _observation) is { Behavior: not NatBehavior.Symmetric } observation ? observation.Address : null }.OfType<IPEndPoint>().Distinct()];
+
+    /// <summary>Starts address discovery and port mapping.</summary>
+    public void Start()
+    {
+        _tasks.Start(() => _finder.RunAsync(OnAnswers, _stop.Token));
+        if (_mapper is not null)
+            _tasks.Start(() => _mapper.RunAsync(_stop.Token, _abort.Token));
+    }
+
+    /// <summary>Called when a relay may have become available for address discovery.</summary>
+    public void OnRelayFound() => _finder.QueryNow();
+
+    /// <summary>Called when the host may have joined another network.</summary>
+    public void OnNetworkChanged()
+    {
+        _finder.OnNetworkChanged();
+        _mapper?.OnNetworkChanged();
+    }
+
+    /// <summary>Stops all activity and releases the port mapping.</summary>
+    public void Stop() => _stop.Cancel();
+
+    /// <summary>Stops without releasing the port mapping.</summary>
+    public void Abort()
+    {
+        _abort.Cancel();
+        Stop();
+    }
+
+    /// <summary>Stops and waits for the background tasks.</summary>
+    public ValueTask DisposeAsync()
+    {
+        Stop();
+        return _tasks.WhenEmptyAsync();
+    }
+
+    private static bool IsIpv4(IPAddress address) => address.AddressFamily == AddressFamily.InterNetwork;
+
+    private void OnAnswers(IReadOnlyList<(IPEndPoint Seen, IPAddress? Asked)> answers)
+    {
+        var observation = NatObservation.Of(answers, _transport.LocalAddresses, _mapper?.Mapped);
+        Volatile.Write(ref _observation, observation);
+        _mapper?.OnAddressObserved(observation?.Address.Address is { } address && IsIpv4(address) ? address : null);
+        Publish();
+    }
+
+    private void Publish()
+    {
+        // Guessing is unnecessary with a mapped port, which every peer can reach.
+        Guesser?.SetObservation(_mapper?.Mapped is null && Volatile.Read(ref _observation) is { } observation && IsIpv4(observation.Address.Address) ? observation : null);
+        _changed();
+    }
+
+    private MappingTarget? FindMappingTarget(IPAddress observed) =>
+        LocalInterfaces.FindRouteTo(observed) is var (source, gateway) && DialOrder.IsPrivate(source)
+        && _transport.LocalAddresses.FirstOrDefault(e => e.Address.Equals(source)) is { } internalEndPoint
+            ? new MappingTarget(gateway, internalEndPoint, observed)
+            : null;
+}

@@ -1,0 +1,167 @@
+using System.Buffers;
+using Microsoft.Extensions.Logging;
+using Mosaik.Networking.Driver;
+using Mosaik.Postcard.Layouts;
+using Mosaik.Primitives;
+using Mosaik.Streams.Protocol.Broadcasting;
+using Mosaik.Waiting;
+
+namespace Mosaik.Streams.Driver.Broadcasting;
+
+/// <summary>
+/// The receiving half of a broadcast. It wraps a consumer whose queue contains both messages and disconnect markers, in order.
+/// </summary>
+/// <remarks>Only the single reader accesses the <see cref="ListenerCore"/>.</remarks>
+internal sealed class BroadcastListener<T> : IReceiveHooks<Speech<T>>, IAsyncDisposable
+{
+    private readonly StreamContext _context;
+    private readonly IDatumCodec<T> _codec;
+    private readonly string _name;
+    private readonly TimeSpan _openedAt;
+    private readonly LogLimiter _undecodableLog;
+    private readonly ListenerCore _core = new();
+    private readonly Consumer<Speech<T>> _consumer;
+    private readonly Router _router;
+    private readonly BroadcastParticipants _participants;
+    private volatile bool _isDisposed;
+
+    public BroadcastListener(
+        NetworkStreams streams, StreamContext context, StreamId stream, IDatumCodec<T> codec, BroadcastOptions options, FormatMismatch? mismatch,
+        Router router, BroadcastParticipants participants)
+    {
+        (_router, _participants) = (router, participants);
+        (_context, _codec, _name, _openedAt) = (context, codec, stream.Describe(), context.Now);
+        _undecodableLog = new LogLimiter(context.TimeProvider, TimeSpan.FromMinutes(1));
+        _consumer = streams.Consume(new ConsumerOptions<Speech<T>>
+        {
+            StreamId = stream,
+            SubscribeIf = options.AcceptIf,
+            Tickets = options.Tickets,
+            Codec = new Decoder(this, context.LocalId, codec),
+            ReceiveHooks = this,
+            Mismatch = mismatch,
+
+            // Retry for as long as a peer is in the catalog, because it may send messages that this node needs.
+            Backoff = static () => new ExponentialBackoff { Cap = TimeSpan.FromSeconds(1.5), MaxElapsed = Timeout.InfiniteTimeSpan },
+        });
+    }
+
+    /// <summary>The senders that are currently connected.</summary>
+    public IEnumerable<PeerId> Senders => _consumer.Producers.Where(static channel => channel.IsConnected).Select(static channel => channel.ProducerId);
+
+    /// <summary>Reads the next message or gap marker, if one is available.</summary>
+    public bool TryRead(out BroadcastMessage<T> message)
+    {
+        while (_consumer.TryRead(out var envelope))
+        {
+            var action = envelope.Header is { } header ? _core.OnMessage(envelope.From, header, envelope.PredatesListener)
+                : !envelope.IsDisconnect ? ListenerOutput.Gap
+                : _isDisposed || _context.IsStopping ? ListenerOutput.Nothing // this node closed the connection itself
+                : _core.OnEnded(envelope.From);
+            if (action == ListenerOutput.Nothing)
+                continue;
+            var isGap = action != ListenerOutput.Datum || !envelope.HasDatum;
+            message = new(envelope.From, (isGap ? default : envelope.Datum)!, isGap); // not null unless this is a gap
+            return true;
+        }
+
+        message = default;
+        return false;
+    }
+
+    /// <summary>Waits for input after <see cref="TryRead"/> returned false. Returns false once the broadcast is closed.</summary>
+    public ValueTask<bool> WaitToReadAsync(CancellationToken cancellationToken) => _consumer.WaitToReadAsync(cancellationToken);
+
+    /// <inheritdoc/>
+    public IDatumCodec<Speech<T>> CodecOf(PeerId producer)
+    {
+        _participants.OnListed(producer); // the consumer calls this once per incarnation of a peer
+        return new Decoder(this, producer, _codec);
+    }
+
+    /// <inheritdoc/>
+    public IBackChannel OnConnected(Link link, Signal wake) => _router.AddInlet(link, wake);
+
+    /// <inheritdoc/>
+    public Speech<T> CreateDisconnectMarker(PeerId producer) => new(producer, null) { IsDisconnect = true };
+
+    /// <inheritdoc/>
+    public Speech<T> CreateLossMarker(PeerId producer) => new(producer, null);
+
+    /// <inheritdoc/>
+    public ValueTask DisposeAsync()
+    {
+        _isDisposed = true;
+        return _consumer.DisposeAsync();
+    }
+
+    /// <summary>Decodes a message and never fails: an undecodable message keeps its position in the queue as a gap.</summary>
+    private Speech<T> Decode(PeerId from, IDatumCodec<T> codec, ReadOnlySpan<byte> message)
+    {
+        if (!BroadcastHeader.TryRead(ref message, out var header))
+        {
+            LogUndecodable(from, "it is not a broadcast message. Check whether that node produces a stream with the same name.");
+            return CreateLossMarker(from);
+        }
+
+        var isOld = header.Kind != BroadcastFrameKind.Datum && header.Age > _context.Now - _openedAt;
+        var envelope = new Speech<T>(from, header) { PredatesListener = isOld };
+        if (isOld || header.Kind is BroadcastFrameKind.Opening or BroadcastFrameKind.Departure)
+            return envelope;
+        try
+        {
+            if (codec.TryDecode(message, out var datum))
+                return envelope with { HasDatum = true, Datum = datum };
+            LogUndecodable(from,
+                $"it is not a valid {typeof(T).Name}. Use the same type on all nodes, or a new broadcast name for the new type.");
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            LogUndecodable(from, $"the codec failed with {error.GetType().Name}: {error.Message}"); // user code should return false instead
+        }
+
+        return envelope;
+    }
+
+    private void LogUndecodable(PeerId from, string problem)
+    {
+        if (_undecodableLog.TryPass(nameof(LogUndecodable), out var suppressed))
+            BroadcastLog.Undecodable(_context.Logger, _name, from, problem, suppressed);
+    }
+
+    private sealed class Decoder(BroadcastListener<T> listener, PeerId from, IDatumCodec<T> codec) : IDatumCodec<Speech<T>>, ILayoutFallback<Speech<T>>
+    {
+        public Layout? Layout => (codec as ILayoutSource)?.Layout;
+
+        public IDatumCodec<Speech<T>>? CodecFor(string conflict) =>
+            (codec as ILayoutFallback<T>)?.CodecFor(conflict) is { } fallback ? new Decoder(listener, from, fallback) : null;
+
+        public void Encode(Speech<T> datum, IBufferWriter<byte> writer) => throw new NotSupportedException(
+            "A broadcast listener cannot send.");
+
+        public bool TryDecode(ReadOnlySpan<byte> payload, out Speech<T> datum)
+        {
+            datum = listener.Decode(from, codec, payload);
+            return true;
+        }
+    }
+}
+
+/// <summary>Log messages of broadcasts.</summary>
+internal static partial class BroadcastLog
+{
+    [LoggerMessage(3040, LogLevel.Warning,
+        "Stream {Stream}: a message from {Peer:N} was dropped and reported as a gap, because {Problem} ({Suppressed} "
+        + "similar messages suppressed)")]
+    public static partial void Undecodable(ILogger logger, string stream, PeerId peer, string problem, int suppressed);
+
+    [LoggerMessage(3042, LogLevel.Warning,
+        "Broadcast {Name} was closed before {Count} of its peers had connected, among them {Peer:N}. Those peers have not received its "
+        + "recent messages. If they are still running, check that they can reach this node.")]
+    public static partial void Undelivered(ILogger logger, string name, int count, PeerId peer);
+
+    [LoggerMessage(3043, LogLevel.Warning,
+        "Broadcast {Name} was closed before this node had reached any of its peers, so no other node has received its messages. "
+        + "Check the addresses in Peers and the network key.")]
+    public static partial void UndeliveredInIsolation(ILogger logger, string name);
+}

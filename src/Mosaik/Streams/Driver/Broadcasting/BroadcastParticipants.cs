@@ -1,0 +1,100 @@
+using Mosaik.Discovery.Driver;
+using Mosaik.Primitives;
+
+namespace Mosaik.Streams.Driver.Broadcasting;
+
+/// <summary>
+/// Distinguishes "no listener yet" from "no peer": compares the peers that list a broadcast in the catalog with those that have connected
+/// (docs/protocol/streams.md#joining-and-leaving). It holds one entry per such peer. Thread-safe.
+/// </summary>
+internal sealed class BroadcastParticipants(StreamContext context, StreamId stream, PeerRules rules)
+{
+    private readonly Lock _lock = new();
+    private readonly Dictionary<PeerId, Entry> _entries = [];
+
+    /// <summary>The end of the join period, during which the node may not have discovered the other participants yet.</summary>
+    public TimeSpan JoinDeadline { get; } = context.Now + InitialSyncTracker.ResponseTimeout;
+
+    /// <summary>Whether the node has seed nodes or searches for peers, and may still receive its first catalog.</summary>
+    public bool AwaitsFirstContact => context.Now < JoinDeadline && Contacts.SinceFirstContact is null && Contacts.TimeLeft() != TimeSpan.Zero;
+
+    /// <summary>Whether the node has seed nodes and has reached none of them.</summary>
+    public bool IsIsolated => Contacts.SinceFirstContact is null && Contacts.TimeLeft() != TimeSpan.Zero;
+
+    private InitialSyncTracker Contacts => context.Discovery.Driver.Contacts;
+
+    /// <summary>Called when a peer starts to list the broadcast, or restarts.</summary>
+    public void OnListed(PeerId peer)
+    {
+        var listed = Listed().ToHashSet();
+        lock (_lock)
+        {
+            foreach (var (id, entry) in _entries)
+            {
+                if (entry.Connections == 0 && !listed.Contains(id))
+                    _entries.Remove(id);
+            }
+
+            var peerEntry = GetOrAddEntry(peer);
+            (peerEntry.ExpectedUntil, peerEntry.HasConnected, peerEntry.HasLeft) = (context.Now + InitialSyncTracker.ResponseTimeout, peerEntry.Connections > 0, false);
+        }
+    }
+
+    public void OnConnected(PeerId peer)
+    {
+        lock (_lock)
+        {
+            var entry = GetOrAddEntry(peer);
+            (entry.Connections, entry.HasConnected, entry.HasLeft) = (entry.Connections + 1, true, false);
+        }
+    }
+
+    public void OnDisconnected(PeerId peer, bool hasLeft)
+    {
+        lock (_lock)
+        {
+            var entry = GetOrAddEntry(peer);
+            (entry.Connections, entry.HasLeft) = (entry.Connections - 1, hasLeft);
+        }
+    }
+
+    /// <summary>The peers that have listed the broadcast for a short time and have not connected yet.</summary>
+    public List<PeerId> Expected() => FindDisconnected(entry => !entry.HasConnected && context.Now < entry.ExpectedUntil);
+
+    /// <summary>The peers that list the broadcast and have never connected.</summary>
+    public List<PeerId> NeverConnected() => FindDisconnected(static entry => !entry.HasConnected);
+
+    /// <summary>The peers that list the broadcast, are not connected and have not left. They have crashed or are partitioned.</summary>
+    public List<PeerId> Unreachable() => FindDisconnected(entry => !entry.HasLeft && (entry.HasConnected || context.Now >= entry.ExpectedUntil));
+
+    private IEnumerable<PeerId> Listed() => context.Discovery.Catalog.PeersOf(stream).Select(static peer => peer.Id);
+
+    private List<PeerId> FindDisconnected(Func<Entry, bool> predicate)
+    {
+        List<PeerId> absent = [.. Listed()];
+        lock (_lock)
+            absent.RemoveAll(peer => peer == context.LocalId || GetOrAddEntry(peer) is not { Connections: 0 } entry || !predicate(entry));
+
+        // The rules are user code, so they run outside the lock.
+        absent.RemoveAll(id => context.Find(id) is not { } peer || !rules.Evaluate(peer.Entry, peer.Rtt).IsAllowed);
+        return absent;
+    }
+
+    private Entry GetOrAddEntry(PeerId peer)
+    {
+        if (!_entries.TryGetValue(peer, out var entry))
+            _entries.Add(peer, entry = new Entry { ExpectedUntil = context.Now + InitialSyncTracker.ResponseTimeout });
+        return entry;
+    }
+
+    private sealed class Entry
+    {
+        public TimeSpan ExpectedUntil { get; set; }
+
+        public int Connections { get; set; }
+
+        public bool HasConnected { get; set; }
+
+        public bool HasLeft { get; set; }
+    }
+}

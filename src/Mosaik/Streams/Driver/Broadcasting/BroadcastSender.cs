@@ -1,0 +1,153 @@
+using System.Buffers;
+using System.Diagnostics.CodeAnalysis;
+using Mosaik.Networking;
+using Mosaik.Networking.Driver;
+using Mosaik.Postcard.Layouts;
+using Mosaik.Primitives;
+using Mosaik.Streams.Protocol;
+using Mosaik.Streams.Protocol.Broadcasting;
+using Mosaik.Waiting;
+
+namespace Mosaik.Streams.Driver.Broadcasting;
+
+/// <summary>The sending half of a broadcast. It wraps a producer and adds a sequence number to each message.</summary>
+/// <remarks>Lock order: this lock, then the producer's lock. The producer never calls the framing while it holds its lock.</remarks>
+internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<byte[]>, ILayoutSource
+{
+    private readonly Lock _lock = new();
+    private readonly StreamContext _context;
+    private readonly IDatumCodec<T> _codec;
+    private readonly BroadcastSenderCore _core;
+    private readonly Router _router;
+    private readonly BroadcastParticipants _participants;
+    private readonly ITimer _joinTimer;
+
+    public BroadcastSender(
+        NetworkStreams streams, StreamContext context, StreamId stream, IDatumCodec<T> codec, BroadcastOptions options, Router router, BroadcastParticipants participants)
+    {
+        (_context, _codec, _router, _participants) = (context, codec, router, participants);
+        _core = new BroadcastSenderCore(context.Random.NextUInt64()) { JoinLimits = (participants.JoinDeadline, options.BufferSize, options.MaxBufferedBytes) };
+        var settings = new ProducerOptions<byte[]>
+        {
+            StreamId = stream,
+            BufferSize = options.BufferSize,
+            MaxBufferedBytes = options.MaxBufferedBytes,
+            StallTimeout = options.StallTimeout,
+            AcceptIf = options.AcceptIf,
+            Tickets = options.Tickets,
+            OnlineWhen = static listeners => listeners.AtLeast(0),
+            Codec = this,
+            Framing = this,
+        };
+        if (!streams.TryProduceNew(settings, out var producer))
+        {
+            producer.TryComplete();
+            throw new InvalidOperationException(
+                $"This node has already joined the broadcast {stream.Describe()}. Share the existing Broadcast object, "
+                + "or dispose it first.");
+        }
+
+        Producer = producer;
+        _joinTimer = context.TimeProvider.StartTimer(
+            static self => ((BroadcastSender<T>)self!).OnJoined(), this, context.TimeUntil(participants.JoinDeadline) + TimeSpan.FromSeconds(1), Timeout.InfiniteTimeSpan);
+    }
+
+    public Producer<byte[]> Producer { get; }
+
+    /// <inheritdoc/>
+    public Layout? Layout => (_codec as ILayoutSource)?.Layout;
+
+    /// <summary>Whether a message was sent recently enough to be replayed to a new listener.</summary>
+    public bool HasRecent
+    {
+        get
+        {
+            lock (_lock)
+                return _core.HasRecent(_context.Now);
+        }
+    }
+
+    /// <summary>Sends to some peers, to the subscribers of some topics, or to all nodes if both are null.</summary>
+    /// <remarks>The wait cannot be cancelled, because listeners on earlier releases would see a skipped sequence number as a gap.</remarks>
+    public ValueTask SendAsync(T datum, PeerId[]? peers, Topic[]? topics)
+    {
+        var message = EncodeMessage(datum);
+        lock (_lock)
+        {
+            // A connection that opens later is not among the recipients, and receives the message as a replay.
+            _core.Append(message, _context.Now, peers);
+            return Producer.WriteToAsync(peers is not null ? _router.RecipientsOf(peers) : topics is null ? null : _router.RecipientsOf(topics), message);
+        }
+    }
+
+    /// <summary>Closes the producer, which drains in the background.</summary>
+    public void Complete()
+    {
+        _joinTimer.Dispose();
+        Producer.TryComplete();
+    }
+
+    /// <inheritdoc/>
+    public IFramedConnection Open(Link link, Backlog backlog, bool isAddressable, Queue<byte[]> preamble)
+    {
+        lock (_lock)
+        {
+            _core.Open(_context.Now, isAddressable ? link.RemoteId : default(PeerId?)).ForEach(preamble.Enqueue);
+            return new Connection(this, _router.AddOutlet(link, backlog, isAddressable));
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Encode(byte[] datum, IBufferWriter<byte> writer) => writer.Write(datum);
+
+    /// <inheritdoc/>
+    public bool TryDecode(ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out byte[] datum)
+    {
+        datum = payload.ToArray();
+        return true;
+    }
+
+    /// <summary>Frees the larger replay buffer of the join period, even if nothing more is sent.</summary>
+    private void OnJoined()
+    {
+        lock (_lock)
+            _core.Trim(_context.Now);
+    }
+
+    private byte[] EncodeMessage(T datum)
+    {
+        var frame = _context.Frames.Encode(datum, _codec, _context.Options.MaxDatumBytes - BroadcastHeader.ReplayLength);
+        var message = new byte[BroadcastHeader.DatumLength + frame.PayloadLength];
+        frame.Payload.Span.CopyTo(message.AsSpan(BroadcastHeader.DatumLength));
+        frame.Release();
+        return message;
+    }
+
+    private byte[] Close(bool isComplete)
+    {
+        lock (_lock)
+            return _core.Close(isComplete);
+    }
+
+    private sealed class Connection(BroadcastSender<T> sender, Router.Outlet outlet) : IFramedConnection
+    {
+        private bool _isConnected;
+
+        public void OnConnected()
+        {
+            _isConnected = true;
+            sender._participants.OnConnected(outlet.Link.RemoteId);
+        }
+
+        public void OnMessage(ReadOnlySpan<byte> message) => sender._router.OnMessage(outlet, message);
+
+        public byte[] Close(bool hasWithdrawn) => sender.Close(isComplete: outlet.IsAddressable && !hasWithdrawn);
+
+        public void OnEnded(CloseCode? remoteCode)
+        {
+            sender._router.Remove(outlet);
+            if (_isConnected)
+                sender._participants.OnDisconnected(outlet.Link.RemoteId, hasLeft: remoteCode is not null);
+        }
+    }
+}

@@ -1,0 +1,35 @@
+using Mosaik.Waiting;
+
+namespace Mosaik.Streams.Driver;
+
+/// <summary>The pending flushes of a subscription. Each waits until the messages queued before it have been written to the transport.</summary>
+/// <remarks>
+/// Flushes up to the same message share one entry. The backlog's length therefore bounds the entries, however many flushes are started and
+/// cancelled. Guarded by the producer's lock.
+/// </remarks>
+internal sealed class FlushWaiters(TaskScheduler scheduler)
+{
+    private readonly Queue<(long Position, Completion Written)> _entries = new();
+    private (long Position, Completion Written) _last;
+
+    /// <summary>The number of distinct positions being waited for.</summary>
+    public int Count => _entries.Count;
+
+    /// <summary>Completes when the subscription's first <paramref name="position"/> messages have been written.</summary>
+    public Completion WaitFor(long position)
+    {
+        if (_entries.Count == 0 || _last.Position != position)
+            _entries.Enqueue(_last = (position, new Completion(scheduler)));
+        return _last.Written;
+    }
+
+    /// <summary>Completes the flushes that are covered by a total of <paramref name="count"/> written messages.</summary>
+    public void OnWritten(long count)
+    {
+        while (_entries.TryPeek(out var first) && first.Position <= count)
+            _entries.Dequeue().Written.TrySetResult();
+    }
+
+    /// <summary>Completes all flushes when the subscription closes.</summary>
+    public void CompleteAll() => OnWritten(long.MaxValue);
+}

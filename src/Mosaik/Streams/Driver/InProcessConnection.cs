@@ -1,0 +1,133 @@
+using System.Net;
+using Mosaik.Networking;
+using Mosaik.Networking.Protocol;
+using Mosaik.Networking.Transport;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.Streams.Driver;
+
+/// <summary>
+/// One side of an in-memory, single-stream connection from a node to itself. It gives a local subscription the same backpressure, access
+/// rules, filters and close behavior as a remote one.
+/// </summary>
+/// <remarks>Written data counts as acknowledged. A link never closes only its stream, so closing the stream closes the connection.</remarks>
+internal sealed class InProcessConnection : ITransportConnection, ITransportStream
+{
+    private static long LastId; // negative, to avoid the ids of real transports
+
+    private readonly InProcessPipe _in;
+    private readonly InProcessPipe _out;
+    private readonly Completion<Closing> _closed; // shared by both sides; the first close wins
+    private int _isStreamTaken;
+
+    private InProcessConnection(PeerId node, bool isDialler, InProcessPipe incoming, InProcessPipe outgoing, Completion<Closing> closed) =>
+        (RemoteId, IsDialler, _in, _out, _closed) = (node, isDialler, incoming, outgoing, closed);
+
+    /// <inheritdoc cref="ITransportConnection.Id"/>
+    public long Id { get; } = Interlocked.Decrement(ref LastId);
+
+    /// <inheritdoc/>
+    public PeerId RemoteId { get; }
+
+    /// <inheritdoc/>
+    public string Alpn => WireProtocol.Streams.Alpn;
+
+    /// <inheritdoc/>
+    public bool IsDialler { get; }
+
+    /// <inheritdoc/>
+    public IPEndPoint RemoteEndPoint => new(IPAddress.Loopback, 0);
+
+    /// <summary>Always null, because there is no network path.</summary>
+    public TimeSpan? Rtt => null;
+
+    /// <inheritdoc/>
+    public TransportCloseInfo? CloseInfo => _closed.TryGetResult(out var closing) && closing is not null ? InfoOf(closing) : null;
+
+    /// <inheritdoc/>
+    public TransportStreamDirection Direction => TransportStreamDirection.Bidirectional;
+
+    /// <summary>Creates both sides of a connection.</summary>
+    public static (InProcessConnection Dialler, InProcessConnection Acceptor) CreatePair(PeerId node, TaskScheduler scheduler)
+    {
+        var (toServer, toClient, closed) = (new InProcessPipe(scheduler), new InProcessPipe(scheduler), new Completion<Closing>(scheduler));
+        return (new InProcessConnection(node, isDialler: true, toClient, toServer, closed), new InProcessConnection(node, isDialler: false, toServer, toClient, closed));
+    }
+
+    /// <inheritdoc/>
+    public ValueTask<ITransportStream> OpenStreamAsync(TransportStreamDirection direction, CancellationToken cancellationToken = default) =>
+        IsDialler && TryTakeStream(direction) ? new(this) : throw new NotSupportedException(
+            "An in-process connection has only one stream, which the client opens.");
+
+    /// <inheritdoc/>
+    public async ValueTask<ITransportStream> AcceptStreamAsync(
+        TransportStreamDirection direction, CancellationToken cancellationToken = default)
+    {
+        if (!IsDialler && TryTakeStream(direction))
+            return this;
+        await _closed.WaitAsync(cancellationToken).ConfigureAwait(false);
+        throw CreateClosedException();
+    }
+
+    /// <inheritdoc/>
+    public ValueTask CloseAsync(CloseCode code, string reason)
+    {
+        Abort(code, reason);
+        return default;
+    }
+
+    /// <inheritdoc/>
+    public void Abort(CloseCode code, string reason)
+    {
+        _closed.TrySetResult(new Closing(IsDialler, code, reason));
+        _in.Close();
+        _out.Close();
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask<TransportCloseInfo> WaitClosedAsync(CancellationToken cancellationToken = default) =>
+        InfoOf(await _closed.WaitAsync(cancellationToken).ConfigureAwait(false));
+
+    /// <inheritdoc/>
+    public void ExportKeyingMaterial(ReadOnlySpan<byte> label, ReadOnlySpan<byte> context, Span<byte> output) =>
+        throw new NotSupportedException("An in-process connection has no keying material.");
+
+    /// <inheritdoc/>
+    public async ValueTask<int> ReadAsync(Memory<byte> destination, CancellationToken cancellationToken = default) =>
+        await _in.ReadAsync(destination, cancellationToken).ConfigureAwait(false) is > 0 and var read ? read : throw CreateClosedException();
+
+    /// <inheritdoc/>
+    public async ValueTask WriteAsync(ReadOnlyMemory<byte> data, bool completeWrites = false, CancellationToken cancellationToken = default)
+    {
+        if (!await _out.WriteAsync(data, cancellationToken).ConfigureAwait(false))
+            throw CreateClosedException();
+        if (completeWrites)
+            CompleteWrites();
+    }
+
+    /// <inheritdoc/>
+    long? ITransportStream.AcknowledgedBytes => _out.TotalWritten;
+
+    /// <inheritdoc/>
+    public void CompleteWrites() => Reset(CloseCode.UnexpectedClose);
+
+    /// <inheritdoc/>
+    public void Reset(CloseCode code) => Abort(code, code.Name);
+
+    /// <inheritdoc/>
+    public void StopSending(CloseCode code) => Reset(code);
+
+    /// <inheritdoc/>
+    public ValueTask WaitAllAcknowledgedAsync(CancellationToken cancellationToken = default) =>
+        _closed.IsCompleted ? ValueTask.FromException(CreateClosedException()) : default;
+
+    private bool TryTakeStream(TransportStreamDirection direction) => direction == Direction && Interlocked.Exchange(ref _isStreamTaken, 1) == 0;
+
+    private TransportCloseInfo InfoOf(Closing closing) =>
+        new(TransportCloseKind.Application, IsRemote: closing.ByDialler != IsDialler, closing.Code, closing.Reason);
+
+    private TransportException CreateClosedException() => new(TransportErrorKind.ConnectionClosed, $"The connection was {CloseInfo}.", CloseInfo);
+
+    private sealed record Closing(bool ByDialler, CloseCode Code, string Reason);
+}

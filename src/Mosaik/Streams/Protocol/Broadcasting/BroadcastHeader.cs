@@ -1,0 +1,81 @@
+using System.Buffers.Binary;
+using System.Runtime.InteropServices;
+
+namespace Mosaik.Streams.Protocol.Broadcasting;
+
+/// <summary>The kind of a broadcast frame.</summary>
+internal enum BroadcastFrameKind : byte
+{
+    /// <summary>A new message follows the header.</summary>
+    Datum = 0,
+
+    /// <summary>The first frame of a connection. It refers to the last message that will not be replayed.</summary>
+    Opening = 1,
+
+    /// <summary>A message that was sent before the connection opened follows the header.</summary>
+    Replay = 2,
+
+    /// <summary>The last frame of a sender that closes gracefully. It refers to the sender's last message.</summary>
+    Departure = 3,
+}
+
+/// <summary>The header of each broadcast frame (docs/protocol/streams.md#broadcasts).</summary>
+/// <param name="Kind">The kind of frame.</param>
+/// <param name="Sequence">The message's sequence number. Each sender starts at 1.</param>
+/// <param name="Age">For Opening and Replay: the time since that message was sent.</param>
+/// <param name="Session">For Opening: distinguishes this sender from earlier senders on the same node.</param>
+[StructLayout(LayoutKind.Auto)]
+internal readonly record struct BroadcastHeader(BroadcastFrameKind Kind, ulong Sequence, TimeSpan Age = default, ulong Session = 0)
+{
+    /// <summary>The length of a Datum or Departure header.</summary>
+    public const int DatumLength = 1 + sizeof(ulong);
+
+    /// <summary>The length of a Replay header.</summary>
+    public const int ReplayLength = DatumLength + sizeof(uint);
+
+    private const int OpeningLength = ReplayLength + sizeof(ulong);
+
+    private int Length => LengthOf(Kind);
+
+    /// <summary>Parses a header and advances <paramref name="message"/> past it.</summary>
+    public static bool TryRead(ref ReadOnlySpan<byte> message, out BroadcastHeader header)
+    {
+        header = default;
+        if (message is not [<= (byte)BroadcastFrameKind.Departure and var kind, ..] || message.Length < LengthOf((BroadcastFrameKind)kind))
+            return false;
+        header = new((BroadcastFrameKind)kind, BinaryPrimitives.ReadUInt64LittleEndian(message[1..]));
+        if (header.Length >= ReplayLength)
+            header = header with { Age = TimeSpan.FromMilliseconds(BinaryPrimitives.ReadUInt32LittleEndian(message[DatumLength..])) };
+        if (header.Length == OpeningLength)
+            header = header with { Session = BinaryPrimitives.ReadUInt64LittleEndian(message[ReplayLength..]) };
+        message = message[header.Length..];
+        return true;
+    }
+
+    /// <summary>Writes the header at the start of a buffer.</summary>
+    public void Write(Span<byte> message)
+    {
+        message[0] = (byte)Kind;
+        BinaryPrimitives.WriteUInt64LittleEndian(message[1..], Sequence);
+        if (Length >= ReplayLength)
+            BinaryPrimitives.WriteUInt32LittleEndian(message[DatumLength..], (uint)Math.Min(Age.Ticks / TimeSpan.TicksPerMillisecond, uint.MaxValue));
+        if (Length == OpeningLength)
+            BinaryPrimitives.WriteUInt64LittleEndian(message[ReplayLength..], Session);
+    }
+
+    /// <summary>Encodes the header followed by a payload.</summary>
+    public byte[] Encode(ReadOnlySpan<byte> datum = default)
+    {
+        var message = new byte[Length + datum.Length];
+        Write(message);
+        datum.CopyTo(message.AsSpan(Length));
+        return message;
+    }
+
+    private static int LengthOf(BroadcastFrameKind kind) => kind switch
+    {
+        BroadcastFrameKind.Opening => OpeningLength,
+        BroadcastFrameKind.Replay => ReplayLength,
+        _ => DatumLength,
+    };
+}

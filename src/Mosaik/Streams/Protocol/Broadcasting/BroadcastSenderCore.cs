@@ -1,0 +1,83 @@
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.Streams.Protocol.Broadcasting;
+
+/// <summary>
+/// Assigns sequence numbers to a node's broadcast messages, and keeps a replay buffer for listeners that connect late or reconnect
+/// (docs/protocol/streams.md#broadcasts).
+/// </summary>
+/// <param name="session">A random session id.</param>
+internal sealed class BroadcastSenderCore(ulong session)
+{
+    public const int MaxRecentDatums = 4096;
+    public const int MaxRecentBytes = 1024 * 1024;
+
+    /// <summary>The maximum age of a message in the replay buffer.</summary>
+    public static readonly TimeSpan MaxRecentAge = TimeSpan.FromSeconds(30);
+
+    private readonly Queue<(byte[] Message, TimeSpan SentAt, PeerId[]? To)> _recent = new();
+    private long _recentBytes;
+    private ulong _lastSequence;
+    private TimeSpan _lastTrimmedSentAt, _lastSentAt;
+
+    /// <summary>Higher replay buffer limits for the join period, during which the first listeners may still be connecting.</summary>
+    public (TimeSpan Until, int Datums, long Bytes) JoinLimits { get; init; }
+
+    /// <summary>Returns whether a message was sent within <see cref="MaxRecentAge"/>.</summary>
+    public bool HasRecent(TimeSpan now) => _lastSequence > 0 && now - _lastSentAt <= MaxRecentAge;
+
+    /// <summary>Assigns the next sequence number to a message, and adds it to the replay buffer.</summary>
+    /// <param name="message">The payload, preceded by space for the header. The array is retained.</param>
+    /// <param name="now">The time.</param>
+    /// <param name="to">The peers to which it is replayed; null for all.</param>
+    public void Append(byte[] message, TimeSpan now, PeerId[]? to = null)
+    {
+        _lastSentAt = now;
+        new BroadcastHeader(BroadcastFrameKind.Datum, ++_lastSequence).Write(message);
+        _recent.Enqueue((message, now, to));
+        _recentBytes += message.Length;
+        Trim(now);
+    }
+
+    /// <summary>Returns the preamble for a new connection: an Opening header and the replayed messages.</summary>
+    /// <param name="now">The time.</param>
+    /// <param name="listener">The listener if it is addressable. Null replays every message, because earlier releases report skipped numbers as gaps.</param>
+    public List<byte[]> Open(TimeSpan now, PeerId? listener = null)
+    {
+        Trim(now);
+        var number = _lastSequence - (ulong)_recent.Count;
+        List<byte[]> messages = [new BroadcastHeader(BroadcastFrameKind.Opening, number, number == 0 ? default : now - _lastTrimmedSentAt, session).Encode()];
+        foreach (var (message, sentAt, to) in _recent)
+        {
+            number++;
+            if (listener is not { } peer || to is null || to.Contains(peer))
+                messages.Add(new BroadcastHeader(BroadcastFrameKind.Replay, number, now - sentAt).Encode(message.AsSpan(BroadcastHeader.DatumLength)));
+        }
+
+        return messages;
+    }
+
+    /// <summary>Returns the final message of a connection that closes gracefully.</summary>
+    /// <param name="isComplete">
+    /// Whether the listener is addressable and was sent all its messages. The sequence number is then 0, so that it reports no gap.
+    /// </param>
+    public byte[] Close(bool isComplete = false) => new BroadcastHeader(BroadcastFrameKind.Departure, isComplete ? 0 : _lastSequence).Encode();
+
+    /// <summary>Discards the messages that exceed the limits.</summary>
+    public void Trim(TimeSpan now)
+    {
+        var (maxDatums, maxBytes) = now < JoinLimits.Until
+            ? (Math.Max(JoinLimits.Datums, MaxRecentDatums), Math.Max(JoinLimits.Bytes, MaxRecentBytes))
+            : (MaxRecentDatums, MaxRecentBytes);
+        while (_recent.TryPeek(out var oldest)
+            && (_recent.Count > maxDatums || _recentBytes > maxBytes || now - oldest.SentAt > MaxRecentAge))
+        {
+            _recent.Dequeue();
+            _recentBytes -= oldest.Message.Length;
+            _lastTrimmedSentAt = oldest.SentAt;
+        }
+
+        Invariant.Holds((ulong)_recent.Count <= _lastSequence && _recentBytes >= 0 && _recentBytes <= maxBytes);
+    }
+}

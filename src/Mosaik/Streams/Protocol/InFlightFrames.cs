@@ -1,0 +1,61 @@
+using Mosaik.Networking.Frames;
+
+namespace Mosaik.Streams.Protocol;
+
+/// <summary>
+/// Tracks the frames that a consumer has not fully acknowledged, which it would miss if the connection closed. The transport acknowledges
+/// bytes, so frame lengths are stored, run-length encoded. The transport's buffer bounds their number.
+/// </summary>
+internal sealed class InFlightFrames
+{
+    private readonly Queue<(int Length, int Count)> _runs = new();
+    private (int Length, int Count) _newest;
+    private long _begin; // the stream offset of the oldest run
+    private long _end;
+    private long _count;
+
+    /// <summary>Appends a frame.</summary>
+    public void Add(int length)
+    {
+        if (length != _newest.Length && _newest.Count > 0)
+        {
+            _runs.Enqueue(_newest);
+            _newest = default;
+        }
+
+        _newest = (length, _newest.Count + 1);
+        _end += length;
+        _count++;
+    }
+
+    /// <summary>
+    /// Removes the frames within the first <paramref name="acknowledged"/> bytes, and returns the number and payload bytes of the rest.
+    /// </summary>
+    public (long Count, long Bytes) Acknowledge(long acknowledged)
+    {
+        while (_runs.TryPeek(out var oldest) && CountAcknowledged(oldest, acknowledged) == oldest.Count)
+            RemoveRun(_runs.Dequeue());
+
+        // A queue's head cannot be modified, so a partly acknowledged run is kept whole and its acknowledged frames are subtracted below.
+        var run = _runs.Count > 0 ? _runs.Peek() : _newest;
+        run.Count = CountAcknowledged(run, acknowledged);
+        if (_runs.Count == 0)
+        {
+            RemoveRun(run);
+            _newest.Count -= run.Count;
+            run.Count = 0;
+        }
+
+        var count = _count - run.Count;
+        return (count, _end - _begin - ((long)run.Length * run.Count) - (count * SharedFrame.HeaderLength));
+    }
+
+    private int CountAcknowledged((int Length, int Count) run, long acknowledged) =>
+        run.Count == 0 || acknowledged <= _begin ? 0 : (int)Math.Min(run.Count, (acknowledged - _begin) / run.Length);
+
+    private void RemoveRun((int Length, int Count) run)
+    {
+        _begin += (long)run.Length * run.Count;
+        _count -= run.Count;
+    }
+}
