@@ -40,8 +40,7 @@ internal sealed partial class MosaikHubLifetimeManager<THub>
         if (result.InvocationId is not { } id || _invocations.Find(id) is not { } invocation)
             return Task.CompletedTask; // it was cancelled
         if (invocation.Client.Id != connectionId)
-            throw new InvalidOperationException(
-                $"Connection '{connectionId}' sent a result for invocation '{id}', which belongs to another connection.");
+            throw new InvalidOperationException($"Connection ID '{connectionId}' is not valid for invocation ID '{id}'."); // SignalR's specification tests require this text
         _invocations.Take(id)?.End(result);
         return Task.CompletedTask;
     }
