@@ -200,17 +200,7 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     public IEnumerable<KeyValuePair<TKey, TValue>> GetLocalEntries()
     {
         RequireOpen();
-        return Enumerate();
-
-        IEnumerable<KeyValuePair<TKey, TValue>> Enumerate()
-        {
-            foreach (var entry in _driver.Entries())
-            {
-                // Keys from other nodes are not validated on arrival. No caller can look up a key that this release cannot decode.
-                if (_keys.TryDecode(entry.Key, out var key).IsSuccess)
-                    yield return new(key!, _values.Decode(entry.Value)); // decoding succeeded
-            }
-        }
+        return Decode(_driver.Entries());
     }
 
     /// <summary>Closes this handle. Other handles to the same cache stay open.</summary>
@@ -226,6 +216,9 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     /// <inheritdoc cref="CacheDriver.IsOpenOn"/>
     internal bool IsOpenOn(PeerId peer) => _driver.IsOpenOn(peer);
 
+    /// <summary>Enumerates the entries of a closed cache. Other nodes may have changed them since.</summary>
+    internal IEnumerable<KeyValuePair<TKey, TValue>> GetFinalEntries() => Decode(_driver.Entries(evenIfClosed: true));
+
     internal ValueTask RemoveByPrefixAsync(byte[] prefix, CancellationToken cancellationToken)
     {
         RequireOpen();
@@ -239,6 +232,16 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
         time == Timeout.InfiniteTimeSpan || time > CacheSettings.Forever ? CacheSettings.Forever
         : time > TimeSpan.Zero ? time
         : throw new ArgumentOutOfRangeException(name, time, "The lifetime must be positive or infinite.");
+
+    private IEnumerable<KeyValuePair<TKey, TValue>> Decode(IEnumerable<CacheEntry> entries)
+    {
+        foreach (var entry in entries)
+        {
+            // Keys from other nodes are not validated on arrival. No caller can look up a key that this release cannot decode.
+            if (_keys.TryDecode(entry.Key, out var key).IsSuccess)
+                yield return new(key!, _values.Decode(entry.Value)); // decoding succeeded
+        }
+    }
 
     private Expiry ExpiryOf(TimeSpan? lifetime, TimeSpan? slidingLifetime) => new(
         Bounded(lifetime ?? _lifetime, nameof(lifetime)),

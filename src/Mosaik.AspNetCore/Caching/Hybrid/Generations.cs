@@ -34,6 +34,8 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
 
     public static ulong OfAll { get; } = OfTag(Wildcard);
 
+    private IEnumerable<KeyValuePair<ulong, ulong>> Final => cache.GetFinalEntries();
+
     public static ulong OfKey(string key) => CacheText.Digest(key) << 2;
 
     public static ulong OfTag(string tag) => (CacheText.Digest(tag) << 2) | 1;
@@ -101,6 +103,13 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
 
     /// <summary>Removes a generation without waiting for the other servers.</summary>
     public void Invalidate(ulong id) => cache.Remove(id);
+
+    /// <summary>Copies the generations that a disposed instance had last.</summary>
+    public void Adopt(Generations previous)
+    {
+        foreach (var (id, generation) in previous.Final)
+            cache.Set(id, generation, null, MinIdleLifetime);
+    }
 
     public ValueTask DisposeAsync() => cache.DisposeAsync();
 

@@ -24,10 +24,7 @@ internal static class HybridRegistration
         {
             candidates.FindAll(s => Equals(s.ServiceKey, last.ServiceKey)).ForEach(s => services.Remove(s));
             services.AddKeyedSingleton<HybridCache>(last.ServiceKey, (provider, key) => new MosaikHybridCache(
-                provider, OptionsProbe.Run(provider, probe => original(probe, key)), provider.RequireNode(Method), FormattableString.Invariant($"{name}/{key}"))
-            {
-                IsKeyed = true,
-            });
+                provider, OptionsProbe.Run(provider, probe => original(probe, key)), provider.RequireNode(Method), FormattableString.Invariant($"{name}/{key}"), isKeyed: true));
             if (last.ServiceKey != KeyedService.AnyKey)
                 services.AddSingleton<IHostedService>(provider => new Opening<HybridCache>(provider, last.ServiceKey));
 

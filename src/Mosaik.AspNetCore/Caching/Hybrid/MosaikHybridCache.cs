@@ -35,6 +35,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
     private readonly SecondLevel? _secondLevel;
     private readonly Serializers _serializers;
     private readonly Generations _generations;
+    private readonly MemoryHandover? _handover;
     private readonly SharedValues _values;
     private readonly LegacyPeers _legacyPeers;
     private readonly TimeProvider _time;
@@ -44,9 +45,9 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
     private long _lastTime;
     private bool _hasWarnedOfOpenNetwork;
 
-    public MosaikHybridCache(IServiceProvider services, HybridCacheOptions options, Network node, string name)
+    public MosaikHybridCache(IServiceProvider services, HybridCacheOptions options, Network node, string name, bool isKeyed = false)
     {
-        _options = options;
+        (_options, IsKeyed) = (options, isKeyed);
         (_memory, _serializers) = (services.GetRequiredService<IMemoryCache>(), new Serializers(services));
         _time = services.GetService<TimeProvider>() ?? TimeProvider.System;
         _logger = services.GetService<ILoggerFactory>()?.CreateLogger("Mosaik.AspNetCore.Caching") ?? NullLogger.Instance;
@@ -61,6 +62,9 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
             node.Collections.Cache<ulong, ulong>($"hybrid-cache/{name}", new CacheOptions { Format = DatumFormat.Postcard }),
             CacheText.Digest(FormattableString.Invariant($"{node.Local.Id} {TimeProvider.System.GetUtcNow().UtcTicks}")));
 
+        // An L2 cache can be changed by processes that this node never meets.
+        _handover = isKeyed ? null : new MemoryHandover(_memory, _generations, () => _secondLevel is null && node.Discovery.Driver.Contacts.IsStandalone);
+
         // An unauthorized node could read and forge values that the application expects only in its own memory and in its L2 cache.
         var isPrivate = services.GetKeyedService<NodeStarter>(MosaikBuilder.RootSection)?.Options is { } own
             ? !NodeStarter.IsOpenToStrangers(own)
@@ -72,7 +76,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
     }
 
     /// <summary>Whether this is a keyed cache, which shares the <see cref="IMemoryCache"/> with other caches.</summary>
-    public bool IsKeyed { get; init; }
+    public bool IsKeyed { get; }
 
     private long Now => _time.GetUtcNow().UtcTicks;
 
@@ -134,6 +138,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
     {
         await _legacyPeers.DisposeAsync().ConfigureAwait(false);
         await Task.WhenAll(_values.DisposeAsync().AsTask(), _generations.DisposeAsync().AsTask()).ConfigureAwait(false);
+        _handover?.Close();
     }
 
     public void Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
@@ -171,12 +176,15 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
     }
 
     private Payload<T>? FindLocal<T>(string key, EntrySettings settings) =>
-        settings.Allows(DisableLocalCacheRead) && _memory.TryGetValue(LocalKey(key), out var found) && found is LocalEntry<T> entry && _generations.AreCurrent(entry.Dependencies)
+        settings.Allows(DisableLocalCacheRead) && _memory.TryGetValue(LocalKey(key), out var found) && found is LocalEntry<T> entry
+            && _generations.AreCurrent(entry.Dependencies) && _handover?.Trusts(entry.Epoch) != false
             ? entry.Payload
             : null;
 
     private void StoreLocal(Request request, LocalEntry entry, byte[]? bytes, TimeSpan lifetime)
     {
+        entry.Epoch = _handover?.Epoch ?? 0;
+
         // The lock keeps an entry that is invalidated after the check from displacing its successor.
         lock (_lock)
         {
@@ -218,6 +226,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         }
         catch (Exception e) when (e is NetworkClosedException or ChannelClosedException or ObjectDisposedException)
         {
+            _handover?.Revoke();
             if (_logLimiter.TryPass(nameof(HybridLog.NotSent), out var suppressed))
                 HybridLog.NotSent(_logger, suppressed);
         }
@@ -260,6 +269,9 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
     private abstract class LocalEntry(Dependency[] dependencies)
     {
         public Dependency[] Dependencies => dependencies;
+
+        /// <summary>The <see cref="MemoryHandover.Epoch"/> of the cache that stored the entry.</summary>
+        public int Epoch { get; set; }
 
         /// <summary>The timestamp at which this server finished writing the value to the L2 cache, or 0.</summary>
         public long WrittenAt { get; set; }

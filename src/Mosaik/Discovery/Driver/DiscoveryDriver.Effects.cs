@@ -71,6 +71,8 @@ internal sealed partial class DiscoveryDriver
     private void Publish(IReadOnlyList<PeerChange> changes, DiscoveryTime now)
     {
         var state = _core.State;
+        if (!state.Signed.IsEmpty || !state.Unsigned.IsEmpty)
+            Contacts.OnPeerListed();
         KeepFormerAddresses(changes);
         Hub.Post(changes, state, published => Volatile.Write(ref _state, published));
         _metrics.SetCatalogSize(state.PeersCountAt(now.WallMs));

@@ -18,6 +18,7 @@ internal sealed class FirstContacts(TimeProvider time)
     private TimeSpan _aloneUntil;
     private TimeSpan? _metAt;
     private bool _isAwaited;
+    private volatile bool _hasListedPeer;
 
     /// <summary>Told when <see cref="TimeLeft"/> has become shorter than it said. Quick, must not throw.</summary>
     public Action? Changed { get; set; }
@@ -34,6 +35,16 @@ internal sealed class FirstContacts(TimeProvider time)
 
     /// <summary>Whether the node looks for peers by DNS name, mDNS or the DHT, and so has reason to expect some.</summary>
     public bool LooksForPeers { get; set; }
+
+    /// <summary>Whether the node has never known or expected a peer. Once false, it stays false.</summary>
+    public bool IsStandalone
+    {
+        get
+        {
+            lock (_lock)
+                return !LooksForPeers && !_hasListedPeer && _aloneUntil == TimeSpan.Zero;
+        }
+    }
 
     private TimeSpan Now => time.GetElapsedTime(_epoch);
 
@@ -99,4 +110,7 @@ internal sealed class FirstContacts(TimeProvider time)
 
         Changed?.Invoke();
     }
+
+    /// <summary>Records that a peer is about to appear in the catalog.</summary>
+    public void OnPeerListed() => _hasListedPeer = true;
 }

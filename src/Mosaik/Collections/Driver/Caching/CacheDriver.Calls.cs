@@ -62,7 +62,8 @@ internal sealed partial class CacheDriver
     }
 
     /// <summary>The entries that have a value on this node. Enumerating them does not count as reading them.</summary>
-    public IEnumerable<CacheEntry> Entries() => _core.Table.Entries().Where(entry => !_isClosed && entry.IsLiveAt(_context.Now));
+    public IEnumerable<CacheEntry> Entries(bool evenIfClosed = false) =>
+        _core.Table.Entries().Where(entry => (evenIfClosed || !_isClosed) && entry.IsLiveAt(_context.Now));
 
     /// <summary>The value that another node has; null = none.</summary>
     public async ValueTask<byte[]?> FetchAsync(byte[] key, CancellationToken cancellationToken)

@@ -1,0 +1,70 @@
+using System.Runtime.CompilerServices;
+using Microsoft.Extensions.Caching.Memory;
+
+namespace Mosaik.AspNetCore.Caching.Hybrid;
+
+/// <summary>
+/// Lets a new service provider use the entries that a disposed one left in the same <see cref="IMemoryCache"/>, by passing on its generations.
+/// That is correct only while no invalidation can have been missed: the providers ran one after the other, and none had another replica.
+/// </summary>
+internal sealed class MemoryHandover
+{
+    private static readonly ConditionalWeakTable<IMemoryCache, Lineage> Lineages = [];
+
+    private readonly Lineage _lineage;
+    private readonly Generations _generations;
+    private readonly Func<bool> _isStandalone;
+    private volatile bool _isClosed;
+
+    /// <summary>Adopts the generations of the previous provider, if that is safe.</summary>
+    /// <param name="memory">The memory cache.</param>
+    /// <param name="generations">The generations of the new provider, which are still empty.</param>
+    /// <param name="isStandalone">Whether only this provider can invalidate its entries. Once false, it must stay false.</param>
+    public MemoryHandover(IMemoryCache memory, Generations generations, Func<bool> isStandalone)
+    {
+        (_lineage, _generations, _isStandalone) = (Lineages.GetOrAdd(memory, static _ => new Lineage()), generations, isStandalone);
+        lock (_lineage.Lock)
+        {
+            if (_lineage.Last is { } previous)
+            {
+                if (previous._isClosed && previous.IsIntact && IsIntact)
+                {
+                    _lineage.Epoch++;
+                    generations.Adopt(previous._generations);
+                }
+                else
+                {
+                    Revoke();
+                }
+            }
+
+            (Epoch, _lineage.Last) = (_lineage.Epoch, this);
+        }
+    }
+
+    /// <summary>The number of handovers so far. An entry with a lower number was adopted.</summary>
+    public int Epoch { get; }
+
+    private bool IsIntact => !_lineage.IsRevoked && _isStandalone();
+
+    /// <summary>Whether an entry may be served, provided that its generations are current.</summary>
+    public bool Trusts(int epoch) => epoch == Epoch || IsIntact;
+
+    /// <summary>Invalidates the adopted entries and prevents further handovers, because an invalidation may have been missed.</summary>
+    public void Revoke() => _lineage.IsRevoked = true;
+
+    /// <summary>Records that the generations no longer change.</summary>
+    public void Close() => _isClosed = true;
+
+    /// <summary>The state that all providers of one memory cache share.</summary>
+    private sealed class Lineage
+    {
+        public bool IsRevoked { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
+        public Lock Lock { get; } = new();
+
+        public MemoryHandover? Last { get; set; }
+
+        public int Epoch { get; set; }
+    }
+}
