@@ -24,6 +24,9 @@ internal sealed class NodeDisk(NodeWorld world, int node, int slowestFlush = 40)
     private FakeDisk? _disk;
     private bool _isDying;
 
+    /// <summary>The disk, for a script that prepares or inspects its files.</summary>
+    public FakeDisk Disk => _disk ??= new FakeDisk(_random);
+
     /// <summary>Whether an error is that of a process which went on for a moment after its crash.</summary>
     public static bool IsOfCrash(Exception? error) => error is StorageException { InnerException: KilledException } or KilledException;
 

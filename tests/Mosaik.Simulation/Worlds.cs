@@ -5,6 +5,7 @@ using Mosaik.Simulation.Collections.Releases;
 using Mosaik.Simulation.Collections.Splits;
 using Mosaik.Simulation.Deployments;
 using Mosaik.Simulation.Deployments.Disasters;
+using Mosaik.Simulation.Deployments.Scenarios;
 using Mosaik.Simulation.Discovery;
 using Mosaik.Simulation.Groups;
 using Mosaik.Simulation.Groups.Calm;
@@ -13,6 +14,7 @@ using Mosaik.Simulation.Journal;
 using Mosaik.Simulation.Keeping;
 using Mosaik.Simulation.Quic;
 using Mosaik.Simulation.Raft;
+using Mosaik.Simulation.Raft.Selection;
 using Mosaik.Simulation.Streams;
 using Mosaik.Simulation.Tables;
 
@@ -27,7 +29,8 @@ internal static class Worlds
         new DiscoveryWorldKind(null), new JournalWorldKind(), new DisksWorldKind(), new SplitsWorldKind(), new CalmWorldKind(), new CacheWorldKind(), new BroadcastsWorldKind(),
             new JobsWorldKind(hasNodes: false), new JobsWorldKind(hasNodes: true),
         new QuicWorldKind(hasRelay: true), new DeploymentsWorldKind(), new ReleasesWorldKind(), new MergeRacesWorldKind(), new RivalBootstrapsWorldKind(),
-        new DisastersWorldKind(), new DeploymentsWorldKind(stopsOnlyHolder: true)];
+        new DisastersWorldKind(), new DeploymentsWorldKind(stopsOnlyHolder: true),
+        LevelScenarios.World, new SelectionWorldKind()];
 
     private static readonly IWorld[] Variants =
     [

@@ -1,0 +1,259 @@
+using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Leaving;
+using Mosaik.Groups.Protocol.Raft.Voting;
+using Mosaik.Simulation.Deployments;
+using Mosaik.Simulation.Raft.Cluster;
+using Mosaik.Testing;
+
+namespace Mosaik.Simulation.Raft.Selection;
+
+/// <summary>Checks each choice of voters when it is made. Later rebalancing would hide a poor choice, although a crash before it can lose data.</summary>
+internal sealed class SelectionWorld(ulong seed)
+{
+    private const string Disks = "votes stay with the disks", Quorum = "graceful stops keep the quorum", Staying = "votes go to members that stay";
+    private const string Direct = "a resize needs no correction";
+
+    // A learner of an earlier version, which postpones a resize until the script removes it.
+    private const string Blocker = "blocker";
+
+    private readonly SimulationRandom _random = new SimulationRandom(seed).Stream("script");
+    private readonly List<ClusterNode> _all = [];
+    private int _voters, _desired;
+
+    public RaftCluster Cluster { get; } = new(seed)
+    {
+        Announces = static name => name != Blocker,
+        Traits = static _ => BondTraits.Reduction | BondTraits.SupportsBootstrapQuorum,
+    };
+
+    private ClusterNode Latest => Cluster.Nodes.OrderBy(static node => node.Log.Last.Index).Last();
+
+    private ClusterNode[] Voters => NodesOf(Latest.Core.VotersInForce);
+
+    public void Run()
+    {
+        Action[] scripts = [Bootstrap, Grow, GrowWithTooFew, Shrink, StopMixedVoters, ReplaceMixedVoters, RefillAfterRecovery, ReduceWithEarlierVersion];
+        scripts[seed % (ulong)scripts.Length]();
+    }
+
+    private static bool HasDisk(ClusterNode node) => node.Settings.IsDurable;
+
+    private static bool IsStaying(ClusterNode node) => node.Core.Departure == DeparturePhase.None;
+
+    private void Bootstrap()
+    {
+        _voters = _random.Pick(1, 2, 3, 3);
+        var nodes = Start(_voters + 3, _random.NextBelow(_voters + 4));
+        foreach (var node in nodes)
+            node.Core.Permit(BootstrapPermit.Unanimous);
+
+        // One member starts to leave after it has voted.
+        Cluster.TimeOut(nodes[0].Name);
+        Cluster.Deliver(nodes[0].Name, nodes[1].Name);
+        Announce(nodes[1]);
+        Cluster.Deliver(nodes[1].Name, nodes[0].Name);
+        Cluster.Settle();
+        CheckChoice(NodesOf(ChangesAfter(LogIndex.Zero).First().VoterSet.Members), _voters, nodes[0]);
+    }
+
+    private void Grow()
+    {
+        (_voters, _desired) = _random.Pick((1, 3), (2, 3), (3, 5));
+        var disks = _random.Pick(0, _voters);
+        Elect(Start(_voters, disks));
+        Start(4, disks == 0 ? 0 : _random.Pick(3, 4));
+        Cluster.Settle();
+        Announce(_random.Pick([.. _all.Except(Voters)]));
+        Resize();
+    }
+
+    /// <summary>The larger size could be reached only by counting a missing voter, a leaving standby or a standby without a disk.</summary>
+    private void GrowWithTooFew()
+    {
+        (_voters, _desired) = (3, 5);
+        Elect(Start(3, disks: 3));
+        var flaw = _random.NextBelow(3);
+        Start(2, disks: flaw == 0 ? 1 : 2);
+        Cluster.Settle();
+        if (flaw == 1)
+            Announce(_all.Except(Voters).First());
+        if (flaw == 2)
+            Cluster.Crash(Voters.First(static voter => !voter.IsLeader).Name);
+        Cluster.Settle();
+        Cluster.Crash(Blocker);
+        Cluster.Settle();
+        Require(Voters.Length == 3, flaw == 0 ? Disks : Staying, "the group has grown");
+    }
+
+    private void Shrink()
+    {
+        (_voters, _desired) = _random.Pick((3, 1), (4, 2), (5, 3));
+        var nodes = Elect(Start(_voters, _random.NextBelow(_voters + 1)));
+
+        // A leaving disk would keep its vote in a mixed set, because it is expected to return.
+        if (_random.OneIn(2) && (!HasDisk(nodes[1]) || nodes.All(HasDisk)))
+            Announce(nodes[1]);
+        Resize();
+    }
+
+    /// <summary>Voters stop alone or in pairs. Either those that still run must be a quorum, or the disks, which can return.</summary>
+    private void StopMixedVoters()
+    {
+        _voters = _random.Pick(2, 3, 4, 4, 5);
+        var disks = _random.NextBelow(_voters);
+        var nodes = Elect(Start(_voters, disks));
+        foreach (var batch in _random.Shuffled(nodes).Skip(1).Chunk(_random.Pick(1, 1, 2)))
+        {
+            Stop(batch);
+            var voters = Voters;
+            var needed = ((voters.Length > _voters / 2 ? _voters : voters.Length) / 2) + 1;
+            Require(Math.Max(voters.Count(HasDisk), voters.Count(IsStaying)) >= needed, Quorum, "another stop could end the quorum permanently");
+            Require(disks <= _voters / 2 || voters.Count(HasDisk) == disks, Disks, "a disk has lost its vote although the disks were a quorum");
+        }
+    }
+
+    /// <summary>A voter of each kind is lost, and their replacements arrive in either order. The lost disk may still look connected.</summary>
+    private void ReplaceMixedVoters()
+    {
+        _voters = 5;
+        var nodes = Elect(Start(5, disks: 2));
+        var (disk, memory) = (nodes.Skip(1).First(HasDisk), nodes.Skip(1).First(static node => !HasDisk(node)));
+        var firstDisks = _random.NextBelow(2);
+        Cluster.Crash(memory.Name, departs: true);
+        Cluster.Cut(nodes[0].Name, disk.Name);
+        if (_random.OneIn(2))
+            Cluster.Crash(disk.Name, departs: true);
+        Start(1, firstDisks);
+        Cluster.Settle();
+        Require(Voters.Count(HasDisk) >= 2, Disks, "a member without a disk has replaced a disk");
+        if (Cluster.Nodes.Contains(disk))
+            Cluster.Crash(disk.Name, departs: true);
+        Cluster.Settle();
+        Start(1, 1 - firstDisks);
+        Cluster.Settle();
+        Require(Voters.All(Cluster.Nodes.Contains), "lost voters are replaced", "a lost voter remains");
+    }
+
+    private void RefillAfterRecovery()
+    {
+        _voters = 3;
+        var nodes = Elect(Start(3, disks: 3));
+        Array.ForEach(nodes[1..], node => Cluster.Crash(node.Name));
+        Cluster.Step(nodes[0], "recovers", static node => node.Core.Recover(node.Now, node.Effects));
+        var (before, disks) = (Latest.Log.Last.Index, _random.NextBelow(3));
+        Start(3, disks);
+        Cluster.Settle();
+        Require(Voters.Length == 3, "lost voters are replaced", "a place stays vacant");
+        var first = ChangesAfter(before).First(static change => change.VoterSet.Count == 3);
+        Require(NodesOf(first.VoterSet.Members).Count(HasDisk) == 1 + disks, Disks, "a disk was passed over");
+    }
+
+    /// <summary>A leader of an earlier version commits with a plain majority, so such a member must never vote in a set that is too small.</summary>
+    private void ReduceWithEarlierVersion()
+    {
+        _voters = 5;
+        var nodes = Elect(Start(5, disks: 0));
+        var stopped = _random.Pick(1, 4);
+        Stop(nodes[..stopped]);
+        Cluster.Traits = name => nodes.Any(node => node.Name == name) ? BondTraits.Reduction : BondTraits.None;
+        var earlier = Start(1, disks: 0)[0];
+        Cluster.Settle();
+        Stop(nodes[stopped..4]);
+        Require(Voters.Length >= 4 || !Voters.Contains(earlier), "a write needs a majority of n", "an earlier version votes in a reduced set");
+    }
+
+    private void Resize()
+    {
+        Cluster.Settle();
+        var (before, leader) = (Latest.Log.Last.Index, Cluster.Leaders.Single());
+        Cluster.Crash(Blocker);
+        Cluster.Settle();
+        CheckChoice(Voters, _desired, leader);
+        Require(ChangesAfter(before).Count() == 1 + Math.Abs(_desired - _voters), Direct, "voters were swapped afterwards");
+    }
+
+    /// <summary>Requires that no exchange of a voter for another staying member would be an improvement.</summary>
+    private void CheckChoice(ClusterNode[] voters, int size, ClusterNode leader)
+    {
+        Require(voters.Length == size, "the voter count follows the settings", $"{voters.Length} voters were chosen");
+        Require(voters.All(IsStaying), Staying, "a leaving member was chosen");
+        foreach (var other in _all.Except(voters).Where(IsStaying))
+        {
+            Require(!HasDisk(other) || voters.All(HasDisk), Disks, $"{other.Name} was passed over");
+            foreach (var voter in voters.Where(voter => HasDisk(voter) == HasDisk(other) && voter != leader))
+            {
+                Require(other != leader, "the leader keeps its vote", $"{voter.Name} was preferred");
+                Require(InZoneOf(voter) <= InZoneOf(other) + 1, "voters are spread over zones", $"{voter.Name} was preferred to {other.Name}");
+            }
+        }
+
+        int InZoneOf(ClusterNode node) => voters.Count(voter => voter.Settings.Zone == node.Settings.Zone);
+    }
+
+    /// <summary>Starts and connects members. The order of the result is independent of their disks and ids.</summary>
+    private ClusterNode[] Start(int count, int disks)
+    {
+        for (var i = 0; i < count; i++)
+        {
+            var (hasDisk, zone) = (i < disks, _random.Pick("x", "y", "z"));
+            _all.Add(Cluster.Start(
+                $"{(char)('A' + _random.NextBelow(26))}{_all.Count}-{zone}-{(hasDisk ? "disk" : "memory")}",
+                settings => settings with { Voters = _voters, DesiredVoters = _desired, IsDurable = hasDisk, Zone = zone }));
+        }
+
+        Cluster.Mesh();
+        return _random.Shuffled(_all.TakeLast(count));
+    }
+
+    private ClusterNode[] Elect(ClusterNode[] nodes)
+    {
+        if (_desired > 0)
+            Cluster.Start(Blocker, settings => settings with { Voters = _voters, IsVoter = false });
+        Cluster.Mesh();
+        Cluster.TimeOut(nodes[0].Name);
+        Cluster.Settle();
+        return nodes;
+    }
+
+    private void Announce(ClusterNode node) => Cluster.Step(node, "begins to leave", static node => node.Core.BeginLeaving(node.Now, node.Effects));
+
+    private void Stop(ClusterNode[] nodes)
+    {
+        Array.ForEach(nodes, Announce);
+        for (var round = 0; nodes.Any(Cluster.Nodes.Contains); round++)
+        {
+            Require(round < 20, Quorum, "a leaving member is not released");
+            Cluster.DeliverAll();
+            if (Cluster.Nodes.FirstOrDefault(static node => node.Core.Departure == DeparturePhase.Final) is { } released)
+            {
+                Cluster.Step(released, "hands over", static node => node.Core.HandOver(node.Now, node.Effects));
+                Cluster.DeliverAll();
+                Cluster.Crash(released.Name, departs: true);
+                continue;
+            }
+
+            foreach (var node in Cluster.Nodes)
+                Cluster.Heartbeat(node.Name);
+        }
+
+        Cluster.Settle();
+    }
+
+    private IEnumerable<ConfigEntry> ChangesAfter(LogIndex start)
+    {
+        for (var index = start.Next; Latest.Log.TryGet(index, out var entry); index = index.Next)
+        {
+            if (ConfigEntry.IsConfigEntry(entry.Bytes.Span) && ConfigEntry.TryRead(entry.Bytes.Span, _voters, out var change) && change is not null)
+                yield return change;
+        }
+    }
+
+    private ClusterNode[] NodesOf(IEnumerable<GroupMember> members) => [.. _all.Where(node => members.Contains(node.Member))];
+
+    private void Require(bool condition, string invariant, string detail)
+    {
+        if (!condition)
+            throw new InvariantViolationException(invariant, $"{detail}; the voters are {string.Join(' ', Voters.Select(static voter => voter.Name))}\n{Cluster}");
+    }
+}

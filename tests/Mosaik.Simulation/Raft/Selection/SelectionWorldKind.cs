@@ -1,0 +1,43 @@
+using Mosaik.Simulation.Raft.Cluster;
+
+namespace Mosaik.Simulation.Raft.Selection;
+
+/// <summary>The world <c>raft/selection</c>. Consecutive seeds run its scripts in turn, and vary the members' disks, zones and ids.</summary>
+internal sealed class SelectionWorldKind : IWorld
+{
+    // A script takes a few hundred steps, unless membership changes undo each other.
+    private const int MaxSteps = 5000;
+
+    public string Name => "raft/selection";
+
+    public int Plan => 1;
+
+    public string Summary => "the choice of voters at the bootstrap, in a resize, after a recovery and in reductions of mixed voter sets";
+
+    public RunResult Run(ulong seed, RunOptions options)
+    {
+        var (world, trace, steps) = (new SelectionWorld(seed), new EventTrace(), 0L);
+        world.Cluster.Trace = line =>
+        {
+            trace.Add(++steps, TimeSpan.Zero, 0, line, 0, default);
+            options.Log?.WriteLine(line);
+            if (steps > MaxSteps)
+                throw new ClusterException("The voter set keeps changing.");
+        };
+        Violation? violation = null;
+        try
+        {
+            world.Run();
+        }
+        catch (InvariantViolationException error)
+        {
+            violation = new(error.Invariant, error.Detail, []);
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            violation = new(error is ClusterException ? "the group settles consistently" : "EXCEPTION", error.ToString(), []);
+        }
+
+        return new(seed, steps, TimeSpan.Zero, trace.Hash, new FaultCounters(), violation);
+    }
+}
