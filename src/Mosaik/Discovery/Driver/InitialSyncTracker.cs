@@ -18,6 +18,7 @@ internal sealed class InitialSyncTracker(TimeProvider time)
     private TimeSpan _isolationDeadline;
     private TimeSpan? _firstSyncAt;
     private bool _isAwaited;
+    private volatile bool _hasListedPeer;
 
     /// <summary>Called when the wait last returned by <see cref="TimeLeft"/> has become shorter. Must not block or throw.</summary>
     public Action? Changed { get; set; }
@@ -34,6 +35,16 @@ internal sealed class InitialSyncTracker(TimeProvider time)
 
     /// <summary>Whether the node looks for peers by DNS name, mDNS or the DHT, and so has reason to expect some.</summary>
     public bool LooksForPeers { get; set; }
+
+    /// <summary>Whether the node has never known or expected a peer. Once false, it stays false.</summary>
+    public bool IsStandalone
+    {
+        get
+        {
+            lock (_lock)
+                return !LooksForPeers && !_hasListedPeer && _isolationDeadline == TimeSpan.Zero;
+        }
+    }
 
     private TimeSpan Now => time.GetElapsedTime(_epoch);
 
@@ -101,4 +112,7 @@ internal sealed class InitialSyncTracker(TimeProvider time)
 
         Changed?.Invoke();
     }
+
+    /// <summary>Records that a peer is about to appear in the catalog.</summary>
+    public void OnPeerListed() => _hasListedPeer = true;
 }
