@@ -227,7 +227,7 @@ internal sealed class SelectionWorld(ulong seed)
             Cluster.DeliverAll();
             if (Cluster.Nodes.FirstOrDefault(static node => node.Core.Departure == DeparturePhase.Final) is { } released)
             {
-                Cluster.Step(released, "hands over", static node => node.Core.HandOver(node.Now, node.Effects));
+                Cluster.Step(released, "hands over", static node => node.Core.TransferLeadership(node.Now, node.Effects));
                 Cluster.DeliverAll();
                 Cluster.Crash(released.Name, departs: true);
                 continue;
