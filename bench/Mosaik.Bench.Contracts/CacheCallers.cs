@@ -3,7 +3,10 @@ using System.Globalization;
 
 namespace Mosaik.Bench.Contracts;
 
-/// <summary>Callers that get or set values of 1 KB under 10,000 keys, each awaiting one call after the other: <c>set,callers=64</c>.</summary>
+/// <summary>
+/// Generates cache load: concurrent callers get or set 1 KB values under 10,000 keys, one call at a time each. Example variant:
+/// <c>set,callers=64</c>.
+/// </summary>
 public abstract class CacheCallers : INodeRole
 {
     private const int ValueBytes = 1024;
@@ -38,14 +41,14 @@ public abstract class CacheCallers : INodeRole
 
     protected abstract Task OpenAsync(NodeStart start);
 
-    /// <summary>Throws if what was measured does not count.</summary>
+    /// <summary>Throws if the measurement is invalid.</summary>
     protected virtual void RequireValid()
     {
     }
 
     protected abstract ValueTask<byte[]?> GetAsync(string key);
 
-    /// <summary>Completes when a read by any client gives the value.</summary>
+    /// <summary>Completes when every client can read the value.</summary>
     protected abstract ValueTask SetAsync(string key, byte[] value);
 
     private async Task<long> CallAsync(int firstKey, long end)

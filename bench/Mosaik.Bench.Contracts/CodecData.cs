@@ -1,6 +1,6 @@
 namespace Mosaik.Bench.Contracts;
 
-/// <summary>The values of X1. Every side copies them into its own annotated types.</summary>
+/// <summary>The test values of benchmark X1 (serialization). Each serializer's benchmark copies them into its own annotated types.</summary>
 public static class CodecData
 {
     public static readonly (ulong Id, uint Price, uint Amount, byte Side, string Symbol, long Time) Order =
@@ -12,8 +12,8 @@ public static class CodecData
             "https://relay.example.com./"], [Bytes(32, 2), Bytes(32, 3), Bytes(32, 4), Bytes(32, 5)]);
 
     /// <summary>
-    /// The numbers 0 to 999 in no order: quantities, prices, counts, ids of a small set, as most lists of integers in
-    /// messages are. As zigzag varints 936 of them take two bytes and 64 one byte, in an order that cannot be predicted.
+    /// The numbers 0 to 999, shuffled. They resemble typical integer lists in messages: quantities, prices, counts or small ids. As zigzag
+    /// varints, 936 of them need two bytes and 64 need one, in an unpredictable order.
     /// </summary>
     public static readonly int[] Below1000 = Shuffled(1000);
 

@@ -2,7 +2,7 @@ using System.Runtime.CompilerServices;
 
 namespace Mosaik.Bench.Contracts;
 
-/// <summary>A side of X1: writes a value into a reused buffer and reads it back, in one process.</summary>
+/// <summary>Measures one serializer in benchmark X1: writes a value into a reused buffer and reads it back, in one process.</summary>
 public abstract class CodecSide(string name) : IWorkloadSide
 {
     private static readonly TimeSpan Window = TimeSpan.FromSeconds(1);
@@ -26,7 +26,7 @@ public abstract class CodecSide(string name) : IWorkloadSide
     public ValueTask<Sample> RunAsync(RunPlan plan)
     {
         ArgumentNullException.ThrowIfNull(plan);
-        // Nothing but one loop on one thread: the median over batches needs no seconds.
+        // A single-threaded loop needs only a short window for a stable median.
         var shorter = plan with { WarmUp = WarmUp, Window = plan.IsQuick ? QuickWindow : Window };
         return ValueTask.FromResult(TimedLoop.Time(shorter, _runMany!));
     }
@@ -43,7 +43,7 @@ public abstract class CodecSide(string name) : IWorkloadSide
         _ => throw new ArgumentOutOfRangeException(nameof(variant), variant, "unknown variant"),
     };
 
-    // Keeps what was read alive, so that reading is not optimised away.
+    // Keeps the result alive, so that the JIT cannot eliminate the read.
     [MethodImpl(MethodImplOptions.NoInlining)]
     protected static void Keep(object? value) => Kept = value;
 }

@@ -4,9 +4,8 @@ using System.Runtime;
 namespace Mosaik.Bench.Contracts;
 
 /// <summary>
-/// Tells when the just-in-time compiler has come to rest, so that no side is measured in code of a lower tier. With
-/// fixed warm-up times a side whose code is all managed would be measured half compiled, and one that is precompiled or
-/// native would not.
+/// Detects when the JIT compiler has become idle, so that only fully optimized code is measured. A fixed warm-up time would penalize
+/// managed code compared with precompiled or native code.
 /// </summary>
 public sealed class CompilerRest
 {
@@ -18,7 +17,7 @@ public sealed class CompilerRest
     private long _methods = -1;
     private long _changed = Stopwatch.GetTimestamp();
 
-    /// <summary>Whether nothing was compiled for 0.4 s, or 6 s are over.</summary>
+    /// <summary>Returns true if no method has been compiled for 0.4 s, or the 6 s timeout has expired.</summary>
     public bool IsReached()
     {
         var methods = JitInfo.GetCompiledMethodCount();
@@ -28,10 +27,10 @@ public sealed class CompilerRest
     }
 
     /// <summary>
-    /// For sides of more processes than there are cores, whose compilers take turns for many seconds: repeats a second of the work until they
-    /// have had next to nothing to do in two of them, for 40 s at most.
+    /// Repeats one second of work until the JIT is nearly idle in two consecutive seconds, for at most 40 s. This is needed when there are
+    /// more processes than cores, because their JIT compilers compete for the CPU for many seconds.
     /// </summary>
-    /// <param name="workAsync">Works as the argument says, and tells what that has cost.</param>
+    /// <param name="workAsync">Runs the requested measurement and returns its resource usage.</param>
     public static async Task RehearseAsync(Func<NodeMeasure, Task<Resources>> workAsync)
     {
         ArgumentNullException.ThrowIfNull(workAsync);
@@ -39,7 +38,7 @@ public sealed class CompilerRest
             quiet = (await workAsync(new NodeMeasure(0, 1, 0))).CompilerSeconds < 0.05 ? quiet + 1 : 0;
     }
 
-    /// <summary>Waits for the rest while others work, at least <paramref name="atLeast"/>.</summary>
+    /// <summary>Waits until the JIT is idle, and for at least <paramref name="atLeast"/>. The workload must be running concurrently.</summary>
     public static async Task WaitAsync(TimeSpan atLeast)
     {
         var rest = new CompilerRest();

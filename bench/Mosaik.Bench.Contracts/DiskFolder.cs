@@ -1,6 +1,8 @@
 namespace Mosaik.Bench.Contracts;
 
-/// <summary>A folder on the disk that is measured, for one run of one member. bench/peers.sh puts etcd's beside it.</summary>
+/// <summary>
+/// A temporary data directory for one run of one member, on the disk under test. bench/peers.sh puts etcd's data on the same disk.
+/// </summary>
 public sealed class DiskFolder : IDisposable
 {
     // Not /tmp, which is often in memory.
@@ -10,7 +12,7 @@ public sealed class DiskFolder : IDisposable
 
     public string Path { get; } = Directory.CreateDirectory(System.IO.Path.Combine(Root, $"mosaik-bench-{Guid.NewGuid():N}")).FullName;
 
-    /// <summary>Of all files in it.</summary>
+    /// <summary>The total size of all files in the directory.</summary>
     public long Bytes => new DirectoryInfo(Path).EnumerateFiles("*", SearchOption.AllDirectories).Sum(static file => file.Length);
 
     public void Dispose() => Directory.Delete(Path, recursive: true);

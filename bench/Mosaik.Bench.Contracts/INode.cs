@@ -1,18 +1,18 @@
 namespace Mosaik.Bench.Contracts;
 
-/// <summary>One end of a side, in a process of its own or in this one (B4).</summary>
+/// <summary>A participant in a benchmark, such as a server or a load generator. It runs in a child process or in this process.</summary>
 public interface INode : IAsyncDisposable
 {
     Task<NodeReady> StartAsync(NodeStart start);
 
-    /// <summary>Warms up, or measures. To be called for both ends before either is awaited.</summary>
+    /// <summary>Runs a warm-up or a measurement. Call it on both nodes before awaiting either result.</summary>
     Task<NodeMeasured> MeasureAsync(NodeMeasure measure);
 }
 
 /// <summary>A node in this process, for profiling.</summary>
 public sealed class LocalNode(INodeRole role) : INode
 {
-    /// <summary>Plays a role for the process that has started this one, until that says it is over.</summary>
+    /// <summary>Runs <paramref name="role"/> under the control of the parent process, until the parent requests a shutdown.</summary>
     public static async Task ServeAsync(INodeRole role)
     {
         var channel = new NodeChannel(Console.In, Console.Out);

@@ -1,9 +1,9 @@
 namespace Mosaik.Bench.Contracts;
 
-/// <summary>One side of a comparison: ours or a peer's. Started once per variant and round, run, stopped.</summary>
+/// <summary>One side of a comparison: Mosaik or a compared system. It is started, run and stopped once per variant and round.</summary>
 public interface IWorkloadSide
 {
-    /// <summary>"mosaik", or the peer's name.</summary>
+    /// <summary>"mosaik", or the name of the compared system.</summary>
     string Name { get; }
 
     /// <summary>Whether the bytes of this side are encrypted on the wire.</summary>

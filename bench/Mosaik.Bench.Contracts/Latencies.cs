@@ -3,7 +3,7 @@ using HdrHistogram;
 
 namespace Mosaik.Bench.Contracts;
 
-/// <summary>A histogram from 1 µs to 60 s with three digits (B6); recorded in nanoseconds, thread-safe.</summary>
+/// <summary>A thread-safe latency histogram from 100 ns to 60 s, with three significant digits.</summary>
 public sealed class Latencies
 {
     private const long SamplesForP999 = 100_000;

@@ -8,7 +8,7 @@ public sealed class NodeChannel(TextReader input, TextWriter output)
     public async Task<T> ReceiveAsync<T>(CancellationToken cancellationToken = default)
     {
         var line = await input.ReadLineAsync(cancellationToken)
-            ?? throw new EndOfStreamException("The other process ended.");
+            ?? throw new EndOfStreamException("The other process exited.");
         return JsonSerializer.Deserialize<T>(line) ?? throw new InvalidDataException($"Not a {typeof(T).Name}: {line}");
     }
 
@@ -19,17 +19,17 @@ public sealed class NodeChannel(TextReader input, TextWriter output)
     }
 }
 
-/// <summary>What a node needs to know to begin.</summary>
+/// <summary>The start parameters of a node.</summary>
 public sealed record NodeStart(string Address, string Key, int Concurrency, int WriteSize)
 {
-    /// <summary>What messaging workloads send (<see cref="Messaging.MessagePlan"/>).</summary>
+    /// <summary>The variant to run, for example a <see cref="Messaging.MessagePlan"/> in text form.</summary>
     public string Variant { get; init; } = "";
 }
 
-/// <summary>A node is ready.</summary>
+/// <summary>A node's response when it has started.</summary>
 public sealed record NodeReady(string Address, string Key);
 
-/// <summary>A node is to warm up, or to measure, or, with neither, to end.</summary>
+/// <summary>Requests a warm-up or a measurement. If both durations are zero, the node shuts down.</summary>
 public sealed record NodeMeasure(double WarmUpSeconds, double WindowSeconds, long MaxBytes)
 {
     public static NodeMeasure End { get; } = new(0, 0, 0);
@@ -39,21 +39,20 @@ public sealed record NodeMeasure(double WarmUpSeconds, double WindowSeconds, lon
     public bool IsWarmUp => WarmUpSeconds > 0;
 }
 
-/// <summary>What a node has measured.</summary>
+/// <summary>The result of a node's measurement.</summary>
 public sealed record NodeMeasured(long Operations, double Seconds, Resources Resources, LatencySummary? Latency)
 {
-    /// <summary>The answer to a warm-up.</summary>
+    /// <summary>The response to a warm-up request.</summary>
     public static NodeMeasured Nothing { get; } = new(0, 0, new Resources(), null);
 
-    /// <summary>Messages that did not arrive, or not in order.</summary>
+    /// <summary>The number of lost or reordered messages.</summary>
     public long Lost { get; init; }
 
     /// <summary>See <see cref="Sample.Figures"/>.</summary>
     public IReadOnlyDictionary<string, double>? Figures { get; init; }
 }
 
-/// <summary>The code of a node: answers <see cref="NodeStart"/> with <see cref="NodeReady"/> and every measurement with
-/// <see cref="NodeMeasured"/>.</summary>
+/// <summary>The behavior of a benchmark node, such as a server or a load generator.</summary>
 public interface INodeRole : IAsyncDisposable
 {
     Task<NodeReady> StartAsync(NodeStart start);

@@ -4,7 +4,7 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Bench.Contracts;
 
-/// <summary>A child process of the same program that plays one role.</summary>
+/// <summary>A child process that runs one <see cref="INodeRole"/>, controlled through its standard input and output.</summary>
 public sealed partial class NodeProcess : INode
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
@@ -22,9 +22,9 @@ public sealed partial class NodeProcess : INode
     public Process Process => _process;
 
     /// <summary>
-    /// Starts a role, bound to one core when <paramref name="core"/> is given. It is bound when it is ready, not from
-    /// birth: a runtime that is born on one core believes that the machine has no other and compiles its code ten times
-    /// later, which the threads of the floors do not suffer either.
+    /// Starts a role, pinned to <paramref name="core"/> if one is given. The process is pinned only once it is ready: a runtime that starts
+    /// on one core assumes a single-core machine and delays tiered compilation tenfold, a penalty that the baseline measurements do not
+    /// have.
     /// </summary>
     public static NodeProcess Launch(string role, int? core, params ReadOnlySpan<(string Name, string Value)> environment)
     {
@@ -39,7 +39,7 @@ public sealed partial class NodeProcess : INode
             Process.Start(info) ?? throw new InvalidOperationException($"Cannot start {info.FileName}."), core);
     }
 
-    /// <summary>Starts a role of another program, which is given by its assembly.</summary>
+    /// <summary>Starts a role that is implemented in another assembly.</summary>
     public static NodeProcess LaunchOther(string assembly, string role) => new(
         Process.Start(new ProcessStartInfo("dotnet", [assembly, "node", role]) { RedirectStandardInput = true, RedirectStandardOutput = true })
             ?? throw new InvalidOperationException($"Cannot start {assembly}."),
@@ -60,7 +60,7 @@ public sealed partial class NodeProcess : INode
         return await Within(_channel.ReceiveAsync<NodeMeasured>());
     }
 
-    /// <summary>SIGKILL: it does nothing any more.</summary>
+    /// <summary>Kills the process with SIGKILL.</summary>
     public void Kill() => _process.Kill();
 
     public async ValueTask DisposeAsync()
@@ -86,7 +86,7 @@ public sealed partial class NodeProcess : INode
 
     private static Task<T> Within<T>(Task<T> task) => task.WaitAsync(Patience);
 
-    // New threads inherit the binding of their creator; the second pass finds those that were just being created.
+    // New threads inherit their creator's affinity. The second pass catches threads that were created during the first.
     private void Bind(int core)
     {
         var mask = 1UL << core;

@@ -2,7 +2,7 @@ using System.Diagnostics;
 
 namespace Mosaik.Bench.Contracts;
 
-/// <summary>Counts at the receiver, in a window that ends with time or with an amount (B5).</summary>
+/// <summary>Measures throughput at the receiver, until a time limit or a byte limit is reached.</summary>
 public sealed class RateWindow
 {
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(2);

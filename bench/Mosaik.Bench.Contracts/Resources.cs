@@ -3,11 +3,10 @@ using System.Runtime;
 
 namespace Mosaik.Bench.Contracts;
 
-/// <summary>Resources of one or more processes over a span of time (B8).</summary>
+/// <summary>The resource usage of one or more processes during a measurement.</summary>
 public sealed record Resources(
     long AllocatedBytes = 0, double CpuSeconds = 0, int Gen0 = 0, int Gen1 = 0, int Gen2 = 0, long PeakResidentBytes = 0, double CompilerSeconds = 0)
 {
-    /// <summary>Both together.</summary>
     public Resources Plus(Resources other)
     {
         ArgumentNullException.ThrowIfNull(other);
@@ -17,7 +16,7 @@ public sealed record Resources(
     }
 }
 
-/// <summary>Measures the resources of this process from its creation to <see cref="Stop"/>.</summary>
+/// <summary>Measures this process's resource usage from the meter's creation until <see cref="Stop"/>.</summary>
 public sealed class ResourceMeter
 {
     private readonly long _allocated = GC.GetTotalAllocatedBytes();

@@ -1,12 +1,12 @@
 namespace Mosaik.Bench.Contracts;
 
-/// <summary>How one side of one variant is to be run.</summary>
+/// <summary>The settings for one run of a benchmark variant.</summary>
 /// <param name="Variant">For example <c>size=64</c>.</param>
-/// <param name="Placement">Where the processes run (B3).</param>
-/// <param name="Processes">1 or 2 (B4).</param>
-/// <param name="WarmUp">Not measured (B5).</param>
-/// <param name="Window">Measured.</param>
-/// <param name="IsQuick">Whether data amounts may be smaller.</param>
+/// <param name="Placement">Whether the processes are pinned to cores.</param>
+/// <param name="Processes">The number of processes. With 1, all nodes run in this process.</param>
+/// <param name="WarmUp">The duration of the warm-up, which is not measured.</param>
+/// <param name="Window">The duration of the measurement.</param>
+/// <param name="IsQuick">Whether this is a quick run, which may use less data.</param>
 public sealed record RunPlan(
     string Variant, Placement Placement, int Processes, TimeSpan WarmUp, TimeSpan Window, bool IsQuick)
 {
@@ -23,12 +23,12 @@ public sealed record RunPlan(
     }
 }
 
-/// <summary>Where processes run.</summary>
+/// <summary>How processes are assigned to CPU cores.</summary>
 public enum Placement
 {
-    /// <summary>The scheduler decides.</summary>
+    /// <summary>The operating system's scheduler decides.</summary>
     Free,
 
-    /// <summary>Load on core 0, server on core 1.</summary>
+    /// <summary>The load generator runs on core 0, and the server on core 1.</summary>
     Pinned,
 }

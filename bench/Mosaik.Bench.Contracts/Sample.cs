@@ -1,29 +1,29 @@
 namespace Mosaik.Bench.Contracts;
 
-/// <summary>What one side did in one round.</summary>
+/// <summary>The result of one system in one round of a benchmark.</summary>
 /// <param name="Value">The measured value.</param>
-/// <param name="Unit">Its unit.</param>
-/// <param name="IsHigherBetter">Its direction.</param>
+/// <param name="Unit">The unit of the value.</param>
+/// <param name="IsHigherBetter">Whether a higher value is better.</param>
 /// <param name="Operations">How many operations were measured.</param>
-/// <param name="Seconds">How long.</param>
+/// <param name="Seconds">The duration of the measurement.</param>
 public sealed record Sample(double Value, string Unit, bool IsHigherBetter, long Operations, double Seconds)
 {
-    /// <summary>Resources used by all processes of the side while it was measured (B8).</summary>
+    /// <summary>The resource usage of all the system's processes during the measurement.</summary>
     public Resources Resources { get; init; } = new();
 
     /// <summary>Latencies, where the workload has any.</summary>
     public LatencySummary? Latency { get; init; }
 
-    /// <summary>Lost application data in percent; anything but 0 voids a throughput run (B5).</summary>
+    /// <summary>The percentage of application data lost. Any loss invalidates a throughput run.</summary>
     public double LossPercent { get; init; }
 
-    /// <summary>What a workload has to show beside the value that is compared, by name; null = nothing.</summary>
+    /// <summary>Additional named results, which are reported but not compared. Null if there are none.</summary>
     public IReadOnlyDictionary<string, double>? Figures { get; init; }
 }
 
 /// <summary>Latencies in microseconds.</summary>
 public sealed record LatencySummary(double P50, double P90, double P99, double Max, long Samples)
 {
-    /// <summary>Only of so many samples that it means something (B6).</summary>
+    /// <summary>The 99.9th percentile, or null if there are too few samples.</summary>
     public double? P999 { get; init; }
 }

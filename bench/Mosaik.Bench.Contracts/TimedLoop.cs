@@ -2,14 +2,12 @@ using System.Diagnostics;
 
 namespace Mosaik.Bench.Contracts;
 
-/// <summary>Runs an operation again and again on this thread.</summary>
+/// <summary>Times an operation by running it in a loop on the calling thread.</summary>
 public static class TimedLoop
 {
     private const int BatchMilliseconds = 25;
 
-    /// <summary>
-    /// The median time per operation over batches of 25 ms, after a warm-up that ends when the compiler has come to rest.
-    /// </summary>
+    /// <summary>Returns the median time per operation over batches of 25 ms, after warming up until the JIT is idle.</summary>
     public static Sample Time(RunPlan plan, Action<int> runMany)
     {
         ArgumentNullException.ThrowIfNull(plan);

@@ -1,6 +1,6 @@
 namespace Mosaik.Bench.Contracts;
 
-/// <summary>A side made of a server node (core 1) and a load node (core 0), measured at one of them.</summary>
+/// <summary>Measures a system that consists of a server (core 1) and a load generator (core 0). The result is taken at one of the two.</summary>
 public sealed class TwoNodeSide(
     string name, string serverRole, string loadRole, bool measureAtServer, string unit, double divisor, NodeStart start,
     long fullAmount, Func<string, INodeRole> createRole) : IWorkloadSide
@@ -19,7 +19,7 @@ public sealed class TwoNodeSide(
     /// <summary>Whether the median latency is measured, and not the rate.</summary>
     public bool MeasuresLatency { get; init; }
 
-    /// <summary>Whether the processor time of each node stands beside: together they say whether all cores work.</summary>
+    /// <summary>Whether each node's CPU time is also reported, which shows whether all cores are busy.</summary>
     public bool ShowsProcessorTime { get; init; }
 
     public async ValueTask StartAsync(RunPlan plan)
@@ -39,12 +39,12 @@ public sealed class TwoNodeSide(
         var (server, load) = await BothAsync(new NodeMeasure(0, amount > 0 ? LongestWindow : plan.Window.TotalSeconds, amount));
         var measured = measureAtServer ? server : load;
         if (measured.Operations == 0)
-            throw new InvalidDataException("nothing arrived while it was measured");
-        var value = MeasuresLatency ? measured.Latency!.P50 : measured.Operations / measured.Seconds / divisor; // the role has it
+            throw new InvalidDataException("nothing arrived during the measurement");
+        var value = MeasuresLatency ? measured.Latency!.P50 : measured.Operations / measured.Seconds / divisor; // latency roles report it
         return new Sample(value, unit, !MeasuresLatency, measured.Operations, measured.Seconds)
         {
             LossPercent = 100.0 * measured.Lost / Math.Max(1, measured.Operations + measured.Lost),
-            // Two nodes in one process both see all of it.
+            // Nodes that share a process each report the whole process's usage.
             Resources = plan.Processes == 1 ? measured.Resources : server.Resources.Plus(load.Resources),
             Latency = measured.Latency,
             Figures = ShowsProcessorTime ? ProcessorTime(plan, server, load) : null,

@@ -1,40 +1,39 @@
 namespace Mosaik.Bench.Contracts;
 
-/// <summary>What one row of the results measures: ours and the peers doing the same work.</summary>
+/// <summary>Defines a benchmark in which Mosaik and the compared systems (peers) do the same work.</summary>
 /// <param name="Id">For example Q1.</param>
-/// <param name="Title">One line.</param>
-/// <param name="Metric">What is compared: rate, time.</param>
+/// <param name="Title">A one-line description.</param>
+/// <param name="Metric">The compared metric, such as rate or time.</param>
 /// <param name="Variants">All variants.</param>
-/// <param name="Processes">How many processes a side has.</param>
-/// <param name="Placements">Which placements the row asks for. The targets are for the first one (B3), which is also the quick
-/// one.</param>
+/// <param name="Processes">The number of processes per system.</param>
+/// <param name="Placements">The CPU placements to run. Targets apply only to the first, and a quick run uses only the first.</param>
 public sealed record Workload(
     string Id, string Title, string Metric, IReadOnlyList<string> Variants, int Processes, IReadOnlyList<Placement> Placements)
 {
     /// <summary>The variants of <c>--quick</c>.</summary>
     public IReadOnlyList<string> QuickVariants { get; init; } = Variants;
 
-    /// <summary>Whether it takes the latencies of a fixed schedule.</summary>
+    /// <summary>Whether the benchmark measures latency at a fixed send rate.</summary>
     public bool IsOpenLoop { get; init; }
 
-    /// <summary>Makes our side for a variant.</summary>
+    /// <summary>Creates Mosaik's side of the comparison for a variant.</summary>
     public required Func<string, IWorkloadSide> Ours { get; init; }
 
-    /// <summary>Makes the peers' sides for a variant.</summary>
+    /// <summary>Returns factories of the compared systems for a variant.</summary>
     public required Func<string, IReadOnlyList<Func<IWorkloadSide>>> Peers { get; init; }
 
     /// <summary>The targets for a variant and a peer.</summary>
     public required Func<string, string, Target?> Targets { get; init; }
 
-    /// <summary>The targets for the 99th percentile, where a workload has one beside the median.</summary>
+    /// <summary>The targets for the 99th percentile, if it is compared in addition to the median.</summary>
     public Func<string, string, Target?>? TailTargets { get; init; }
 
     /// <summary>Whether every round has to meet the targets, not only the median of the rounds.</summary>
     public bool JudgesWorstRound { get; init; }
 
-    /// <summary>The floor printed beside every ratio.</summary>
+    /// <summary>The name of the baseline measurement (floor) that is printed with every ratio.</summary>
     public string? Floor { get; init; }
 }
 
-/// <summary>A ratio, oriented so that larger is better (B1).</summary>
+/// <summary>The required and the stretch ratio of Mosaik to a compared system, oriented so that larger is better.</summary>
 public sealed record Target(double Must, double? Stretch);

@@ -11,7 +11,7 @@ public sealed partial record MemoryPackOrder(ulong Id, uint Price, uint Amount, 
 public sealed partial record MemoryPackEntry(
     byte[] Key, ulong Version, long Started, string Name, string[] Addresses, byte[][] Tags);
 
-/// <summary>MemoryPack with its generated formatters (X1).</summary>
+/// <summary>MemoryPack with its generated formatters (benchmark X1).</summary>
 public sealed class MemoryPackCodec() : CodecSide("memorypack")
 {
     protected override Action<int> Prepare(string variant) => variant switch

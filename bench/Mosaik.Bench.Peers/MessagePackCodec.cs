@@ -14,7 +14,7 @@ public sealed record MessagePackEntry(
     [property: Key(0)] byte[] Id, [property: Key(1)] ulong Version, [property: Key(2)] long Started, [property: Key(3)] string Name,
     [property: Key(4)] string[] Addresses, [property: Key(5)] byte[][] Tags);
 
-/// <summary>MessagePack-CSharp with integer keys and its default resolver (X1).</summary>
+/// <summary>MessagePack-CSharp with integer keys and its default resolver (benchmark X1).</summary>
 public sealed class MessagePackCodec() : CodecSide("messagepack")
 {
     protected override Action<int> Prepare(string variant) => variant switch

@@ -6,7 +6,7 @@ using Mosaik.Bench.Peers.Messaging;
 
 namespace Mosaik.Bench.Peers;
 
-/// <summary>What this project offers: peers, their versions and the roles of their nodes.</summary>
+/// <summary>Lists the compared systems (peers) and their versions, and creates their node roles.</summary>
 public static class PeerList
 {
     public static IReadOnlyDictionary<string, string> Versions { get; } = new Dictionary<string, string>(StringComparer.Ordinal)

@@ -6,7 +6,7 @@ using Mosaik.Bench.Contracts;
 
 namespace Mosaik.Bench.Peers;
 
-/// <summary>Receives everything on one connection and counts it (Q1).</summary>
+/// <summary>Counts the bytes received on one connection (benchmark Q1).</summary>
 public sealed class SslSink : INodeRole
 {
     private readonly Socket _listener = SslPeer.Listen();
@@ -36,7 +36,7 @@ public sealed class SslSink : INodeRole
     }
 }
 
-/// <summary>Sends without end on one connection (Q1).</summary>
+/// <summary>Sends continuously on one connection (Q1).</summary>
 public sealed class SslSource : INodeRole
 {
     private readonly RateWindow _window = new();
@@ -63,7 +63,7 @@ public sealed class SslSource : INodeRole
         }
         catch (OperationCanceledException)
         {
-            // It was stopped in the middle of a write.
+            // The loop was cancelled during a write.
         }
 
         _stop.Dispose();
@@ -120,12 +120,12 @@ public sealed class SslEchoServer : INodeRole
         }
         catch (IOException)
         {
-            // The client has closed; TCP may say so with a reset.
+            // The client closed the connection, which can surface as a TCP reset.
         }
     }
 }
 
-/// <summary>Opens a connection, sends 64 bytes, waits for the echo, closes; many at once (Q2).</summary>
+/// <summary>Runs concurrent clients that each repeatedly connect, send 64 bytes, wait for the echo and disconnect (Q2).</summary>
 public sealed class SslEchoClients : INodeRole
 {
     private readonly RateWindow _window = new();

@@ -14,7 +14,7 @@ public sealed record JsonEntry(byte[] Key, ulong Version, long Started, string N
 [JsonSerializable(typeof(List<int>))]
 internal sealed partial class JsonShapes : JsonSerializerContext;
 
-/// <summary>System.Text.Json with its source generator (X1).</summary>
+/// <summary>System.Text.Json with its source generator (benchmark X1).</summary>
 public sealed class SystemTextJsonCodec() : CodecSide("system.text.json")
 {
     protected override Action<int> Prepare(string variant) => variant switch

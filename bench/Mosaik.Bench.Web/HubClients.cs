@@ -5,8 +5,9 @@ using Mosaik.Bench.Contracts;
 namespace Mosaik.Bench.Web;
 
 /// <summary>
-/// The load of W1: WebSockets spread over the servers, which count messages without reading them, so that the servers get most of the processor.
-/// One client of each server speaks. All together keep so many messages under way until the last client has them: one that is lost stops the run.
+/// The load generator of benchmark W1 (SignalR). WebSocket clients, spread over the servers, count messages without parsing them, which
+/// leaves most of the CPU to the servers. One client per server sends. A fixed number of messages is kept in flight, each until every
+/// client has received it, so lost messages stall the run.
 /// </summary>
 internal sealed class HubClients : INodeRole
 {
@@ -76,7 +77,7 @@ internal sealed class HubClients : INodeRole
             long done;
             lock (_lock)
             {
-                _heard[index] += buffer.AsSpan(0, read.Count).Count((byte)']'); // one in each message, none in a ping
+                _heard[index] += buffer.AsSpan(0, read.Count).Count((byte)']'); // each message contains one ']', and a ping none
                 done = _heard.Min() - _heardByAll;
                 _heardByAll += done;
             }

@@ -5,7 +5,7 @@ using Mosaik.Bench.Contracts;
 
 namespace Mosaik.Bench.Web;
 
-/// <summary>A server of W1: what a client says goes to all clients of all servers.</summary>
+/// <summary>A SignalR server for benchmark W1. It broadcasts each client's message to all clients of all servers.</summary>
 internal sealed class HubServer : INodeRole
 {
     private WebApplication? _app;

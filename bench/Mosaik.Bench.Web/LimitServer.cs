@@ -10,15 +10,15 @@ using StackExchange.Redis;
 namespace Mosaik.Bench.Web;
 
 /// <summary>
-/// A server of W2: callers take tokens of a thousand buckets that all servers share. The buckets never run out, so that every decision is one of
-/// the group, or of Redis: a refusal that a server can tell by itself would cost nothing.
+/// A server for benchmark W2 (rate limiting). Callers acquire tokens from 1,000 buckets that all servers share. The buckets never run out,
+/// so every decision involves the Raft group or Redis; a local rejection would cost nothing.
 /// </summary>
 internal sealed class LimitServer : INodeRole
 {
     private const int Keys = 1000;
     private const int Tokens = 1_000_000;
 
-    // The same rule: a bucket is the time at which it is full again, by the clock of the one who decides.
+    // The same algorithm as Mosaik's: a bucket is stored as the time at which it is full again, by the deciding server's clock.
     private const string Script = """
         local time = redis.call('TIME')
         local now = time[1] * 1000000 + time[2]
@@ -51,7 +51,7 @@ internal sealed class LimitServer : INodeRole
         var measured = await _decisions.MeasureAsync(measure);
         if (Array.Find(_callers, static caller => caller.IsCompleted) is { } failed)
             await failed;
-        return _watch.HasDecidedAlone ? throw new InvalidOperationException("a server has decided alone") : measured;
+        return _watch.HasDecidedAlone ? throw new InvalidOperationException("a server fell back to local rate limiting") : measured;
     }
 
     public async ValueTask DisposeAsync()
@@ -76,7 +76,7 @@ internal sealed class LimitServer : INodeRole
     {
         var builder = WebNode.Builder(start);
         WebNode.AddNode(builder.Services.AddSingleton<ILoggerProvider>(_watch), start)
-            .AddRateLimits(TimeSpan.FromSeconds(3), static group => group with { Safety = Safety.Majority(3) }); // so that no server begins alone
+            .AddRateLimits(TimeSpan.FromSeconds(3), static group => group with { Safety = Safety.Majority(3) }); // so that no server bootstraps alone
         var app = builder.Build();
         _server = app;
         await app.StartAsync();
@@ -89,7 +89,7 @@ internal sealed class LimitServer : INodeRole
         return async key => (await limiters[key].AcquireAsync()).IsAcquired;
     }
 
-    /// <summary>Decisions without the others would be fast, and no measurement.</summary>
+    /// <summary>Detects the fallback to local rate limiting, which is faster and would invalidate the measurement.</summary>
     private sealed class Watch : ILoggerProvider, ILogger
     {
         private const int DecidesAlone = 7551;

@@ -8,10 +8,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Bench.Web;
 
-/// <summary>What the servers of both rows have in common. <see cref="NodeStart.Key"/> has the addresses of all three.</summary>
+/// <summary>The server setup shared by benchmarks W1 and W2. <see cref="NodeStart.Key"/> contains the addresses of all three servers.</summary>
 internal static class WebNode
 {
-    /// <summary>Where Redis is; null on our side.</summary>
+    /// <summary>Returns the Redis address, or null when Mosaik is measured.</summary>
     public static string? RedisOf(NodeStart start) => start.Variant.Length > 0 ? start.Variant : null;
 
     public static WebApplicationBuilder Builder(NodeStart start)

@@ -35,7 +35,7 @@ static int Usage()
         mosaik-bench table file…
 
         Lines of JSON go to standard output and are appended to the file, a summary goes to standard error.
-        run ends with 0 if every target was met, 2 if one was missed or not shown, 3 if a side failed.
+        run exits with 0 if every target was met, 2 if one was missed or not measured, 3 if a system failed.
         """);
     return 64;
 }

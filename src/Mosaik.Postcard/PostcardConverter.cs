@@ -23,13 +23,13 @@ public abstract class PostcardConverter
     /// </summary>
     public abstract int MinimumSize { get; }
 
-    /// <summary>The converter that writes all bytes for this one; null if this one writes them itself.</summary>
+    /// <summary>The converter that this one wraps, or null if this one writes the bytes itself.</summary>
     internal virtual PostcardConverter? Inner => null;
 
     /// <summary>The defaults of an object's members; null for any other type.</summary>
     internal virtual MemberDefaults? Defaults => null;
 
-    /// <summary>Describes the bytes. Those of an application's converter are unknown.</summary>
+    /// <summary>Describes the encoding as a layout node. A custom converter's encoding is opaque.</summary>
     internal virtual LayoutNode Describe(LayoutBuilder builder) => new(NodeKind.Opaque, LayoutBuilder.NameOf(Type), []);
 
     internal abstract void WriteBoxed(ref PostcardWriter writer, object? value);

@@ -139,8 +139,7 @@ public abstract class PostcardConverter<T> : PostcardConverter
             : throw new PostcardDecodeException(typeof(T), result.Error, result.Offset, cause);
     }
 
-    // Writes a value that was refused once more, which throws the same with the members that lead to the cause: noting them
-    // always would cost every value.
+    // Encodes a rejected value again, to throw the same error with its member path. Always tracking the path would slow down every write.
     private void Explain(in T value)
     {
         var writer = new PostcardWriter([]) { IsExplaining = true };
@@ -159,7 +158,7 @@ public abstract class PostcardConverter<T> : PostcardConverter
 
     internal sealed override bool TrySkip(ref PostcardReader reader) => TryRead(ref reader, out _);
 
-    internal sealed override void WriteBoxed(ref PostcardWriter writer, object? value) => Write(ref writer, (T)value!); // a converter refuses a null that it cannot write
+    internal sealed override void WriteBoxed(ref PostcardWriter writer, object? value) => Write(ref writer, (T)value!); // the converter rejects an unsupported null
 
     internal sealed override bool TryReadBoxed(ref PostcardReader reader, out object? value)
     {
@@ -168,7 +167,7 @@ public abstract class PostcardConverter<T> : PostcardConverter
         return isRead;
     }
 
-    // A converter builds the members that use it, so that those of plain values need no second virtual call.
+    // Converters create their member accessors, so that members of built-in types avoid a second virtual call.
     internal virtual MemberWriter<TOwner> CreateMemberWriter<TOwner>(Getter<TOwner, T> getter) =>
         new ConverterMemberWriter<TOwner, T>(getter, this);
 
@@ -187,8 +186,7 @@ public abstract class PostcardConverter<T> : PostcardConverter
         }
         catch (Exception e) when (e is not (OutOfMemoryException or InsufficientExecutionStackException))
         {
-            // A constructor, comparer or converter of the user's type refused the value: bad input, not a broken
-            // program.
+            // A constructor, comparer or converter of the user's type rejected the value. Treat that as invalid input.
             reader.Fail(PostcardError.InvalidValue);
             cause = e;
         }

@@ -18,7 +18,7 @@ public sealed class PostcardEncodeException(string message, Exception? inner = n
     /// <summary>A description of the problem, including the member path to the invalid value.</summary>
     public override string Message => _way is null ? base.Message : $"{base.Message} (reached through {_way})";
 
-    /// <summary>Notes a member on the way to the value, from the inside to the outside.</summary>
+    /// <summary>Adds a member to the front of the path, as the exception propagates outward.</summary>
     internal void NoteWay(Type owner, string member)
     {
         if (_length < MaxShown)

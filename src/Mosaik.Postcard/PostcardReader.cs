@@ -218,8 +218,7 @@ public ref partial struct PostcardReader
     }
 
     /// <summary>
-    /// Like <see cref="TryReadCount(int, out int)"/>, and also refuses a count of content-free elements whose memory
-    /// the input does not justify.
+    /// Like <see cref="TryReadCount(int, out int)"/>, but also limits the memory of zero-size elements in proportion to the input's length.
     /// </summary>
     internal bool TryReadCount(int minimumElementSize, int elementMemory, out int count)
     {

@@ -125,7 +125,7 @@ public sealed class PostcardSerializer
         return converter;
     }
 
-    /// <summary>An enum needs no shape, so that one by itself works in native programs too.</summary>
+    /// <summary>Creates an enum's converter without a shape, so that a top-level enum also works under Native AOT.</summary>
     private static PostcardConverter<T>? EnumOf<T>()
     {
         if (!typeof(T).IsEnum)
@@ -136,7 +136,7 @@ public sealed class PostcardSerializer
     }
 
     [UnconditionalSuppressMessage("Trimming", "IL2026", Justification =
-        "Plain types are the convenience of untrimmed programs; a trimmed one generates shapes, which come first.")]
+        "Reflection is a fallback for untrimmed programs. Trimmed programs use generated shapes, which take precedence.")]
     private static ITypeShape<T> Reflect<T>()
     {
         if (!RuntimeFeature.IsDynamicCodeSupported)
@@ -150,8 +150,7 @@ public sealed class PostcardSerializer
             ?? throw new NotSupportedException($"{typeof(T)} has no type shape.");
     }
 
-    // The converter found last, per type: nearly always there is one serializer, and this is one load and one
-    // comparison.
+    // Caches the last converter per type. There is usually only one serializer, so a lookup is one load and one comparison.
     private static class LastUsed<T>
     {
         public static CacheEntry<T>? Entry;

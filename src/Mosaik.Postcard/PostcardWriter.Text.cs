@@ -11,7 +11,7 @@ public ref partial struct PostcardWriter
     /// <exception cref="PostcardEncodeException">The string contains an unpaired surrogate.</exception>
     public void WriteString(scoped ReadOnlySpan<char> value)
     {
-        // Up to 42 characters the length fits one byte whatever they are, so it is written after the text.
+        // Up to 42 characters need at most 126 bytes, so the length prefix is one byte and can be filled in afterwards.
         if (value.Length <= 42)
         {
             Reserve(1 + (3 * value.Length));

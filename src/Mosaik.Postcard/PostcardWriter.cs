@@ -33,10 +33,10 @@ public ref partial struct PostcardWriter
     /// <summary>The number of bytes written so far.</summary>
     public readonly int Position => _position;
 
-    /// <summary>Whether a value is written once more to find out which member has no image.</summary>
+    /// <summary>Whether a rejected value is being written again to find the member that caused the error.</summary>
     internal bool IsExplaining { get; init; }
 
-    /// <summary>The output, which is asked for its limit when the buffer has to grow.</summary>
+    /// <summary>The destination. If it is an <see cref="ILimitedOutput"/>, its limit is checked whenever the buffer grows.</summary>
     internal object? Output { get; init; }
 
     internal readonly bool HasMoved => _rented is not null;
@@ -219,7 +219,7 @@ public ref partial struct PostcardWriter
             Grow(length);
     }
 
-    /// <summary>The room behind what was written; <see cref="Advance"/> says how much of it was used.</summary>
+    /// <summary>The unwritten part of the buffer. Call <see cref="Advance"/> after writing to it.</summary>
     internal readonly Span<byte> Free => _buffer[_position..];
 
     internal void Advance(int length) => _position += length;
@@ -237,10 +237,10 @@ public ref partial struct PostcardWriter
         _position += PutVarint(ref Unsafe.Add(ref MemoryMarshal.GetReference(_buffer), _position), value);
     }
 
-    /// <summary>The room <see cref="PutVarint"/> needs; the longest varint takes 10 bytes.</summary>
+    /// <summary>The maximum length of a 64-bit varint.</summary>
     internal const int MaxVarint = 10;
 
-    /// <summary>Writes a varint into at least <see cref="MaxVarint"/> bytes of room.</summary>
+    /// <summary>Writes a varint and returns its length. The destination must have at least <see cref="MaxVarint"/> bytes.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     internal static int PutVarint(ref byte destination, ulong value)
     {

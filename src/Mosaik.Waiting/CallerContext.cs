@@ -36,7 +36,9 @@ public static class CallerContext
             : CreateTimer(timeProvider, callback, state, dueTime, period);
     }
 
-    /// <summary>Starts a timer that fires once and may resume its caller in place, so it is node work only if the caller is.</summary>
+    /// <summary>
+    /// Starts a one-shot timer. Its callback may resume the caller inline, so it runs as <see cref="NodeWork"/> only if the caller does.
+    /// </summary>
     internal static ITimer StartCallerTimer(this TimeProvider timeProvider, TimerCallback callback, object? state, TimeSpan dueTime) => NodeWork.IsCurrent
         ? timeProvider.StartTimer(callback, state, dueTime, Timeout.InfiniteTimeSpan)
         : CreateTimer(timeProvider, callback, state, dueTime, Timeout.InfiniteTimeSpan);

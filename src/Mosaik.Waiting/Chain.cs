@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Waiting;
 
-/// <summary>An item of a <see cref="Chain{T}"/>, which alone sets its neighbors.</summary>
+/// <summary>An item of an <see cref="Chain{T}"/>. Only the list may set its links.</summary>
 internal interface IChained<T>
     where T : class, IChained<T>
 {
@@ -11,20 +11,20 @@ internal interface IChained<T>
     T? Next { get; set; }
 }
 
-/// <summary>An intrusive linked list: items in the order in which they came, each of which can leave from where it stands. Allocates nothing.</summary>
+/// <summary>An allocation-free, intrusive doubly linked list in insertion order, with constant-time removal.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal struct Chain<T>
     where T : class, IChained<T>
 {
     private T? _last;
 
-    /// <summary>The one that came first; null for none.</summary>
+    /// <summary>The oldest item, or null if the list is empty.</summary>
     public T? First { get; private set; }
 
-    /// <summary>For an item that is in no other chain.</summary>
+    /// <summary>The item must not be in another list.</summary>
     public readonly bool Contains(T item) => item.Previous is not null || item == First;
 
-    /// <summary>Adds one that is in no chain, at the end.</summary>
+    /// <summary>Appends an item, which must not be in any list.</summary>
     public void Add(T item)
     {
         (item.Previous, item.Next) = (_last, null);
@@ -35,7 +35,7 @@ internal struct Chain<T>
         _last = item;
     }
 
-    /// <summary>Takes out one that is in it.</summary>
+    /// <summary>Removes an item, which must be in this list.</summary>
     public void Remove(T item)
     {
         var (previous, next) = (item.Previous, item.Next);
@@ -50,7 +50,7 @@ internal struct Chain<T>
         item.Previous = item.Next = null;
     }
 
-    /// <summary>Takes all out: the first one, from which <see cref="IChained{T}.Next"/> leads to the others.</summary>
+    /// <summary>Empties the list and returns its first item. The items stay linked through <see cref="IChained{T}.Next"/>.</summary>
     public T? TakeAll()
     {
         var first = First;

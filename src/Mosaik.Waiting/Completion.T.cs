@@ -81,7 +81,7 @@ public sealed class Completion<T>
         return _error is null ? new ValueTask<T>(_result!) : new ValueTask<T>(Failure(_error)); // set, because there is no error
     }
 
-    /// <summary>The same without the value.</summary>
+    /// <summary>Like <see cref="WaitAsync"/>, but discards the result.</summary>
     internal ValueTask WaitUntypedAsync(CancellationToken cancellationToken)
     {
         if (!_completed && cancellationToken.IsCancellationRequested)
@@ -92,7 +92,9 @@ public sealed class Completion<T>
         return _error is null ? ValueTask.CompletedTask : new ValueTask(Failure(_error));
     }
 
-    /// <summary>One task for all waits that come late: with one for each the exception would gather the stack of every wait.</summary>
+    /// <summary>
+    /// Waits that start after the failure share one task. With a task each, the exception would accumulate every waiter's stack trace.
+    /// </summary>
     private Task<T> Failure(Exception error) => _failure ??= Task.FromException<T>(error);
 
     private Waiter? Enlist(CancellationToken cancellationToken)
@@ -129,7 +131,7 @@ public sealed class Completion<T>
         {
             var next = waiter.Next;
             if (error is null)
-                waiter.Succeed(result!); // the value that was set
+                waiter.Succeed(result!); // set, because there is no error
             else
                 waiter.Fail(error);
             waiter = next;
@@ -138,7 +140,7 @@ public sealed class Completion<T>
         return true;
     }
 
-    /// <summary>One wait.</summary>
+    /// <summary>A pending call to <see cref="WaitAsync"/>.</summary>
     private sealed class Waiter(Completion<T> owner, TaskScheduler scheduler) : QueuedWait<Waiter, T>(scheduler)
     {
         protected override void TryCancel(CancellationToken token)

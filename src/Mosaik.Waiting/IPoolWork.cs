@@ -1,11 +1,11 @@
 namespace Mosaik.Waiting;
 
-/// <summary>A continuation that a thread of the pool runs, or another one in its place.</summary>
+/// <summary>A continuation that can either be queued to the thread pool or run directly by <see cref="PoolTurn"/>.</summary>
 internal interface IPoolWork : IThreadPoolWorkItem
 {
-    /// <summary>Runs it, and nothing behind it.</summary>
+    /// <summary>Runs only this continuation, without the successors that it schedules.</summary>
     void Run();
 
-    /// <summary>Queues the work for another thread instead.</summary>
+    /// <summary>Queues the continuation to run on another thread.</summary>
     void Queue();
 }

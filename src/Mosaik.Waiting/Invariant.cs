@@ -5,12 +5,12 @@ using System.Runtime.CompilerServices;
 namespace Mosaik.Waiting;
 
 /// <summary>
-/// Assertions about the state of a core. <see cref="Holds"/> is compiled only into Debug and Checked builds, which the tests and the
-/// simulation use. <see cref="Always"/> is also in release builds.
+/// Assertions about the internal state of protocol code. <see cref="Holds"/> is compiled only into Debug and Checked builds, which the
+/// tests and the simulation use. <see cref="Always"/> is also in release builds.
 /// </summary>
 internal static class Invariant
 {
-    /// <summary>Checks a constant-time condition whose violation would corrupt data. The exception stops the core's group or lock.</summary>
+    /// <summary>Checks a constant-time condition whose violation would corrupt data. The exception stops the affected group or lock.</summary>
     /// <exception cref="InvariantException">The condition is false.</exception>
     public static void Always([DoesNotReturnIf(false)] bool condition, string rule)
     {

@@ -291,11 +291,13 @@ public sealed partial class Mailbox<T>
         else if (reading == Reading.ForReadiness && error is null)
             _readiness.Succeed(false);
         else if (reading == Reading.ForReadiness)
-            _readiness.Fail(error!); // not null: the case before
+            _readiness.Fail(error!); // the previous branch handles null
         return true;
     }
 
-    /// <summary>Stores an item, or finds out that the waiting reader gets it. Under the lock.</summary>
+    /// <summary>
+    /// Stores an item, unless it can be handed directly to a waiting reader, and returns the read to wake. The caller holds the lock.
+    /// </summary>
     private Reading Accept(T item)
     {
         var reading = _reading;
@@ -338,7 +340,7 @@ public sealed partial class Mailbox<T>
 
     private void Grow()
     {
-        var limit = _count < Capacity ? Capacity : Array.MaxLength; // more than that only by TryPostBeyond
+        var limit = _count < Capacity ? Capacity : Array.MaxLength; // only TryPostBeyond exceeds Capacity
         var larger = new T[(int)Math.Min(limit, Math.Max(SmallestBuffer, 2L * _buffer.Length))];
         var first = Math.Min(_count, _buffer.Length - _head);
         Array.Copy(_buffer, _head, larger, 0, first);
@@ -347,11 +349,11 @@ public sealed partial class Mailbox<T>
         _head = 0;
     }
 
-    /// <summary>Removes the oldest item and lets the first waiting writer in. Under the lock.</summary>
+    /// <summary>Removes the oldest item and admits the first waiting writer. The caller holds the lock.</summary>
     private T Take(out Writer? admitted)
     {
         var item = _buffer[_head];
-        _buffer[_head] = default!; // no longer reachable through the ring
+        _buffer[_head] = default!; // release the reference
         if (++_head == _buffer.Length)
             _head = 0;
         _count--;
@@ -384,13 +386,10 @@ public sealed partial class Mailbox<T>
         return writer;
     }
 
-    /// <summary>
-    /// The reader's wait: for something to read, or for an item, which is handed over without a detour through the
-    /// ring.
-    /// </summary>
+    /// <summary>The reader's pending wait, either for readiness or for an item. An awaited item bypasses the ring buffer.</summary>
     private sealed class ReaderWait<TResult>(Mailbox<T> owner, Reading reading) : WaitSource<TResult>(owner._scheduler)
     {
-        /// <summary>From arming until the result was fetched. Under the owner's lock.</summary>
+        /// <summary>True from the start of the wait until its result is consumed. Guarded by the owner's lock.</summary>
         internal bool Busy { get; set; }
 
         protected override void TryCancel(CancellationToken token)
@@ -412,7 +411,7 @@ public sealed partial class Mailbox<T>
         }
     }
 
-    /// <summary>A writer in line, with its item.</summary>
+    /// <summary>A writer that is waiting for capacity, with its item.</summary>
     private sealed class Writer(Mailbox<T> owner) : QueuedWait<Writer, bool>(owner._scheduler)
     {
         internal T Item { get; set; } = default!; // set before the writer is queued
@@ -431,7 +430,7 @@ public sealed partial class Mailbox<T>
 
         protected override void OnReleased()
         {
-            Item = default!; // not kept alive by the pool
+            Item = default!; // a pooled writer must not keep the item alive
             lock (owner._lock)
             {
                 Previous = null;

@@ -80,7 +80,7 @@ public static class NodeWork
         public void Dispose() => Marker.Value = previous;
     }
 
-    /// <summary>Collects the registrations of waits on this thread, and carries them out when it is disposed.</summary>
+    /// <summary>Collects the continuation registrations on this thread, and performs them when it is disposed.</summary>
     private readonly struct Deferral(List<Action>? outer, List<Action> own) : IDisposable
     {
         public static Deferral Begin()

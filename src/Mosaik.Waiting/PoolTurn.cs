@@ -1,10 +1,12 @@
 namespace Mosaik.Waiting;
 
-/// <summary>Runs a chain of continuations on one thread: each may name one successor, which runs when it has returned.</summary>
+/// <summary>
+/// A trampoline that runs a chain of continuations on one thread. Each may schedule one successor, which runs after it returns.
+/// </summary>
 /// <remarks>
-/// Waking another thread takes longer than most continuations run. Only code that is about to await names a successor, and any further
-/// continuation is queued to the pool. A receive thread starts a chain by collecting the first continuation that its datagrams
-/// complete.
+/// Waking another thread takes longer than most continuations run. Only code that is about to await schedules a successor, and any further
+/// continuation is queued to the pool. A socket's receive thread starts a chain by collecting the first continuation that its datagrams
+/// trigger.
 /// </remarks>
 internal static class PoolTurn
 {
@@ -23,7 +25,7 @@ internal static class PoolTurn
     /// <summary>Runs a continuation and its successors.</summary>
     public static void Run(IPoolWork work)
     {
-        var left = StandbyThread.IsCurrent ? 0 : MaxSuccessors; // a successor may be the application's
+        var left = StandbyThread.IsCurrent ? 0 : MaxSuccessors; // a successor may be application code, which must not run on the standby thread
         try
         {
             for (var next = work; next is not null; (next, Next) = (Next, null))
@@ -38,7 +40,9 @@ internal static class PoolTurn
         }
     }
 
-    /// <summary>Has it run by this thread, behind what runs now. False if it has to be posted.</summary>
+    /// <summary>
+    /// Schedules work to run on this thread after the current continuation. Returns false if the caller must queue it instead.
+    /// </summary>
     public static bool TryRunNext(IPoolWork work)
     {
         if (!IsOpen || Next is not null)
@@ -48,8 +52,8 @@ internal static class PoolTurn
     }
 
     /// <summary>
-    /// From now on the first continuation that is made ready for the thread that collects is kept for it. While the
-    /// pool is starved nothing is collected, so that node work stays on the <see cref="StandbyThread"/>.
+    /// Starts collecting: the first continuation passed to <see cref="TryCollect"/> is kept for this thread. While the pool is starved,
+    /// nothing is collected, so that node work stays on the <see cref="StandbyThread"/>.
     /// </summary>
     public static void BeginCollecting() => IsCollecting = !StarvationMonitor.IsStarved;
 
@@ -62,7 +66,7 @@ internal static class PoolTurn
         next.Queue();
     }
 
-    /// <summary>Leaves it to this thread, if that collects. False if it has to be posted.</summary>
+    /// <summary>Keeps work for this thread if it is collecting. Returns false if the caller must queue it instead.</summary>
     public static bool TryCollect(IPoolWork work)
     {
         if (!IsCollecting || Next is not null)
@@ -71,9 +75,7 @@ internal static class PoolTurn
         return true;
     }
 
-    /// <summary>
-    /// Ends what <see cref="BeginCollecting"/> has begun; the caller runs or posts the result, if there is one.
-    /// </summary>
+    /// <summary>Stops collecting, and returns the collected continuation, if any. The caller must run or queue it.</summary>
     public static IPoolWork? EndCollecting()
     {
         IsCollecting = false;

@@ -1,6 +1,6 @@
 namespace Mosaik.Waiting;
 
-/// <summary>A wait that can stand in a <see cref="Chain{T}"/>, which belongs to its owner's lock.</summary>
+/// <summary>A wait that can be queued in an <see cref="Chain{T}"/>. Its links are guarded by the lock of the list's owner.</summary>
 internal abstract class QueuedWait<TWait, T>(TaskScheduler scheduler) : WaitSource<T>(scheduler), IChained<TWait>
     where TWait : QueuedWait<TWait, T>
 {

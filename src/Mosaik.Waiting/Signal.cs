@@ -11,7 +11,7 @@ namespace Mosaik.Waiting;
 /// </remarks>
 public sealed class Signal
 {
-    // Timers of the BCL count whole milliseconds, up to about 49 days; OnTimer starts over for what is left.
+    // System timers have millisecond resolution and a limit of about 49 days. OnTimer restarts the timer for any remaining time.
     private static readonly TimeSpan ShortestSystemTimer = TimeSpan.FromMilliseconds(1);
     private static readonly TimeSpan LongestTimer = TimeSpan.FromDays(40);
 
@@ -156,7 +156,8 @@ public sealed class Signal
                 }
             }
 
-            // A late callback of an earlier wait. This one may end meanwhile, and the timer be that of the next: look again.
+            // The timer fired too soon, for example for an earlier wait, so restart it. If another wait has started meanwhile, this
+            // overwrote its due time, and the loop repeats.
             StartTimer(left);
             lock (_lock)
             {
@@ -168,7 +169,7 @@ public sealed class Signal
         _waiter.Succeed(false);
     }
 
-    /// <summary>The one wait.</summary>
+    /// <summary>The reusable source of the single pending wait.</summary>
     private sealed class Waiter(Signal owner, TaskScheduler scheduler) : WaitSource<bool>(scheduler)
     {
         protected override void TryCancel(CancellationToken token)

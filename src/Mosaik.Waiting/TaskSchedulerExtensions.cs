@@ -11,9 +11,9 @@ namespace Mosaik.Waiting;
 public static class TaskSchedulerExtensions
 {
     /// <summary>
-    /// Hidden, because the BCL does not resume an awaiter with <c>ConfigureAwait(false)</c> in place while
-    /// <see cref="TaskScheduler.Current"/> is not the default: it sends it to the thread pool. Hidden from its own
-    /// tasks, a one-thread scheduler keeps every await of every async method, with or without captured context.
+    /// HideScheduler keeps all awaits on a single-threaded scheduler, whether or not they capture the context. Without it,
+    /// <see cref="TaskScheduler.Current"/> is not the default, and the runtime queues <c>ConfigureAwait(false)</c> continuations to the
+    /// thread pool instead of running them inline.
     /// </summary>
     internal const TaskCreationOptions Options =
         TaskCreationOptions.DenyChildAttach | TaskCreationOptions.HideScheduler;

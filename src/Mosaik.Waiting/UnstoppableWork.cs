@@ -1,9 +1,9 @@
 namespace Mosaik.Waiting;
 
-/// <summary>Work that goes on when it is cancelled, as the system's search for the address of a name does on Linux.</summary>
+/// <summary>Awaits operations that ignore cancellation, such as DNS lookups on Linux.</summary>
 internal static class UnstoppableWork
 {
-    /// <summary>Waits for the work. Who is cancelled leaves at once, and nobody hears how the work ends.</summary>
+    /// <summary>Waits for the task. On cancellation, throws immediately and discards the task's eventual outcome.</summary>
     public static async Task<T> OrLeaveAsync<T>(this Task<T> work, CancellationToken cancellationToken)
     {
         try
@@ -13,7 +13,7 @@ internal static class UnstoppableWork
         finally
         {
             if (!work.IsCompleted)
-                _ = work.ContinueWith(static w => w.Exception, TaskScheduler.Default); // or it would be reported as unobserved
+                _ = work.ContinueWith(static w => w.Exception, TaskScheduler.Default); // prevents an unobserved task exception
         }
     }
 }

@@ -4,16 +4,15 @@ using System.Threading.Tasks.Sources;
 namespace Mosaik.Waiting;
 
 /// <summary>
-/// One reusable wait. Unlike the BCL's <c>ManualResetValueTaskSourceCore</c> it ignores what the awaiter asks for and
-/// always posts the continuation to the scheduler it was built with:
-/// everything that a node does stays on its network's scheduler, which is what lets a simulation replay it.
+/// A reusable <c>ValueTask</c> source. Unlike <c>ManualResetValueTaskSourceCore</c>, it ignores the awaiter's scheduling context and always
+/// posts continuations to the scheduler passed to its constructor. This keeps a node's work on its scheduler, so that a simulation can
+/// replay it.
 /// </summary>
 /// <remarks>
-/// Life of a wait: the owner arms it under its own lock and hands out a <see cref="ValueTask{T}"/> with the current
-/// version; exactly one of completion, cancellation or deadline ends it (the owner's lock decides which); the awaiter
-/// calls GetResult once, which bumps the version and gives the source back to the owner.
-/// A cancellation callback that comes late, when the source already serves another wait, is told apart by its token:
-/// if the tokens are equal, the newer wait is cancelled as well; if not, the callback is ignored.
+/// The owner starts a wait under its lock, and returns a <see cref="ValueTask{T}"/> with the current version. Exactly one of success,
+/// cancellation or timeout completes the wait, decided under the owner's lock. The awaiter calls GetResult once, which increments the
+/// version and releases the source. A cancellation callback that arrives after the source was reused cancels the new wait if it has the
+/// same token, and is otherwise ignored.
 /// </remarks>
 internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, IPoolWork
 {
@@ -41,29 +40,24 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
 
     protected WaitSource(TaskScheduler scheduler) => _scheduler = scheduler;
 
-    /// <summary>The token of the wait under way. Written by the owner when it arms the wait.</summary>
+    /// <summary>The cancellation token of the pending wait. The owner sets it when it starts the wait.</summary>
     internal CancellationToken Token { get; set; }
 
-    /// <summary>The awaitable of the wait that the owner has just armed.</summary>
+    /// <summary>The task of the pending wait.</summary>
     internal ValueTask<T> Task => new(this, _version);
 
-    /// <summary>The same without a result.</summary>
     internal ValueTask UntypedTask => new(this, _version);
 
     private bool IsForPool => ReferenceEquals(_scheduler, TaskScheduler.Default);
 
-    /// <summary>
-    /// Watches the wait's token. Called without the owner's lock, before the awaitable is handed out.
-    /// </summary>
+    /// <summary>Registers for cancellation. Call it outside the owner's lock, before returning the task.</summary>
     internal void WatchToken()
     {
         if (Token.CanBeCanceled)
             _registration = Token.UnsafeRegister(OnCancelled, this);
     }
 
-    /// <summary>
-    /// Ends the wait with a result. The owner calls this or <see cref="Fail"/> exactly once per wait.
-    /// </summary>
+    /// <summary>Completes the wait with a result. The owner must complete or <see cref="Fail"/> each wait exactly once.</summary>
     internal void Succeed(T result)
     {
         if (HasAwaiter(result))
@@ -71,8 +65,7 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
     }
 
     /// <summary>
-    /// The same; the awaiter continues on this thread when the continuation that runs here now has returned, instead of
-    /// being queued for another one. Where nothing of the kind runs it is posted as always.
+    /// Completes the wait. The awaiter runs on this thread after the current continuation if possible, and is otherwise queued.
     /// </summary>
     internal void SucceedNext(T result)
     {
@@ -81,8 +74,7 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
     }
 
     /// <summary>
-    /// The same; the awaiter continues on this thread when that has nothing else to do, if it is one that collects
-    /// continuations. Elsewhere it is posted as always.
+    /// Completes the wait. The awaiter runs later on this thread if the thread is collecting continuations, and is otherwise queued.
     /// </summary>
     internal void SucceedCollected(T result)
     {
@@ -90,14 +82,14 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
             Post();
     }
 
-    /// <summary>The same; the awaiter goes behind all that waits for a thread, instead of next on this one.</summary>
+    /// <summary>Completes the wait, and queues the awaiter after all pending work instead of in this thread's local queue.</summary>
     internal void SucceedBehind(T result)
     {
         if (HasAwaiter(result))
             Post(preferLocal: false);
     }
 
-    /// <summary>Ends the wait and runs the awaiter inside this call, unless it belongs to a custom scheduler.</summary>
+    /// <summary>Completes the wait and runs the awaiter inline, unless it belongs to a custom scheduler.</summary>
     internal void SucceedInline(T result)
     {
         if (!HasAwaiter(result))
@@ -108,7 +100,6 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
             Post();
     }
 
-    /// <summary>Ends the wait with an exception.</summary>
     internal void Fail(Exception error)
     {
         _error = error;
@@ -116,10 +107,10 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
             Post();
     }
 
-    /// <summary>The token was cancelled: the owner ends the wait if it is still the one under way.</summary>
+    /// <summary>Called when <paramref name="token"/> is cancelled. It must fail the wait only if that wait is still pending.</summary>
     protected abstract void TryCancel(CancellationToken token);
 
-    /// <summary>The result was fetched: the source is free for another wait.</summary>
+    /// <summary>Called after the result has been consumed, when the source can be reused.</summary>
     protected abstract void OnReleased();
 
     ValueTaskSourceStatus IValueTaskSource<T>.GetStatus(short token) => GetStatus(token);
@@ -172,7 +163,7 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
         return End();
     }
 
-    /// <summary>Ends the wait; true if somebody awaits it already, who has to be told.</summary>
+    /// <summary>Returns true if a continuation is already registered, which the caller must then schedule.</summary>
     private bool End()
     {
         _ended = true;
@@ -196,7 +187,7 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
             return;
         }
 
-        using (CallerContext.Leave()) // the awaiter brings its own
+        using (CallerContext.Leave()) // the awaiter restores its own execution context
         {
             _ = System.Threading.Tasks.Task.Factory.StartNew(
                 Resume, this, CancellationToken.None, TaskSchedulerExtensions.Options, _scheduler);
@@ -205,7 +196,7 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
 
     private void Execute()
     {
-        // Copied first: the continuation fetches the result, after which the source may serve the next wait.
+        // Copy the fields first: once the continuation has consumed the result, the source may be reused.
         var continuation = _continuation!; // set before Post is called, by OnCompleted
         var state = _state;
         var context = _context;
@@ -218,7 +209,7 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
     private ValueTaskSourceStatus GetStatus(short token)
     {
         CheckVersion(token);
-        // Both: between the two writes of End the source must not be released, or its marker would hit the next wait.
+        // Check both fields: if the source were released between the two writes of MarkCompleted, the sentinel would land in the next wait.
         if (Volatile.Read(ref _continuation) is null || !_ended)
             return ValueTaskSourceStatus.Pending;
         return _error switch

@@ -2,10 +2,7 @@ using System.Text.RegularExpressions;
 
 namespace Mosaik.Architecture.Tests;
 
-/// <summary>
-/// What comments and pages refer to exists: sections of public standards, and headings of the repository's own pages, cited
-/// by their path and anchor.
-/// </summary>
+/// <summary>Checks that comments and documentation cite only public standards, or pages and headings that exist in this repository.</summary>
 public sealed partial class CitationTests
 {
     [Fact]
@@ -60,7 +57,7 @@ public sealed partial class CitationTests
         var found =
             from file in SourceText.Files
             let text = SourceText.Lines(file).ToList()
-            let standard = text.Find(static line => Standard().IsMatch(line.Line)).Number // 0 where there is none
+            let standard = text.Find(static line => Standard().IsMatch(line.Line)).Number // 0 if the file names no standard
             from line in text
             where Elsewhere().IsMatch(line.Line)
                 || (line.Line.Contains('\u00a7', StringComparison.Ordinal) && (standard == 0 || line.Number < standard))

@@ -2,7 +2,7 @@ using System.Reflection;
 
 namespace Mosaik.Architecture.Tests;
 
-/// <summary>Programs written against the released library compile and run with this one (docs/compatibility.md).</summary>
+/// <summary>Checks that the public API stays source- and binary-compatible with earlier releases (docs/compatibility.md).</summary>
 public sealed class CompatibilityTests
 {
     public static TheoryData<string> Assemblies =>
@@ -19,12 +19,12 @@ public sealed class CompatibilityTests
     }
 
     /// <summary>
-    /// What lands is released. <c>MOSAIK_RECORD_API=1</c> adds new members to the record; from then on they stay as they are.
+    /// Every merged API counts as released. <c>MOSAIK_RECORD_API=1</c> adds new members to the baseline, after which they must not change.
     /// </summary>
     [Theory, MemberData(nameof(Assemblies))]
     public void What_is_public_is_recorded(string assembly)
     {
-        var released = IsRecording && !File.Exists(RecordOf(assembly)) ? [] : Released(assembly); // a new assembly begins a record
+        var released = IsRecording && !File.Exists(RecordOf(assembly)) ? [] : Released(assembly); // a new assembly has no baseline yet
         var added = PublicSurface.Of(Assembly.Load(assembly), isInherited: false).Where(line => !released.Contains(line)).ToArray();
         if (IsRecording)
             File.WriteAllLines(RecordOf(assembly), released.Concat(added).Order(StringComparer.Ordinal));
@@ -32,7 +32,7 @@ public sealed class CompatibilityTests
             SourceText.AssertNone(added);
     }
 
-    /// <summary>Another program may implement an interface, and cannot implement what it does not know.</summary>
+    /// <summary>A new abstract member would break existing implementations of an interface.</summary>
     [Theory, MemberData(nameof(Assemblies))]
     public void What_can_be_implemented_asks_for_no_more(string assembly)
     {

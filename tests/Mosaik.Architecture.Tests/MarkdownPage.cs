@@ -32,16 +32,16 @@ internal sealed partial class MarkdownPage
         (Anchors, Links) = (anchors, links);
     }
 
-    /// <summary>The anchors of its headings, as GitHub makes them.</summary>
+    /// <summary>The page's HTML anchors, and the anchors that GitHub generates for its headings.</summary>
     public IReadOnlySet<string> Anchors { get; }
 
-    /// <summary>The targets of its links with the numbers of their lines.</summary>
+    /// <summary>The page's link targets, with their line numbers.</summary>
     public IReadOnlyList<(int Line, string Target)> Links { get; }
 
-    /// <summary>The page of a path below the root.</summary>
+    /// <summary>Returns the cached page for a path relative to the repository root.</summary>
     public static MarkdownPage Read(string path) => Pages.GetOrAdd(path, static p => new MarkdownPage(p));
 
-    /// <summary>Lower case, without punctuation, with a hyphen for each space.</summary>
+    /// <summary>Converts a heading to its anchor: lowercase, without punctuation, and with a hyphen for each space.</summary>
     public static string Anchor(string heading)
     {
         var anchor = new StringBuilder();

@@ -7,8 +7,8 @@ using Mosaik.Simulation.Mutants;
 namespace Mosaik.Architecture.Tests;
 
 /// <summary>
-/// Every planted bug finds the text that it changes, and finds it once. <c>eng/mutation/run</c> needs that; whoever moves such a line
-/// learns it here, in a moment.
+/// Checks that every mutant's original code occurs exactly once in its source file, as the mutation tests (<c>eng/mutation/run</c>) require.
+/// This gives quick feedback when such code is changed or moved.
 /// </summary>
 public sealed class PlantedBugTests
 {
@@ -25,9 +25,9 @@ public sealed class PlantedBugTests
         from bug in changed
         let places = text is null ? 0 : bug.FindIn(text).Count
         where places != 1
-        select $"{bug.Name} ({catalogue}): {(text is null ? "there is no file" : $"its original is {places} times, not once, in")} {changed.Key}");
+        select $"{bug.Name} ({catalogue}): {(text is null ? "there is no file" : $"its original code occurs {places} times instead of once in")} {changed.Key}");
 
-    /// <summary>One build has all bugs, each behind a switch: a place may lie within another one, but not across its end.</summary>
+    /// <summary>One build contains all mutants, each behind a switch, so their spans may nest but must not partially overlap.</summary>
     [Fact]
     public void No_two_places_overlap_in_part() => SourceText.AssertNone(
         from bug in MutationSource.Catalogues(Folder).SelectMany(MutationSource.ReadAll)
@@ -41,8 +41,8 @@ public sealed class PlantedBugTests
         select $"{first.Name} and {second.Name}");
 
     /// <summary>
-    /// An expression is planted in brackets. Around half of one they would change the code while the bug is off: the simulation would fail,
-    /// and other bugs would seem to be caught.
+    /// A mutated expression is wrapped in parentheses. Around a partial expression, they would change the behavior even while the mutant is
+    /// disabled. The simulation would then fail, and other mutants would falsely appear killed.
     /// </summary>
     [Fact]
     public void Brackets_around_a_place_change_nothing() => SourceText.AssertNone(
@@ -55,7 +55,7 @@ public sealed class PlantedBugTests
         from bug in changed
         from place in bug.FindIn(text)
         where !IsWhole(root, TextSpan.FromBounds(place.Start, place.End))
-        select $"{bug.Name}: '{bug.Original}' is no whole expression");
+        select $"{bug.Name}: '{bug.Original}' is not a complete expression");
 
     [Fact]
     public void No_two_planted_bugs_share_a_name() => SourceText.AssertNone(
@@ -65,7 +65,7 @@ public sealed class PlantedBugTests
         where named.Count() > 1
         select $"{named.Key}: {string.Join(", ", named)}");
 
-    /// <summary>One expression, or some neighbors in a row of <c>&amp;&amp;</c> or of <c>||</c>.</summary>
+    /// <summary>Whether the span is one expression, or adjacent operands in a chain of <c>&amp;&amp;</c> or <c>||</c>.</summary>
     private static bool IsWhole(SyntaxNode root, TextSpan place)
     {
         var node = root.FindNode(place, getInnermostNodeForTie: true);

@@ -5,16 +5,16 @@ using System.Runtime.CompilerServices;
 namespace Mosaik.Architecture.Tests;
 
 /// <summary>
-/// The public types of an assembly and what can be used of them, one per line. A line says everything that a program compiled
-/// against it, or its source, relies on; type parameters go by their position.
+/// Lists an assembly's public API, one type or member per line. Each line contains everything that source or binary compatibility depends
+/// on. Type parameters are identified by position.
 /// </summary>
 internal static class PublicSurface
 {
     private const BindingFlags All = BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.Instance | BindingFlags.Static;
 
-    /// <summary>The lines of an assembly, sorted.</summary>
+    /// <summary>Returns the sorted API lines of an assembly.</summary>
     /// <param name="assembly">The assembly.</param>
-    /// <param name="isInherited">Whether members of base types are repeated, which may move there without harm.</param>
+    /// <param name="isInherited">Whether to include inherited members, so that moving a member to a base type is not a breaking change.</param>
     public static SortedSet<string> Of(Assembly assembly, bool isInherited)
     {
         var lines = new SortedSet<string>(StringComparer.Ordinal);
@@ -23,7 +23,7 @@ internal static class PublicSurface
             var declaration = Declaration(type);
             lines.Add(declaration);
             if (isInherited && declaration.StartsWith("class ", StringComparison.Ordinal))
-                lines.Add("sealed " + declaration); // it may be opened without harm
+                lines.Add("sealed " + declaration); // unsealing a class is not a breaking change
             lines.UnionWith(type.GetInterfaces().Where(static i => i.IsPublic).Select(i => $"{Name(type)} is {Name(i)}"));
             for (var from = type; from is not null && (from == type || isInherited); from = from.BaseType)
             {
@@ -66,7 +66,7 @@ internal static class PublicSurface
     private static string Arity(MethodInfo method) =>
         method.IsGenericMethodDefinition ? $"{method.Name}``{method.GetGenericArguments().Length}" : method.Name;
 
-    /// <summary>What a caller or a derived type must know.</summary>
+    /// <summary>Returns the modifier that affects callers and derived types.</summary>
     private static string Modifier(MethodInfo method) =>
         method.IsAbstract ? "abstract " : method.IsStatic ? "static " : method.IsVirtual && !method.IsFinal ? "virtual " : "";
 
@@ -99,8 +99,8 @@ internal static class PublicSurface
         if (type.IsGenericParameter)
             return $"{(type.DeclaringMethod is null ? "!" : "!!")}{type.GenericParameterPosition}";
         if (type.HasElementType)
-            return Name(type.GetElementType()!) + (type.IsArray ? "[]" : type.IsByRef ? "&" : "*"); // has one
-        var name = $"{(type.IsNested ? Name(type.DeclaringType!) : type.Namespace)}.{type.Name.Split('`')[0]}"; // nested types have one
+            return Name(type.GetElementType()!) + (type.IsArray ? "[]" : type.IsByRef ? "&" : "*"); // HasElementType is true
+        var name = $"{(type.IsNested ? Name(type.DeclaringType!) : type.Namespace)}.{type.Name.Split('`')[0]}"; // a nested type has a declaring type
         return type.IsGenericType ? $"{name}<{string.Join(", ", type.GetGenericArguments().Select(Name))}>" : name;
     }
 }

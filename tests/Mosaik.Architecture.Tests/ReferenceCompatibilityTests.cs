@@ -1,11 +1,11 @@
 namespace Mosaik.Architecture.Tests;
 
-/// <summary>docs/reference.md has every option with its default, and every error.</summary>
+/// <summary>Checks that docs/reference.md lists every option with its default, and every exception.</summary>
 public sealed class ReferenceCompatibilityTests
 {
     private static readonly string Page = Repository.PathOf("docs", "reference.md");
 
-    /// <summary><c>MOSAIK_RECORD_API=1</c> writes the page, its texts included; they may be older than those of the code until then.</summary>
+    /// <summary><c>MOSAIK_RECORD_API=1</c> regenerates the page. Descriptions are not compared, so they may be outdated until then.</summary>
     [Fact]
     public void The_reference_is_that_of_the_code()
     {
@@ -17,7 +17,7 @@ public sealed class ReferenceCompatibilityTests
         SourceText.AssertNone(Facts(File.ReadLines(Page)).Except(Facts(lines)).Select(static fact => $"not in the code: {fact}"));
     }
 
-    /// <summary>Headings, and the rows of the tables without their last cells.</summary>
+    /// <summary>Returns the headings, and the table rows without their description column.</summary>
     private static IEnumerable<string> Facts(IEnumerable<string> lines)
     {
         var heading = "";

@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Architecture.Tests;
 
-/// <summary>docs/reference.md as the code says it: every option with its default, every error.</summary>
+/// <summary>Generates docs/reference.md from the code: every option with its default, and every exception.</summary>
 internal static class ReferencePage
 {
     private const string Beginning = """
@@ -39,10 +39,10 @@ internal static class ReferencePage
             yield return "";
             yield return "| Option | Type | Default | Description |";
             yield return "|---|---|---|---|";
-            var defaults = Activator.CreateInstance(type.IsGenericType ? type.MakeGenericType(typeof(int)) : type)!; // an option is never null
+            var defaults = Activator.CreateInstance(type.IsGenericType ? type.MakeGenericType(typeof(int)) : type)!; // never null for a class
             foreach (var property in type.GetProperties().Where(IsListed).OrderBy(static p => p.MetadataToken))
             {
-                var value = defaults.GetType().GetProperty(property.Name)!.GetValue(defaults); // the same type but for its parameter
+                var value = defaults.GetType().GetProperty(property.Name)!.GetValue(defaults); // the closed generic type has the same properties
                 yield return $"| `{property.Name}` | `{NameOf(property.PropertyType)}` | {DefaultOf(value)} | {Documentation.Of(property)} |";
             }
         }
@@ -66,7 +66,7 @@ internal static class ReferencePage
     private static bool IsListed(PropertyInfo property) =>
         property.SetMethod is { IsPublic: true } && property.GetCustomAttribute<EditorBrowsableAttribute>()?.State != EditorBrowsableState.Never;
 
-    /// <summary>Those a program makes itself: the node's first, then those of its parts.</summary>
+    /// <summary>Returns the option types that applications construct: the node's first, then those of each module.</summary>
     private static IEnumerable<Type> Options() => Library.GetExportedTypes()
         .Where(static t => t.Name.Split('`')[0].EndsWith("Options", StringComparison.Ordinal) && t.GetConstructor([]) is not null)
         .Where(static t => !t.GetProperties().Any(static p => p.IsDefined(typeof(System.Runtime.CompilerServices.RequiredMemberAttribute))))
@@ -89,7 +89,7 @@ internal static class ReferencePage
         _ => "see description",
     };
 
-    /// <summary>A type as C# writes it.</summary>
+    /// <summary>Formats a type's name in C# syntax.</summary>
     public static string NameOf(Type type)
     {
         if (Nullable.GetUnderlyingType(type) is { } underlying)

@@ -2,7 +2,7 @@ using System.Text.RegularExpressions;
 
 namespace Mosaik.Architecture.Tests;
 
-/// <summary>A clone stands on its own: nothing in it reads from a folder beside it.</summary>
+/// <summary>Checks that the repository is self-contained: no file refers to a directory outside the checkout.</summary>
 public sealed partial class SelfContainedTests
 {
     [Fact]

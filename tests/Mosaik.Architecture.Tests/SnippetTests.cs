@@ -7,8 +7,8 @@ using Microsoft.CodeAnalysis.CSharp;
 namespace Mosaik.Architecture.Tests;
 
 /// <summary>
-/// Every C# block of README.md and docs/ compiles against the public API, exactly as it is printed, in a program that begins with
-/// <c>dotnet new console</c>. So do the blocks and the samples that were released.
+/// Checks that every C# block in README.md and docs/ compiles unchanged against the public API, as in a <c>dotnet new console</c> project.
+/// The snippets and samples of earlier releases must also still compile.
 /// </summary>
 [Slow]
 public sealed partial class SnippetTests
@@ -19,7 +19,7 @@ public sealed partial class SnippetTests
         {
             var root = Repository.Root;
             return [.. Directory.EnumerateFiles(Path.Combine(root, "docs"), "*.md", SearchOption.AllDirectories)
-                .Where(file => Path.GetFileName(Path.GetDirectoryName(file)) != "tutorials") // their files are built and run by a test of processes
+                .Where(file => Path.GetFileName(Path.GetDirectoryName(file)) != "tutorials") // a process test builds and runs the tutorials
                 .Append(Path.Combine(root, "README.md"))
                 .Concat(Directory.EnumerateFiles(Path.Combine(root, "tests", "compat", "snippets"), "*.md"))
                 .Select(file => Path.GetRelativePath(root, file)).Order(StringComparer.Ordinal)];
@@ -33,7 +33,7 @@ public sealed partial class SnippetTests
     [Theory, MemberData(nameof(Documents))]
     public void Snippets_compile(string document)
     {
-        // Released ones leave this one out.
+        // The snippets of earlier releases omit this using directive.
         string[] usings = document.StartsWith("tests", StringComparison.Ordinal) ? ["global using System.Net;"] : [];
         foreach (var (line, code) in Snippets(Path.Combine(Repository.Root, document)))
         {
@@ -80,7 +80,7 @@ public sealed partial class SnippetTests
             .Where(d => d.Severity == DiagnosticSeverity.Error).Select(d => d.ToString())];
     }
 
-    /// <summary>The PolyType generator, so that [GenerateShape] in a snippet means what it means in a project.</summary>
+    /// <summary>Loads the PolyType source generator, so that [GenerateShape] works in snippets as it does in a project.</summary>
     private static ImmutableArray<ISourceGenerator> Generators()
     {
         var folder = Path.Combine(AppContext.BaseDirectory, "generators");

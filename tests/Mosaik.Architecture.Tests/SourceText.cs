@@ -1,6 +1,6 @@
 namespace Mosaik.Architecture.Tests;
 
-/// <summary>The text files of the repository, without what builds leave in it.</summary>
+/// <summary>Enumerates the repository's text files, excluding build output.</summary>
 internal static class SourceText
 {
     private static readonly HashSet<string> Extensions = new(StringComparer.Ordinal)
@@ -9,15 +9,15 @@ internal static class SourceText
         ".slnx", ".targets", ".template", ".txt", ".xml",
     };
 
-    /// <summary>Paths below the root, with slashes, in order.</summary>
+    /// <summary>The sorted paths, relative to the repository root and with forward slashes.</summary>
     public static IReadOnlyList<string> Files { get; } =
         [.. Below(new DirectoryInfo(Repository.Root), Ignored()).Order(StringComparer.Ordinal)];
 
-    /// <summary>The lines of one of them with their numbers, from 1.</summary>
+    /// <summary>Returns a file's lines with their one-based numbers.</summary>
     public static IEnumerable<(int Number, string Line)> Lines(string file) =>
         File.ReadLines(Path.Combine(Repository.Root, file)).Select(static (line, index) => (index + 1, line));
 
-    /// <summary>Fails with all that was found, one a line.</summary>
+    /// <summary>Fails if there are any violations, and lists them one per line.</summary>
     public static void AssertNone(IEnumerable<string> found)
     {
         List<string> all = [.. found];

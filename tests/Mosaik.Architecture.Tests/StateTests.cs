@@ -3,7 +3,9 @@ using System.Runtime.CompilerServices;
 
 namespace Mosaik.Architecture.Tests;
 
-/// <summary>An object that everything can touch is not understood by anybody: state is split by subject, not into part files.</summary>
+/// <summary>
+/// Limits the number of fields per type. Large state must be split into types by responsibility, not merely into partial files.
+/// </summary>
 public sealed class StateTests
 {
     [Theory]
@@ -16,7 +18,7 @@ public sealed class StateTests
             from type in Assembly.Load(project).GetTypes()
             where type.Namespace?.StartsWith(room, StringComparison.Ordinal) == true
                 && !type.IsDefined(typeof(CompilerGeneratedAttribute))
-                && !(type.IsPublic && type.Name.EndsWith("Options", StringComparison.Ordinal))  // a list of settings is no state
+                && !(type.IsPublic && type.Name.EndsWith("Options", StringComparison.Ordinal))  // options are configuration, not state
             let fields = type.GetFields(BindingFlags.Instance | BindingFlags.NonPublic | BindingFlags.Public | BindingFlags.DeclaredOnly)
             where fields.Length > mostFields
             select $"{type}: {fields.Length} fields";

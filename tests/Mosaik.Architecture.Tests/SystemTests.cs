@@ -3,26 +3,28 @@ using System.Text.RegularExpressions;
 
 namespace Mosaik.Architecture.Tests;
 
-/// <summary>What differs between operating systems has few places, and everything above them is the same on all.</summary>
+/// <summary>
+/// Checks that platform-specific code is confined to a few files, so that all other code is the same on every operating system.
+/// </summary>
 public sealed partial class SystemTests
 {
     private const string SocketSystems = @"^Mosaik\.Quic\.Driver\.Sockets\.(Linux|Apple|Windows)(\.|$)";
 
-    /// <summary>Folders with the numbers, layouts and calls of one system.</summary>
+    /// <summary>The directories that contain one platform's constants, struct layouts and native calls.</summary>
     private static readonly string[] Systems = ["Linux", "Apple", "Windows"];
 
-    /// <summary>Files that ask which system they run on, each with its reason.</summary>
+    /// <summary>The files that may check the operating system, each with its reason.</summary>
     private static readonly Dictionary<string, string> Choosers = new(StringComparer.Ordinal)
     {
-        ["src/Mosaik.Quic/Driver/Sockets/SystemSockets.cs"] = "chooses how sockets are used",
-        ["src/Mosaik.Quic/Driver/Files/KeyLogFile.cs"] = "chooses how a file is opened that several processes write",
-        ["src/Mosaik/Networking/Transport/LocalInterfaces.cs"] = "tells bridges from other interfaces, where a folder says so",
+        ["src/Mosaik.Quic/Driver/Sockets/SystemSockets.cs"] = "selects the socket implementation",
+        ["src/Mosaik.Quic/Driver/Files/KeyLogFile.cs"] = "opens a file that several processes write to",
+        ["src/Mosaik/Networking/Transport/LocalInterfaces.cs"] = "detects bridge interfaces through sysfs",
         ["src/Mosaik/FileSystem/Driver/SystemFiles.cs"] = "chooses how files are flushed, renamed and locked",
-        ["src/Mosaik.Relay/Driver/RelayCertificate.cs"] = "stores a key where the system serves no other",
-        ["src/Mosaik.Relay/Driver/RelayServerCheck.cs"] = "says why a port is denied",
-        ["src/Mosaik.Quic/Driver/Timers/TimerResolutionRequest.cs"] = "chooses how fine timers are asked for",
+        ["src/Mosaik.Relay/Driver/RelayCertificate.cs"] = "persists the private key on systems whose TLS stack requires it",
+        ["src/Mosaik.Relay/Driver/RelayServerCheck.cs"] = "explains why binding a port is denied",
+        ["src/Mosaik.Quic/Driver/Timers/TimerResolutionRequest.cs"] = "requests high-resolution timers",
         ["src/Mosaik.Cli/Consoles/SystemConsole.cs"] = "chooses how the standard streams and signals are used",
-        ["src/Mosaik.Templates/templates/mosaik-node/Program.cs"] = "waits where the system would not",
+        ["src/Mosaik.Templates/templates/mosaik-node/Program.cs"] = "delays process termination on Windows, to allow a graceful shutdown",
     };
 
     [Fact]
@@ -33,7 +35,7 @@ public sealed partial class SystemTests
             where file.StartsWith("src/", StringComparison.Ordinal) && file.EndsWith(".cs", StringComparison.Ordinal)
             where SourceText.Lines(file).Any(static line => Question().IsMatch(line.Line))
             select file;
-        // A file on the list that asks no more is taken off it.
+        // Requires equality, so that a file that no longer checks the platform is removed from the list.
         Assert.Equal(Choosers.Keys.Order(StringComparer.Ordinal), asking);
     }
 
@@ -61,9 +63,7 @@ public sealed partial class SystemTests
         Assert.Equal(["SystemSockets"], knowing.Distinct());
     }
 
-    /// <summary>
-    /// A type with more is several in one: whoever changes a method of it has to know who else writes all of them.
-    /// </summary>
+    /// <summary>A larger type has too many responsibilities: changing one method requires knowing every writer of every field.</summary>
     [Fact]
     public void No_type_of_the_driver_has_more_than_26_fields()
     {

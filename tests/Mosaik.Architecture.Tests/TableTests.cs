@@ -1,6 +1,8 @@
 namespace Mosaik.Architecture.Tests;
 
-/// <summary>Every row of a page's tables is shown as one: an empty line in between makes text of what follows.</summary>
+/// <summary>
+/// Checks that every Markdown table starts with a header. A stray blank line would make the following rows render as plain text.
+/// </summary>
 public sealed class TableTests
 {
     [Fact]

@@ -2,7 +2,7 @@ using System.Text.RegularExpressions;
 
 namespace Mosaik.Architecture.Tests;
 
-/// <summary>Every symptom of docs/troubleshooting.md has a cause and a cure, and events that the code writes.</summary>
+/// <summary>Checks that every symptom in docs/troubleshooting.md has a cause and a fix, and cites only log events that exist.</summary>
 public sealed partial class TroubleshootingTests
 {
     private const string Page = "docs/troubleshooting.md";
@@ -45,7 +45,7 @@ public sealed partial class TroubleshootingTests
     private static string? Problem(string[] cells, HashSet<string> events)
     {
         if (cells is not [_, { Length: > 0 }, { Length: > 0 }, { Length: > 0 } log])
-            return "symptom, cause, cure and log are wanted";
+            return "expected the columns symptom, cause, fix and log";
         return log is "–" or "Log" ? null : log.Split(", ").Where(id => !events.Contains(id)).Select(id => $"no event {id} is written").FirstOrDefault();
     }
 

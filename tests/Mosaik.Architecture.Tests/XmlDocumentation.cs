@@ -5,7 +5,7 @@ using System.Xml.Linq;
 
 namespace Mosaik.Architecture.Tests;
 
-/// <summary>The summaries of an assembly's documentation comments, as Markdown for a cell of a table.</summary>
+/// <summary>Converts the summaries in an assembly's XML documentation to Markdown for table cells.</summary>
 internal sealed partial class XmlDocumentation
 {
     private readonly Assembly _assembly;
@@ -24,7 +24,7 @@ internal sealed partial class XmlDocumentation
     /// <summary>The summary of a property.</summary>
     public string Of(PropertyInfo property)
     {
-        var type = property.DeclaringType!; // it has one
+        var type = property.DeclaringType!; // a property has a declaring type
         return Summary($"P:{type.FullName}.{property.Name}").Replace($"`{type.Name.Split('`')[0]}.", "`", StringComparison.Ordinal);
     }
 
@@ -32,7 +32,7 @@ internal sealed partial class XmlDocumentation
     {
         Assert.True(_members.TryGetValue(name, out var member) && member.Element("summary") is not null, $"{name} has no summary");
         var text = new StringBuilder();
-        Write(member.Element("summary")!, text); // just seen
+        Write(member.Element("summary")!, text); // asserted above
         return Space().Replace(text.ToString(), " ").Trim().Replace("|", "\\|", StringComparison.Ordinal);
     }
 
@@ -59,11 +59,11 @@ internal sealed partial class XmlDocumentation
         }
     }
 
-    /// <summary>A type as it is declared, a member as <c>Type.Member</c>.</summary>
+    /// <summary>Formats a reference: a type by its name, and a member as <c>Type.Member</c>.</summary>
     private string NameOf(XElement see)
     {
         if (see.Attribute("cref")?.Value is not { } reference)
-            return (see.Attribute("langword") ?? see.Attribute("name"))!.Value; // nothing else is in such an element
+            return (see.Attribute("langword") ?? see.Attribute("name"))!.Value; // an element without cref has one of these
         if (_assembly.GetType(reference[2..]) is { IsGenericType: true } type)
             return ReferencePage.NameOf(type);
         var parts = Arity().Replace(reference[2..].Split('(')[0], "").Split('.');

@@ -3,7 +3,7 @@ using System.Net.Sockets;
 
 namespace Mosaik.Bench.Contracts.Consensus;
 
-/// <summary>A side made of equal members, each a process of its own, or all in this one (B4).</summary>
+/// <summary>Measures a cluster of identical members, which run either in separate processes or all in this one.</summary>
 public sealed class ClusterSide(
     string name, string role, string variant, int nodes, string metric, Func<string, INodeRole> createRole) : IWorkloadSide
 {
@@ -24,7 +24,7 @@ public sealed class ClusterSide(
         var addresses = FreeAddresses(nodes);
         for (var i = 0; i < nodes; i++)
         {
-            // The first core is the load's in other workloads; here every member is both.
+            // Other workloads reserve core 0 for the load generator. Here every member is both load generator and server.
             int? core = plan.Placement == Placement.Pinned ? Math.Min(i, 1) : null;
             _nodes.Add(plan.Processes == 1 ? new LocalNode(createRole(role)) : NodeProcess.Launch(role, core));
         }
@@ -43,15 +43,15 @@ public sealed class ClusterSide(
         var measured = await AllAsync(new NodeMeasure(0, plan.Window.TotalSeconds, 0));
         var leader = measured.MaxBy(static m => m.Operations)!; // there is at least one node
         if (leader.Operations == 0)
-            throw new InvalidDataException("nothing was committed while it was measured");
+            throw new InvalidDataException("nothing was committed during the measurement");
         var isTime = metric == "us";
         if (isTime && leader.Latency is null)
             throw new InvalidDataException("no latencies were measured");
-        // Not null: looked at above.
+        // Latency was checked for null above.
         var value = isTime ? leader.Latency!.P50 : leader.Operations / leader.Seconds;
         return new Sample(value, metric, !isTime, leader.Operations, leader.Seconds)
         {
-            // Nodes in one process all see all of it.
+            // Nodes that share a process each report the whole process's usage.
             Resources = plan.Processes == 1 ? measured[0].Resources
                 : measured.Select(static m => m.Resources).Aggregate(static (a, b) => a.Plus(b)),
             Latency = leader.Latency,
@@ -64,7 +64,7 @@ public sealed class ClusterSide(
         _nodes.Clear();
     }
 
-    /// <summary>Endpoints on loopback that are free for TCP and UDP now.</summary>
+    /// <summary>Returns loopback endpoints that are currently free for both TCP and UDP.</summary>
     public static string[] FreeAddresses(int count)
     {
         var sockets = new List<Socket>();

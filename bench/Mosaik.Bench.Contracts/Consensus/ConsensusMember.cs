@@ -4,8 +4,8 @@ using System.Net;
 namespace Mosaik.Bench.Contracts.Consensus;
 
 /// <summary>
-/// A member of a cluster with a client of its own, which works as long as this member leads: so many commands under way,
-/// the next one when one is done. All members are the same program; who leads decides the cluster.
+/// A cluster member with a built-in load generator, which keeps a fixed number of commands in flight while the member is the leader. All
+/// members run the same code, and the cluster elects the leader.
 /// </summary>
 public abstract class ConsensusMember : INodeRole
 {
@@ -16,13 +16,13 @@ public abstract class ConsensusMember : INodeRole
 
     protected ConsensusPlan Plan { get; private set; } = ConsensusPlan.Parse("");
 
-    /// <summary>Commands that count so far.</summary>
+    /// <summary>The number of commands completed so far.</summary>
     protected virtual long Done => Interlocked.Read(ref _done);
 
     /// <summary>Further results that the member reports with each measurement.</summary>
     protected virtual IReadOnlyDictionary<string, double>? Figures => null;
 
-    /// <summary>Opens the member, and begins to work when it leads.</summary>
+    /// <summary>Starts the member. It generates load once it is the leader.</summary>
     /// <param name="start">Address: its own endpoint; Key: the endpoints of all members, in the same order for all.</param>
     public async Task<NodeReady> StartAsync(NodeStart start)
     {
@@ -60,7 +60,7 @@ public abstract class ConsensusMember : INodeRole
         }
         catch (Exception e) when (e is not OutOfMemoryException)
         {
-            // The cluster was closed under it on purpose.
+            // Expected: closing the cluster fails the commands in flight.
         }
 
         _stop.Dispose();
@@ -70,18 +70,18 @@ public abstract class ConsensusMember : INodeRole
     /// <summary>Starts the member; completes when a leader is known.</summary>
     protected abstract Task OpenAsync(IPEndPoint own, IPEndPoint[] all);
 
-    /// <summary>Completes when this member leads.</summary>
+    /// <summary>Completes when this member is the leader.</summary>
     protected abstract Task WaitForLeadershipAsync(CancellationToken cancellationToken);
 
-    /// <summary>Completes when a command is committed, or, to feed, appended.</summary>
+    /// <summary>Completes when the command is committed or, in feed mode, appended to the leader's log.</summary>
     protected abstract ValueTask ExecuteAsync(ReadOnlyMemory<byte> command);
 
-    /// <summary>Whether an exception says only that somebody else leads now.</summary>
+    /// <summary>Whether the exception only means that this member is no longer the leader.</summary>
     protected abstract bool IsLossOfLeadership(Exception failure);
 
     protected abstract ValueTask CloseAsync();
 
-    /// <summary>Processor time so far of servers that are no members of this program.</summary>
+    /// <summary>Returns the CPU time used so far by external servers, such as etcd.</summary>
     protected virtual double OtherCpuSeconds() => 0;
 
     private async Task LoadAsync(CancellationToken stop)
@@ -96,7 +96,7 @@ public abstract class ConsensusMember : INodeRole
             }
             catch (Exception error) when (IsLossOfLeadership(error))
             {
-                // The next leader's client goes on.
+                // The new leader takes over generating the load.
             }
         }
     }
@@ -114,7 +114,7 @@ public abstract class ConsensusMember : INodeRole
         }
     }
 
-    /// <summary>One client that does not wait for a command before it gives the next one.</summary>
+    /// <summary>Pipelines commands from a single loop, waiting only when the in-flight limit is reached.</summary>
     private async Task FeedAsync(CancellationToken stop)
     {
         var command = NewCommand();

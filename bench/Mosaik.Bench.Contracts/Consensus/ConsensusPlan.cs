@@ -2,13 +2,13 @@ using System.Globalization;
 
 namespace Mosaik.Bench.Contracts.Consensus;
 
-/// <summary>What a consensus workload does, from its variant: <c>n=3,inflight=128,size=64,available,feed</c>.</summary>
-/// <param name="Members">How many members.</param>
-/// <param name="InFlight">How many commands the leader's client has under way.</param>
+/// <summary>The parameters of a consensus benchmark, parsed from a variant such as <c>n=3,inflight=128,size=64,available,feed</c>.</summary>
+/// <param name="Members">The number of members.</param>
+/// <param name="InFlight">The number of commands that the leader's client keeps in flight.</param>
 /// <param name="Size">Bytes of an encoded command.</param>
-/// <param name="IsFeed">Whether the client waits for nothing but the leader's log; what is counted is committed.</param>
-/// <param name="IsAvailable">Our side: whether the profile is Available and not Majority.</param>
-/// <param name="HasLog">DotNext: whether it has its write-ahead log.</param>
+/// <param name="IsFeed">Whether the client waits only for the append to the leader's log. Only committed commands are counted.</param>
+/// <param name="IsAvailable">Mosaik only: whether the safety mode is Available instead of Majority.</param>
+/// <param name="HasLog">DotNext only: whether its write-ahead log is enabled.</param>
 public sealed record ConsensusPlan(int Members, int InFlight, int Size, bool IsFeed, bool IsAvailable, bool HasLog)
 {
     /// <summary>Whether every member flushes to a real disk.</summary>

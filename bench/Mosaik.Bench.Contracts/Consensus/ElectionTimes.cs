@@ -1,6 +1,8 @@
 namespace Mosaik.Bench.Contracts.Consensus;
 
-/// <summary>The timing all sides have, so that only their code differs: time-outs are drawn from 300 to 600 ms.</summary>
+/// <summary>
+/// The Raft timing that all compared systems use, so that only their code differs. Election timeouts range from 300 to 600 ms.
+/// </summary>
 public static class ElectionTimes
 {
     public static readonly TimeSpan Shortest = TimeSpan.FromMilliseconds(300);

@@ -2,15 +2,13 @@ using System.Diagnostics;
 
 namespace Mosaik.Bench.Contracts.Consensus;
 
-/// <summary>
-/// A side of R4 and R7: its leader is killed again and again; what is measured is the time until something is committed without it.
-/// </summary>
+/// <summary>Measures failover (benchmarks R4 and R7): repeatedly kills the leader and times the first commit under a new leader.</summary>
 public abstract class FailoverSide(string name) : IWorkloadSide
 {
     private const int Kills = 10;
     private const int QuickKills = 2;
 
-    // Kills that kept step with heartbeats would always find the same time since the last one.
+    // A random delay before each kill prevents the kills from synchronizing with the heartbeats.
     private static readonly TimeSpan LongestRest = TimeSpan.FromMilliseconds(200);
 
     public string Name => name;
@@ -41,7 +39,7 @@ public abstract class FailoverSide(string name) : IWorkloadSide
 
         gaps.Sort();
         var (median, longest) = ((gaps[(gaps.Count - 1) / 2] + gaps[gaps.Count / 2]) / 2, gaps[^1]);
-        // With so few of them the longest one is the 99th percentile.
+        // With so few samples, the maximum serves as the 99th percentile.
         return new Sample(ReportsMedian ? median : longest, "ms", IsHigherBetter: false, gaps.Count, Stopwatch.GetElapsedTime(start).TotalSeconds)
         {
             Latency = new LatencySummary(median * 1000, longest * 1000, longest * 1000, longest * 1000, gaps.Count),
@@ -60,10 +58,10 @@ public abstract class FailoverSide(string name) : IWorkloadSide
             leader.Kill();
     }
 
-    /// <summary>Kills the leader while clients of the others write.</summary>
+    /// <summary>Kills the leader while clients write to the other members.</summary>
     /// <returns>The time from the kill to the first commit under another leader, as its client sees it.</returns>
     protected abstract Task<TimeSpan> KillLeaderAsync();
 
-    /// <summary>Starts again what was killed; completes when the cluster is whole.</summary>
+    /// <summary>Restarts the killed member, and waits until it has rejoined the cluster.</summary>
     protected abstract Task RestoreAsync();
 }

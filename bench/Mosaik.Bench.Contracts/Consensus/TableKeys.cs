@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace Mosaik.Bench.Contracts.Consensus;
 
-/// <summary>The keys of T1 and T2, which are the same for both sides.</summary>
+/// <summary>The keys of benchmarks T1 and T2, which are the same for Mosaik and etcd.</summary>
 public static class TableKeys
 {
     public const int Rows = 1_000_000, RangeRows = 100;

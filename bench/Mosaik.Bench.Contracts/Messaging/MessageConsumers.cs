@@ -3,8 +3,8 @@ using System.Diagnostics;
 namespace Mosaik.Bench.Contracts.Messaging;
 
 /// <summary>
-/// The receiving node of a messaging workload: counts what arrives, notices what is missing or out of order, and takes the
-/// time since each message was to be sent when the workload has a schedule.
+/// The receiving node of a messaging benchmark. It counts messages and detects loss and reordering. At a fixed rate, it also records each
+/// message's latency from its scheduled send time.
 /// </summary>
 public abstract class MessageConsumers : INodeRole
 {
@@ -17,7 +17,7 @@ public abstract class MessageConsumers : INodeRole
     private long[] _stopUntil = [];
     private long _lost;
 
-    /// <summary>Whether what is lost does not void the round: the side makes no promise, and is shown for its times.</summary>
+    /// <summary>Whether message loss leaves the round valid, because the transport is unreliable and only its latency is of interest.</summary>
     protected virtual bool MayLose => false;
 
     protected MessagePlan Plan { get; private set; } = MessagePlan.Parse("");
@@ -52,10 +52,10 @@ public abstract class MessageConsumers : INodeRole
     /// <summary>Connects, subscribes and starts to receive.</summary>
     protected abstract Task<NodeReady> OpenAsync(NodeStart start);
 
-    /// <summary>The processor time a broker in between has used.</summary>
+    /// <summary>Returns the CPU time that the broker, if any, has used so far.</summary>
     protected virtual double BrokerCpuSeconds() => 0;
 
-    /// <summary>A message arrived. One call at a time per consumer.</summary>
+    /// <summary>Records a received message. Calls for the same consumer must not overlap.</summary>
     protected void OnMessage(int consumer, ReadOnlySpan<byte> message)
     {
         var (producer, number, scheduled) = MessageStamp.Read(message);
@@ -70,7 +70,7 @@ public abstract class MessageConsumers : INodeRole
             Flush(consumer);
     }
 
-    /// <summary>Counts what has arrived: at the end of a batch.</summary>
+    /// <summary>Adds the consumer's pending count to the total. Call it at the end of each batch.</summary>
     protected void Flush(int consumer)
     {
         var pending = _pending[consumer];
@@ -79,7 +79,7 @@ public abstract class MessageConsumers : INodeRole
             _window.Add(pending);
     }
 
-    /// <summary>How long a consumer is not to read now.</summary>
+    /// <summary>Returns how much longer the consumer must pause reading.</summary>
     protected TimeSpan StopOf(int consumer)
     {
         var until = Volatile.Read(ref _stopUntil[consumer]);

@@ -2,20 +2,20 @@ using System.Globalization;
 
 namespace Mosaik.Bench.Contracts.Messaging;
 
-/// <summary>What a messaging workload sends: a variant such as <c>1to8,size=64,rate=1000</c>, in parts.</summary>
-/// <param name="Producers">How many send.</param>
-/// <param name="Consumers">How many receive, each of them everything.</param>
+/// <summary>The parameters of a messaging benchmark, parsed from a variant such as <c>1to8,size=64,rate=1000</c>.</summary>
+/// <param name="Producers">The number of producers.</param>
+/// <param name="Consumers">The number of consumers. Each receives every message.</param>
 /// <param name="Size">Payload bytes of a message.</param>
-/// <param name="Rate">Messages per second of a fixed schedule; 0 = as fast as back-pressure lets them.</param>
+/// <param name="Rate">Messages per second, or 0 to send as fast as backpressure allows.</param>
 /// <param name="CountsBytes">Whether bytes are counted instead of messages.</param>
 /// <param name="StopsOne">Whether the first consumer stops reading for a while.</param>
 /// <param name="SparesOne">Whether the first consumer is not counted.</param>
-/// <param name="StaysAwake">Whether who receives does not sleep between messages, where that can be chosen.</param>
+/// <param name="StaysAwake">Whether receivers poll instead of sleeping between messages, if the system supports that.</param>
 /// <param name="UsesRelay">Whether everything goes through a relay.</param>
 public sealed record MessagePlan(
     int Producers, int Consumers, int Size, int Rate, bool CountsBytes, bool StopsOne, bool SparesOne, bool StaysAwake, bool UsesRelay)
 {
-    /// <summary>How long a stopped consumer does not read.</summary>
+    /// <summary>How long the first consumer pauses.</summary>
     public static TimeSpan StopTime { get; } = TimeSpan.FromSeconds(10);
 
     public static MessagePlan Parse(string variant)

@@ -3,8 +3,7 @@ using System.Diagnostics;
 namespace Mosaik.Bench.Contracts.Messaging;
 
 /// <summary>
-/// The sending node of a messaging workload: each producer sends as fast as back-pressure lets it, or by a fixed schedule
-/// that does not wait for anybody (B5, B6).
+/// The sending node of a messaging benchmark. Each producer sends either as fast as backpressure allows or at a fixed rate (open loop).
 /// </summary>
 public abstract class MessageProducers : INodeRole
 {
@@ -35,7 +34,7 @@ public abstract class MessageProducers : INodeRole
     public virtual async Task<NodeMeasured> MeasureAsync(NodeMeasure measure)
     {
         var measured = await _window.MeasureAsync(measure);
-        // A loop that failed makes the rate of the others meaningless.
+        // Rethrow any producer's failure, because it invalidates the measured rate.
         foreach (var loop in _loops.Where(static l => l.IsFaulted))
             await loop;
         return measured;
@@ -51,7 +50,7 @@ public abstract class MessageProducers : INodeRole
         }
         catch (Exception e) when (e is not OutOfMemoryException)
         {
-            // The connection was closed under them on purpose.
+            // Expected: closing the connection fails the sends in flight.
         }
 
         GC.SuppressFinalize(this);
@@ -63,10 +62,10 @@ public abstract class MessageProducers : INodeRole
     /// <summary>Sends a message; completes when the next one may be sent. The message may then be changed.</summary>
     protected abstract ValueTask SendAsync(int producer, byte[] message);
 
-    /// <summary>Disconnects; sends under way may fail.</summary>
+    /// <summary>Disconnects. Sends in flight may fail.</summary>
     protected abstract ValueTask CloseAsync();
 
-    /// <summary>The bytes of a message that has <paramref name="size"/> bytes on the wire.</summary>
+    /// <summary>Allocates a message whose encoded size is <paramref name="size"/> bytes.</summary>
     protected virtual byte[] NewMessage(int size) => new byte[size];
 
     private async Task SendAllAsync(int producer)

@@ -2,10 +2,10 @@ using System.Buffers.Binary;
 
 namespace Mosaik.Bench.Contracts.Messaging;
 
-/// <summary>The first bytes of every message: who sent it, its number, and when it was to be sent.</summary>
+/// <summary>The header of every benchmark message: its sequence number, scheduled send time and producer.</summary>
 public static class MessageStamp
 {
-    /// <summary>Bytes of a stamp; no message is shorter.</summary>
+    /// <summary>The header's size in bytes, which is also the minimum message size.</summary>
     public const int Length = 20;
 
     public static void Write(Span<byte> message, int producer, long number, long scheduled)

@@ -4,8 +4,8 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Bench.Contracts.Messaging;
 
 /// <summary>
-/// Sleeps until a time stamp to within some microseconds, without spinning: a schedule that spins would take one of two
-/// cores away from those who are measured.
+/// Sleeps until a timestamp, accurate to a few microseconds. It does not spin, because that would take one of two cores from the code under
+/// test.
 /// </summary>
 internal static partial class PreciseSleep
 {
@@ -14,7 +14,7 @@ internal static partial class PreciseSleep
     private const int Absolute = 1;       // TIMER_ABSTIME
     private const long NanosecondsPerSecond = 1_000_000_000;
 
-    /// <summary>Takes away the 50 µs by which the system may delay the timers of this thread.</summary>
+    /// <summary>Removes this thread's timer slack, by which Linux may delay a timer for 50 µs.</summary>
     public static void Prepare()
     {
         if (OperatingSystem.IsLinux())

@@ -17,11 +17,11 @@ public sealed class DotNextMember : ConsensusMember
 {
     private const int Block = 65_536;
 
-    // The log maps every chunk into memory and keeps its file open. Chunks of 4 KiB, its default, would be thousands of
-    // files per second, more than a process may have open after a few seconds.
+    // The log memory-maps every chunk and keeps its file open. The default of 4 KiB would create thousands of files per second and exceed
+    // the open-file limit within seconds.
     private const int ChunkBytes = 1 << 20;
 
-    // Only a snapshot lets the log let go of what came before it.
+    // The log can be compacted only up to a snapshot.
     private const int EntriesPerSnapshot = 50_000;
 
     private RaftCluster? _cluster;
@@ -46,7 +46,7 @@ public sealed class DotNextMember : ConsensusMember
         await _cluster.WaitForLeaderAsync(TimeSpan.FromSeconds(30), CancellationToken.None);
     }
 
-    // Set by OpenAsync, here and below.
+    // OpenAsync sets _cluster before the methods below run.
     protected override async Task WaitForLeadershipAsync(CancellationToken cancellationToken) =>
         await _cluster!.WaitForLeadershipAsync(cancellationToken);
 
@@ -77,7 +77,7 @@ public sealed class DotNextMember : ConsensusMember
             new CountingState(_folder.CreateSubdirectory("state")));
     }
 
-    /// <summary>Counts its entries, whatever they are.</summary>
+    /// <summary>A state machine that only counts log entries.</summary>
     private sealed class CountingState(DirectoryInfo location) : SimpleStateMachine(location)
     {
         private long _count;

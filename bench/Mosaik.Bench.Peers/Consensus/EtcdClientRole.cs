@@ -54,7 +54,7 @@ public sealed class EtcdClientRole : ConsensusMember
     internal static EtcdClient Connect(int port) => new(
         $"http://127.0.0.1:{port}", configureChannelOptions: static o => o.Credentials = Grpc.Core.ChannelCredentials.Insecure);
 
-    /// <summary>Whether a server leads; null if it does not answer.</summary>
+    /// <summary>Returns whether the server is the leader, or null if it does not respond.</summary>
     internal static async Task<bool?> IsLeaderAsync(int port)
     {
         using var client = Connect(port);
@@ -65,11 +65,11 @@ public sealed class EtcdClientRole : ConsensusMember
         }
         catch (Exception failure) when (failure is Grpc.Core.RpcException or OperationCanceledException)
         {
-            return null; // the client gives up in either way when the time is over
+            return null; // the client reports an expired deadline with either exception
         }
     }
 
-    /// <summary>Only a client of the leader saves the way from a follower to it.</summary>
+    /// <summary>Connects to the leader, which avoids the extra hop through a follower.</summary>
     internal static async Task<EtcdClient> ConnectToLeaderAsync(IReadOnlyList<int>? ports = null)
     {
         while (true)

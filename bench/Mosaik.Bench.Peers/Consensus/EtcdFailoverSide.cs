@@ -10,8 +10,8 @@ using Mosaik.Bench.Peers.Messaging;
 namespace Mosaik.Bench.Peers.Consensus;
 
 /// <summary>
-/// etcd's side of R4 and R7: one of the three servers of bench/peers.sh is killed, while clients of the others begin a put every few
-/// milliseconds. It is started again with its data.
+/// Measures etcd's failover (benchmarks R4 and R7). Kills the leader among the three servers of bench/peers.sh while clients send a put to
+/// the others every few milliseconds, and then restarts it with its data.
 /// </summary>
 public sealed class EtcdFailoverSide(IReadOnlyList<int> ports) : FailoverSide("etcd")
 {
@@ -61,7 +61,7 @@ public sealed class EtcdFailoverSide(IReadOnlyList<int> ports) : FailoverSide("e
             survivors.ForEach(static c => c.Dispose());
         }
 
-        // Only what began when it was dead shows that there is another leader.
+        // Only a put that started after the kill proves that there is a new leader.
         async Task PutAsync(EtcdClient client)
         {
             var start = Stopwatch.GetTimestamp();
@@ -74,7 +74,7 @@ public sealed class EtcdFailoverSide(IReadOnlyList<int> ports) : FailoverSide("e
             }
             catch (Exception failure) when (failure is Grpc.Core.RpcException or OperationCanceledException)
             {
-                // Nobody led, or the time was over.
+                // There was no leader, or the deadline expired.
             }
         }
     }
@@ -85,7 +85,7 @@ public sealed class EtcdFailoverSide(IReadOnlyList<int> ports) : FailoverSide("e
         await LeaderAsync();
     }
 
-    /// <summary>Which server leads, when all of them are there.</summary>
+    /// <summary>Waits until all servers respond, and returns the leader's index.</summary>
     private async Task<int> LeaderAsync()
     {
         var patience = Stopwatch.StartNew();

@@ -8,7 +8,7 @@ using Mosaik.Bench.Peers.Messaging;
 
 namespace Mosaik.Bench.Peers.Consensus;
 
-/// <summary>etcd's side of T1 and T2. The client remembers revisions, so a transaction needs no read, and its ranges are serializable reads.</summary>
+/// <summary>etcd's side of benchmarks T1 and T2. The client remembers revisions, so a transaction needs no read, and its ranges are serializable reads.</summary>
 public sealed class EtcdTableRole : ConsensusMember
 {
     private const int MaxOperations = 128;

@@ -5,7 +5,7 @@ using System.Net.Sockets;
 
 namespace Mosaik.Bench.Peers.Messaging;
 
-/// <summary>The servers that <c>bench/peers.sh</c> starts: whether they run, and what they cost.</summary>
+/// <summary>Locates the servers that <c>bench/peers.sh</c> starts, checks that they are running, and reads their CPU time.</summary>
 public static class Brokers
 {
     public const int RedisPort = 7001;
@@ -17,10 +17,10 @@ public static class Brokers
     /// <summary>The JetStream servers of <c>bench/queue-peers.sh</c>.</summary>
     public static IReadOnlyList<int> JetStreamPorts { get; } = [7151, 7152, 7153];
 
-    /// <summary>Where the three members of etcd take clients.</summary>
+    /// <summary>The client ports of the three etcd members.</summary>
     public static IReadOnlyList<int> EtcdPorts { get; } = [7101, 7102, 7103];
 
-    /// <summary>The same of the cluster whose data lies on a disk.</summary>
+    /// <summary>The client ports of the etcd cluster that stores its data on disk.</summary>
     public static IReadOnlyList<int> EtcdDiskPorts { get; } = [7104, 7105, 7106];
 
     /// <summary>The client ports of the cluster with default timeouts.</summary>
@@ -29,7 +29,7 @@ public static class Brokers
     // The unit of /proc, USER_HZ, is 100 on every Linux.
     private const double TicksPerSecond = 100;
 
-    /// <summary>Why a peer cannot be measured now; null if it can.</summary>
+    /// <summary>Returns why a compared system is unavailable, or null if it is running.</summary>
     public static string? WhyMissing(string peer) => peer switch
     {
         "nats" => IsOpen(NatsPort) ? null : "nats-server is not running (bench/peers.sh start nats)",
@@ -42,17 +42,17 @@ public static class Brokers
         _ => null,
     };
 
-    /// <summary>Where the libraries of the unpacked packages are.</summary>
+    /// <summary>The library directory of the Debian packages that <c>bench/peers.sh</c> unpacks.</summary>
     internal static string LibraryPath => Directory.EnumerateDirectories(Path.Combine(Root(), "artifacts", "peers", "usr", "lib"), "*-linux-gnu").First();
 
-    /// <summary>A program of the unpacked packages.</summary>
+    /// <summary>Returns the path of an executable from those packages.</summary>
     internal static string ProgramOf(string name) => Path.Combine(Root(), "artifacts", "peers", "usr", "bin", name);
 
     /// <summary>The process id of a server.</summary>
     public static async Task<int> ProcessOfAsync(string peer) => int.Parse(
         await File.ReadAllTextAsync(Path.Combine(Root(), "artifacts", "peers", $"{peer}.pid")), CultureInfo.InvariantCulture);
 
-    /// <summary>Starts a server that has ended.</summary>
+    /// <summary>Restarts a server that has exited.</summary>
     public static async Task StartAsync(string peer)
     {
         var start = new ProcessStartInfo(Path.Combine(Root(), "bench", "peers.sh")) { RedirectStandardError = true };
@@ -63,7 +63,7 @@ public static class Brokers
         await script.WaitForExitAsync();
     }
 
-    /// <summary>Processor time of a server so far; 0 where the system does not tell.</summary>
+    /// <summary>Returns the CPU time used so far by all processes of a program, or 0 on systems other than Linux.</summary>
     public static double CpuSeconds(string program)
     {
         if (!OperatingSystem.IsLinux())
@@ -75,14 +75,14 @@ public static class Brokers
             {
                 if (File.ReadAllText(process + "/comm").Trim() != program)
                     continue;
-                // Behind the name, which may contain blanks: utime and stime are the fields 14 and 15.
+                // utime and stime are fields 14 and 15. Skip the process name first, because it may contain spaces.
                 var stat = File.ReadAllText(process + "/stat");
                 var fields = stat[(stat.LastIndexOf(')') + 2)..].Split(' ');
                 total += (Ticks(fields[11]) + Ticks(fields[12])) / TicksPerSecond;
             }
             catch (IOException)
             {
-                // It has ended since.
+                // The process has exited meanwhile.
             }
         }
 

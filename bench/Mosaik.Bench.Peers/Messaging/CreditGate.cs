@@ -3,9 +3,8 @@ using Mosaik.Bench.Contracts.Messaging;
 namespace Mosaik.Bench.Peers.Messaging;
 
 /// <summary>
-/// Back-pressure for brokers that have none: consumers report now and then how much they have received, and a producer stops
-/// when the slowest is too far behind. Without it the broker would drop what a fast producer sends (B5). The reports are few
-/// enough to cost nothing: four per window.
+/// Adds credit-based backpressure to brokers that would otherwise drop a fast producer's messages. Consumers report how many messages they
+/// have received, and the producer waits when the slowest is a full window behind. Four reports per window add negligible cost.
 /// </summary>
 internal sealed class CreditGate(MessagePlan plan)
 {
@@ -18,10 +17,10 @@ internal sealed class CreditGate(MessagePlan plan)
     private TaskCompletionSource? _wait;
     private long _sent;
 
-    /// <summary>After how many messages of one producer a consumer reports.</summary>
+    /// <summary>Returns the number of messages from one producer after which a consumer sends a report.</summary>
     public static int ReportEvery(MessagePlan plan) => Math.Max(1, Window(plan) / ReportsPerWindow);
 
-    /// <summary>Before a message is sent: completes when it may be.</summary>
+    /// <summary>Waits until the next message may be sent.</summary>
     public ValueTask EnterAsync()
     {
         lock (_lock)
@@ -33,7 +32,7 @@ internal sealed class CreditGate(MessagePlan plan)
         }
     }
 
-    /// <summary>A consumer reports what it has received from this producer.</summary>
+    /// <summary>Records how many of this producer's messages a consumer has received.</summary>
     public void Report(int consumer, long received)
     {
         lock (_lock)

@@ -5,7 +5,7 @@ using NATS.Client.Core;
 
 namespace Mosaik.Bench.Peers.Messaging;
 
-/// <summary>nats-server with NATS.Client.Core: every producer and consumer has a connection of its own.</summary>
+/// <summary>Connects to nats-server with NATS.Client.Core. Each producer and consumer has a separate connection.</summary>
 internal static class NatsPeer
 {
     public const string Subject = "bench";
@@ -17,11 +17,11 @@ internal static class NatsPeer
         SubPendingChannelCapacity = PendingMessages,
     });
 
-    /// <summary>Where a producer hears what has been received of it.</summary>
+    /// <summary>Returns the subject on which a producer receives the consumers' reports for its <see cref="CreditGate"/>.</summary>
     public static string CreditSubject(int producer) => $"credit.{producer}";
 }
 
-/// <summary>Subscribes and counts.</summary>
+/// <summary>Subscribes to the NATS subject and counts the messages.</summary>
 public sealed class NatsConsumers : MessageConsumers
 {
     private readonly List<NatsConnection> _connections = [];
@@ -44,7 +44,7 @@ public sealed class NatsConsumers : MessageConsumers
             var connection = NatsPeer.Connect();
             _connections.Add(connection);
             var subscription = await connection.SubscribeCoreAsync<byte[]>(NatsPeer.Subject, cancellationToken: _stop.Token);
-            await connection.PingAsync(); // the server has the subscription
+            await connection.PingAsync(); // confirms that the server has registered the subscription
             _ = ReadAsync(connection, subscription, i);
         }
 
@@ -74,7 +74,7 @@ public sealed class NatsConsumers : MessageConsumers
     }
 }
 
-/// <summary>Publishes.</summary>
+/// <summary>Publishes messages to the NATS subject.</summary>
 public sealed class NatsProducers : MessageProducers
 {
     private readonly List<NatsConnection> _connections = [];

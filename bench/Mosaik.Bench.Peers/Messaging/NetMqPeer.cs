@@ -57,12 +57,12 @@ public sealed class NetMqProducers : MessageProducers
         return Task.FromResult(new NodeReady("", ""));
     }
 
-    // Called by one thread of its own: the socket belongs to a thread.
+    // Always called on the same dedicated thread, as NetMQ sockets require.
     protected override ValueTask SendAsync(int producer, byte[] message)
     {
         while (!_socket.TrySendFrame(Step, message) && !IsStopped)
         {
-            // The other side is behind.
+            // Retry until the consumer catches up.
         }
 
         return ValueTask.CompletedTask;

@@ -13,8 +13,8 @@ public sealed class RedisCacheClient : CacheCallers
 
     protected override async Task OpenAsync(NodeStart start) => _database = (_connection = await RedisPeer.ConnectAsync()).GetDatabase();
 
-    protected override async ValueTask<byte[]?> GetAsync(string key) => await _database!.StringGetAsync(key); // it was opened
+    protected override async ValueTask<byte[]?> GetAsync(string key) => await _database!.StringGetAsync(key); // set by OpenAsync
 
     protected override ValueTask SetAsync(string key, byte[] value) =>
-        new(_database!.StringSetAsync(key, value, TimeSpan.FromMinutes(10), When.Always)); // it was opened
+        new(_database!.StringSetAsync(key, value, TimeSpan.FromMinutes(10), When.Always)); // set by OpenAsync
 }

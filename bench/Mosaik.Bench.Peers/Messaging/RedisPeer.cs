@@ -14,7 +14,7 @@ internal static class RedisPeer
     public static Task<ConnectionMultiplexer> ConnectAsync() => ConnectionMultiplexer.ConnectAsync($"127.0.0.1:{Brokers.RedisPort}");
 }
 
-/// <summary>Subscribes and counts. One producer, one consumer.</summary>
+/// <summary>Subscribes to the Redis channel and counts the messages. Supports one producer and one consumer.</summary>
 public sealed class RedisConsumers : MessageConsumers
 {
     private ConnectionMultiplexer? _connection;
@@ -45,7 +45,7 @@ public sealed class RedisConsumers : MessageConsumers
     }
 }
 
-/// <summary>Publishes.</summary>
+/// <summary>Publishes messages to the Redis channel.</summary>
 public sealed class RedisProducers : MessageProducers
 {
     private const int AwaitEvery = 1024;
@@ -66,7 +66,7 @@ public sealed class RedisProducers : MessageProducers
 
     protected override async ValueTask SendAsync(int producer, byte[] message)
     {
-        // Both are set when it was opened. The client keeps the array until it is written: every message has its own.
+        // OpenAsync sets _gate and _publisher. The message is copied because the client holds the array until it has been written.
         await _gate!.EnterAsync();
         var own = message.AsSpan().ToArray();
         if (++_sent % AwaitEvery == 0)

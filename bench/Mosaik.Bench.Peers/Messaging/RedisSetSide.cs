@@ -4,7 +4,7 @@ using Mosaik.Bench.Contracts;
 
 namespace Mosaik.Bench.Peers.Messaging;
 
-/// <summary><c>redis-benchmark</c> with SET of 100 bytes, 50 clients, 16 commands at a time; the time of one.</summary>
+/// <summary>Measures the time per SET with <c>redis-benchmark</c>: 100-byte values, 50 clients and a pipeline depth of 16.</summary>
 public sealed class RedisSetSide : IWorkloadSide
 {
     private const int Requests = 1_000_000;
@@ -27,7 +27,7 @@ public sealed class RedisSetSide : IWorkloadSide
         var output = await process.StandardOutput.ReadToEndAsync();
         await process.WaitForExitAsync();
 
-        // "SET","123456.78","0.5",… under a line of titles.
+        // The CSV output is a header line followed by "SET","123456.78","0.5",…
         var line = output.Split('\n').FirstOrDefault(static l => l.StartsWith("\"SET\"", StringComparison.Ordinal))
             ?? throw new InvalidDataException($"redis-benchmark says {output}");
         var rate = double.Parse(line.Split(',')[1].Trim('"'), CultureInfo.InvariantCulture);

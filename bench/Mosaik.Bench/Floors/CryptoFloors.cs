@@ -4,10 +4,10 @@ using Mosaik.Quic.Crypto;
 
 namespace Mosaik.Bench.Floors;
 
-/// <summary>The primitives a packet and a handshake are made of.</summary>
+/// <summary>Baseline measurements (floors) of the cryptographic primitives used by packets and handshakes.</summary>
 internal static class CryptoFloors
 {
-    /// <summary>What packets are sealed with, or what the base class library has for it.</summary>
+    /// <summary>Measures AES-GCM encryption, with either the transport's implementation or the base class library's.</summary>
     public static FloorResult Seal(TimeSpan window, int length, bool byPlatform)
     {
         const CipherSuite Suite = CipherSuite.Aes128GcmSha256;

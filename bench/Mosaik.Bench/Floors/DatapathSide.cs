@@ -5,8 +5,8 @@ using Mosaik.Bench.Contracts;
 namespace Mosaik.Bench.Floors;
 
 /// <summary>
-/// The encrypted datapath without a protocol: seal, UDP with segmentation, coalesced receive, open; payload bytes per
-/// second at the receiver. Two threads of one process; also the denominator of Q1.
+/// Measures the payload throughput of encrypted UDP without a protocol: encrypt, send with segmentation offload, receive coalesced,
+/// decrypt. It runs on two threads of one process, and is also the baseline of benchmark Q1.
 /// </summary>
 internal sealed class DatapathSide(int segments) : IWorkloadSide
 {

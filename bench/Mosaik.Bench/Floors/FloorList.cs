@@ -1,6 +1,6 @@
 namespace Mosaik.Bench.Floors;
 
-/// <summary>All floors, in the order in which they are measured.</summary>
+/// <summary>Lists all floors in the order in which they run. A floor is a baseline measurement of a socket or cryptographic primitive.</summary>
 internal static class FloorList
 {
     private static readonly TimeSpan Full = TimeSpan.FromSeconds(1.5);

@@ -1,6 +1,6 @@
 namespace Mosaik.Bench.Floors;
 
-/// <summary>What a primitive costs on this machine in this run (B2).</summary>
+/// <summary>The result of a baseline measurement (floor): the cost of a primitive on this machine, in this run.</summary>
 internal sealed record FloorResult(double Value, string Unit, bool IsHigherBetter)
 {
     public double? P50Us { get; init; }
@@ -12,5 +12,5 @@ internal sealed record FloorResult(double Value, string Unit, bool IsHigherBette
     public double LossPercent { get; init; }
 }
 
-/// <summary>A floor: a name, a variant, whether its threads are pinned, and how to measure it for a while.</summary>
+/// <summary>Defines a baseline measurement. <c>MeasureAsync</c> runs it for the given duration.</summary>
 internal sealed record Floor(string Name, string Variant, bool IsPinned, Func<TimeSpan, Task<FloorResult>> MeasureAsync);

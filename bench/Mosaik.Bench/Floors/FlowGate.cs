@@ -3,13 +3,12 @@
 namespace Mosaik.Bench.Floors;
 
 /// <summary>
-/// Keeps a sender of datagrams at most so far ahead of the receiver that nothing is dropped: a floor that loses what it
-/// sent is lower than what the machine can do (B5). A sender that is too far ahead sleeps until half of the distance is
-/// made up, so that waiting costs neither of them processor time.
+/// Limits how far a UDP sender runs ahead of its receiver, because dropped datagrams would understate the machine's throughput. At the
+/// limit, the sender sleeps until the backlog has halved, so waiting uses no CPU time.
 /// </summary>
 internal sealed class FlowGate
 {
-    // Half of what fits into the smallest receive buffer.
+    // Half the capacity of the smallest receive buffer.
     private const long MaxAhead = 1024 * NativeUdp.DatagramSize;
 
     private const int MaxIdleSteps = 10;
@@ -25,7 +24,7 @@ internal sealed class FlowGate
 
     public long Received => Volatile.Read(ref _received);
 
-    /// <summary>By the sender, before each send. False when the receiver does not move any more.</summary>
+    /// <summary>The sender calls this before each send. Returns false if the receiver has stalled.</summary>
     public bool TrySend(int bytes)
     {
         if (_sent - Volatile.Read(ref _received) > MaxAhead && !WaitForHalf())
@@ -34,10 +33,10 @@ internal sealed class FlowGate
         return true;
     }
 
-    /// <summary>By the receiver, after each receive.</summary>
+    /// <summary>The receiver calls this after each receive.</summary>
     public void OnReceived(int bytes)
     {
-        // A full fence: the sender says that it waits and then looks at the count, this side the other way round.
+        // A full fence prevents a lost wake-up: the sender sets _isWaiting and then reads _received, and this method does the reverse.
         Interlocked.Exchange(ref _received, _received + bytes);
         if (!Volatile.Read(ref _isWaiting) || _received < Volatile.Read(ref _sent) - (MaxAhead / 2))
             return;
@@ -58,7 +57,7 @@ internal sealed class FlowGate
             {
                 if (Monitor.Wait(_waiting, Step))
                     continue;
-                // Slow is not dead: on a busy machine the receiver may wait long for a processor.
+                // Tolerate several intervals without progress: on a busy machine, the receiver may wait a long time for a CPU.
                 idle = Received == seen ? idle + 1 : 0;
                 if (idle == MaxIdleSteps)
                     return false;

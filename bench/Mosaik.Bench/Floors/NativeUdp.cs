@@ -4,7 +4,9 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Bench.Floors;
 
-/// <summary>Segmentation, coalescing and placement of threads, on Linux; elsewhere the plain path is measured.</summary>
+/// <summary>
+/// Sets up UDP segmentation offload (GSO), receive coalescing (GRO) and thread affinity on Linux. Other systems run without them.
+/// </summary>
 internal static partial class NativeUdp
 {
     private const int SolUdp = 17;
@@ -28,7 +30,7 @@ internal static partial class NativeUdp
         return socket;
     }
 
-    /// <summary>A socket whose sends are cut into datagrams of <see cref="DatagramSize"/>.</summary>
+    /// <summary>Creates a connected socket, with segmentation if <paramref name="segments"/> is greater than 1.</summary>
     public static Socket Connect(EndPoint remote, int segments)
     {
         var socket = Bind(coalesce: false);
@@ -38,7 +40,7 @@ internal static partial class NativeUdp
         return socket;
     }
 
-    /// <summary>From here on what is sent is cut into datagrams of <see cref="DatagramSize"/>, on Linux.</summary>
+    /// <summary>On Linux, makes the kernel split each later send into datagrams of <see cref="DatagramSize"/> bytes.</summary>
     public static void SendSegmented(Socket socket)
     {
         if (OperatingSystem.IsLinux())

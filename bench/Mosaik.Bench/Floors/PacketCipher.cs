@@ -4,8 +4,8 @@ using Mosaik.Quic.Crypto;
 namespace Mosaik.Bench.Floors;
 
 /// <summary>
-/// What every QUIC packet of 1200 bytes must pay for its encryption and nothing else: one AES-128-GCM call and one AES
-/// block for the header protection, with the ciphers that the product uses on this machine.
+/// Performs only the cryptographic work of a 1200-byte QUIC packet: one AES-128-GCM call, and one AES block for header protection. It uses
+/// the same cipher implementations as Mosaik does on this machine.
 /// </summary>
 internal sealed class PacketCipher : IDisposable
 {
@@ -13,7 +13,7 @@ internal sealed class PacketCipher : IDisposable
     private const int PacketNumberLength = 4;
     private const int HeaderLength = PacketNumberOffset + PacketNumberLength;
 
-    /// <summary>What a datagram carries for the application.</summary>
+    /// <summary>The application payload of one datagram, in bytes.</summary>
     public const int PayloadLength = NativeUdp.DatagramSize - HeaderLength - Aead.TagLength - 7;
 
     private readonly Aead _aead = Aead.Create(CipherSuite.Aes128GcmSha256, new byte[16]);
@@ -35,7 +35,7 @@ internal sealed class PacketCipher : IDisposable
         Mask(packet);
         packet.Slice(PacketNumberOffset, PacketNumberLength).CopyTo(_nonce.AsSpan(8));
         if (!_aead.TryOpen(_nonce, packet[HeaderLength..^Aead.TagLength], packet[^Aead.TagLength..], packet[..HeaderLength]))
-            throw new InvalidDataException("A packet of the floor did not open.");
+            throw new InvalidDataException("A packet failed to decrypt.");
     }
 
     public void Dispose()

@@ -5,7 +5,7 @@ using Mosaik.Bench.Peers;
 
 namespace Mosaik.Bench.Floors;
 
-/// <summary>TCP and SslStream on loopback: round trips, bulk, handshakes.</summary>
+/// <summary>Baseline measurements (floors) of TCP and SslStream on loopback: round trips, bulk transfer and handshakes.</summary>
 internal static class TcpFloors
 {
     public static async Task<FloorResult> RoundTripAsync(TimeSpan window, bool tls)
@@ -102,7 +102,7 @@ internal static class TcpFloors
         var seconds = Stopwatch.GetElapsedTime(start).TotalSeconds;
         var summary = latencies.Summary();
         await stop.CancelAsync();
-        // The server goes on until no client waits for it.
+        // Keep the server running until all clients have finished.
         await Task.WhenAll(clients);
         await stopServing.CancelAsync();
         await serving;
@@ -136,7 +136,7 @@ internal static class TcpFloors
         }
         catch (IOException)
         {
-            // The client has closed; TCP may say so with a reset.
+            // The client closed the connection, which can surface as a TCP reset.
         }
     }
 

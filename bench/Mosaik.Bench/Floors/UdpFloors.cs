@@ -5,12 +5,12 @@ using Mosaik.Bench.Contracts;
 
 namespace Mosaik.Bench.Floors;
 
-/// <summary>UDP on loopback: one-way flow and round trips.</summary>
+/// <summary>Baseline measurements (floors) of UDP on loopback: one-way throughput and round trips.</summary>
 internal static class UdpFloors
 {
     private const int MaxReceive = 65_536;
 
-    /// <summary>Sender thread to receiver thread, counted at the receiver.</summary>
+    /// <summary>Measures the throughput from a sender thread to a receiver thread, at the receiver.</summary>
     public static FloorResult Flow(TimeSpan window, int segments, bool pinned)
     {
         using var receiver = NativeUdp.Bind(coalesce: segments > 1);
@@ -23,7 +23,7 @@ internal static class UdpFloors
                 var buffer = new byte[MaxReceive];
                 try
                 {
-                    // Until the receive timeout, so that what is in the buffer is not counted as lost.
+                    // Read until the receive times out, so that buffered datagrams are not counted as lost.
                     while (true)
                         gate.OnReceived(receiver.Receive(buffer));
                 }
@@ -58,7 +58,7 @@ internal static class UdpFloors
         };
     }
 
-    /// <summary>Blocking threads that send 64 bytes to and fro.</summary>
+    /// <summary>Measures 64-byte round trips between two blocking threads.</summary>
     public static FloorResult RoundTripBlocking(TimeSpan window, bool pinned)
     {
         using var server = NativeUdp.Bind(coalesce: false);
@@ -110,7 +110,7 @@ internal static class UdpFloors
         return Summarize(latencies);
     }
 
-    /// <summary>Asynchronous sockets that send 64 bytes to and fro.</summary>
+    /// <summary>Measures 64-byte round trips between two asynchronous sockets.</summary>
     public static async Task<FloorResult> RoundTripAsync(TimeSpan window)
     {
         using var server = NativeUdp.Bind(coalesce: false);

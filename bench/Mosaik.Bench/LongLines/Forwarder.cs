@@ -5,10 +5,10 @@ using System.Net;
 
 namespace Mosaik.Bench.LongLines;
 
-/// <summary>Carries the packets of a <see cref="Tunnel"/> over their <see cref="Line"/>, which the receiver's port names.</summary>
+/// <summary>Forwards each packet of a <see cref="Tunnel"/> through the <see cref="Line"/> that is registered for the receiver's port.</summary>
 /// <remarks>
-/// Both ends of a transfer are at <see cref="Here"/> and send to <see cref="There"/>. Each packet comes back with its addresses
-/// exchanged, which leaves its checksums right: so each end sees the other one <see cref="There"/>.
+/// Both ends of a transfer bind to <see cref="Here"/> and send to <see cref="There"/>. The forwarder swaps each packet's source and
+/// destination addresses, which keeps its checksums valid, so each end sees the other at <see cref="There"/>.
 /// </remarks>
 internal sealed class Forwarder(Tunnel tunnel, IReadOnlyDictionary<int, Line> lines)
 {
@@ -24,7 +24,7 @@ internal sealed class Forwarder(Tunnel tunnel, IReadOnlyDictionary<int, Line> li
     private long _written;
     private long _late;
 
-    /// <summary>The share of packets that were passed on more than 5 ms after their time: a busy machine is a line of its own.</summary>
+    /// <summary>The fraction of packets forwarded more than 5 ms late. A busy machine adds delay that distorts the emulation.</summary>
     public double LateShare => (double)_late / Math.Max(1, _written);
 
     public void Run(CancellationToken stop)
@@ -49,7 +49,7 @@ internal sealed class Forwarder(Tunnel tunnel, IReadOnlyDictionary<int, Line> li
                 _late += now - due.At > Late ? 1 : 0;
             }
 
-            Thread.Sleep(1);    // fine enough beside 20 ms, and much cheaper than waking for each packet
+            Thread.Sleep(1);    // precise enough for 20 ms round trips, and much cheaper than waking for each packet
         }
     }
 
@@ -62,6 +62,6 @@ internal sealed class Forwarder(Tunnel tunnel, IReadOnlyDictionary<int, Line> li
             return null;
         for (var i = 12; i < 16; i++)
             (packet[i], packet[i + 4]) = (packet[i + 4], packet[i]);
-        return line!.Carry(now, packet.Length, isToReceiver);   // one of the two was found
+        return line!.Carry(now, packet.Length, isToReceiver);   // one of the lookups succeeded
     }
 }

@@ -1,22 +1,24 @@
 namespace Mosaik.Bench.LongLines;
 
 /// <summary>
-/// The way between one sender and one receiver: delay in both directions, and towards the receiver random loss, then a bottleneck
-/// whose queue holds one round trip and drops what comes beyond.
+/// Emulates the network path between one sender and one receiver. Both directions are delayed. Toward the receiver, packets also suffer
+/// random loss and pass a bottleneck whose tail-drop queue holds one round trip of data.
 /// </summary>
 internal sealed class Line(double megabitsPerSecond, TimeSpan roundTrip, double loss, int seed)
 {
-    /// <summary>Smaller packets are no data. They are not lost, so that lines with one seed lose the same packets of a transfer.</summary>
+    /// <summary>
+    /// Smaller packets carry no bulk data. They are exempt from random loss, so that links with the same seed lose the same data packets.
+    /// </summary>
     private const int SmallestData = 600;
 
-    /// <summary>The first packets arrive: a handshake is not what is compared.</summary>
+    /// <summary>The first packets are exempt from random loss, because the handshake is not being measured.</summary>
     private const int Spared = 10;
 
     private readonly Random _random = new(seed);
     private TimeSpan _freeAt;
     private long _packets;
 
-    /// <summary>When a packet arrives; null if it does not.</summary>
+    /// <summary>Returns the packet's arrival time, or null if it is dropped.</summary>
     public TimeSpan? Carry(TimeSpan now, int bytes, bool isToReceiver)
     {
         if (!isToReceiver)

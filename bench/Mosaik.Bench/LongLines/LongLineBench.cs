@@ -5,17 +5,17 @@ using Mosaik.Quic;
 
 namespace Mosaik.Bench.LongLines;
 
-/// <summary>Transfers over long lines that lose packets, beside the kernel's TCP on lines of the same kind.</summary>
+/// <summary>Compares Mosaik's QUIC with the kernel's TCP on emulated high-latency, lossy links.</summary>
 internal sealed record LongLineBench(double Megabits = 20, double Seconds = 30, int Seed = 1)
 {
     private const string Device = "line0";
-    private const int FirstPort = 2000;     // below those that the system chooses
+    private const int FirstPort = 2000;     // below the ephemeral port range
     private static readonly double[] Losses = [0, 0.001, 0.01];
     private static readonly TimeSpan Start = TimeSpan.FromSeconds(5);
 
     public IReadOnlyList<int> RoundTrips { get; init; } = [20, 100, 300];
 
-    /// <summary>Null if the arguments are wrong.</summary>
+    /// <summary>Parses the command-line arguments. Returns null if they are invalid.</summary>
     public static LongLineBench? Parse(ReadOnlySpan<string> arguments)
     {
         var bench = new LongLineBench();
@@ -38,10 +38,12 @@ internal sealed record LongLineBench(double Megabits = 20, double Seconds = 30, 
         return arguments.IsEmpty ? bench : null;
     }
 
-    /// <summary>Prints a table; 0 if every target was met, 2 if one was missed, 3 if this is no place to run it.</summary>
+    /// <summary>
+    /// Prints a table of results. Returns 0 if every target was met, 2 if one was missed, or 3 if the environment is unsuitable.
+    /// </summary>
     public async Task<int> RunAsync()
     {
-        // A fresh network namespace has no address at all. Anywhere else the device and its route would disturb others.
+        // Require a new network namespace, which has no addresses. Elsewhere, the device and its route would affect other programs.
         if (!OperatingSystem.IsLinux() || NetworkInterface.GetAllNetworkInterfaces().Any(static i => i.GetIPProperties().UnicastAddresses.Count > 0))
         {
             await Console.Error.WriteLineAsync("This needs Linux and a network namespace of its own: as root, put 'unshare --net' before the command.");
@@ -59,7 +61,7 @@ internal sealed record LongLineBench(double Megabits = 20, double Seconds = 30, 
         return areMet ? 0 : 2;
     }
 
-    /// <summary>All transfers of one round-trip time run side by side, each on a line of its own.</summary>
+    /// <summary>Runs all transfers for one round-trip time concurrently, each on a separate link.</summary>
     private async Task<bool> MeasureAsync(Tunnel tunnel, int roundTrip, int port)
     {
         (bool IsQuic, CongestionControl Control)[] sides =
@@ -79,7 +81,7 @@ internal sealed record LongLineBench(double Megabits = 20, double Seconds = 30, 
         await await Task.WhenAny([Task.Delay(TimeSpan.FromSeconds(Seconds)), .. running]);
         var rates = all.Select((t, i) => (t.Transfer.Received - before[i]) * 8 / clock.Elapsed.TotalMicroseconds).ToList();
         await stop.CancelAsync();
-        await Task.WhenAll(running).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);     // they end by being cancelled
+        await Task.WhenAll(running).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);     // cancellation is expected
 
         var areMet = true;
         foreach (var (loss, row) in Losses.Zip(rates.Chunk(sides.Length)))

@@ -6,7 +6,7 @@ using Mosaik.Quic;
 
 namespace Mosaik.Bench.LongLines;
 
-/// <summary>One stream that is kept full, of QUIC with its defaults or of the kernel's TCP, to a receiver at a port.</summary>
+/// <summary>A bulk transfer that saturates one stream to the given port, over either QUIC with default settings or the kernel's TCP.</summary>
 internal sealed class Transfer(bool isQuic, CongestionControl control, int port)
 {
     private const int TcpCongestion = 13;
@@ -20,7 +20,7 @@ internal sealed class Transfer(bool isQuic, CongestionControl control, int port)
     /// <summary>Bytes that the receiver has read.</summary>
     public long Received => Volatile.Read(ref _received);
 
-    /// <summary>Ends only by failing, or by being cancelled.</summary>
+    /// <summary>Runs until the transfer fails or is cancelled.</summary>
     public Task RunAsync(CancellationToken stop) => isQuic ? RunQuicAsync(stop) : RunTcpAsync(stop);
 
     private async Task RunQuicAsync(CancellationToken stop)

@@ -5,7 +5,7 @@ using Microsoft.Win32.SafeHandles;
 
 namespace Mosaik.Bench.LongLines;
 
-/// <summary>A network device of Linux whose other side is this program: it reads and writes whole IP packets.</summary>
+/// <summary>A Linux TUN device, through which this program reads and writes whole IP packets.</summary>
 internal sealed partial class Tunnel : IDisposable
 {
     private const int ReadWriteNonBlocking = 0x802;
@@ -26,7 +26,7 @@ internal sealed partial class Tunnel : IDisposable
             throw new Win32Exception(Marshal.GetLastPInvokeError(), "/dev/net/tun cannot be used");
     }
 
-    /// <summary>The length of the next packet; 0 if there is none.</summary>
+    /// <summary>Reads the next packet and returns its length, or 0 if none is available.</summary>
     public int Read(Span<byte> packet) => Read(_device, packet, packet.Length) is >= 0 and var length
         ? (int)length
         : Marshal.GetLastPInvokeError() == NothingThere ? 0 : throw new Win32Exception(Marshal.GetLastPInvokeError());

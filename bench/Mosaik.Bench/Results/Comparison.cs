@@ -3,13 +3,13 @@ using System.Text.Json;
 
 namespace Mosaik.Bench.Results;
 
-/// <summary>Compares ratio lines of runs with a baseline.</summary>
+/// <summary>Compares the ratios in result files with those of a baseline run, to detect regressions.</summary>
 internal static class Comparison
 {
     private const double Tolerance = 0.15;
     private const int MinRounds = 3;
 
-    /// <returns>0 fine, 1 confirmed regression, 2 a MUST missed or not shown, 3 input refused.</returns>
+    /// <returns>The exit code: 0 success, 1 confirmed regression, 2 a required (MUST) target missed or not measured, 3 invalid input.</returns>
     public static int Compare(string baselinePath, IReadOnlyList<string> newPaths, bool requireMust, TextWriter output)
     {
         var baseline = Run.Read(baselinePath);

@@ -6,7 +6,7 @@ namespace Mosaik.Bench.Results;
 /// <summary>Results as JSON, one object per line. Unknown fields are ignored when read.</summary>
 internal static class Lines
 {
-    /// <summary>Raised when a field changes its meaning.</summary>
+    /// <summary>The schema version. Increment it when a field changes its meaning.</summary>
     public const int Schema = 1;
 
     public static JsonSerializerOptions Options { get; } = new(JsonSerializerDefaults.Web)
@@ -48,7 +48,7 @@ internal sealed record SampleLine(
 {
     public string Kind => "sample";
 
-    /// <summary>What the workload shows beside the value.</summary>
+    /// <summary>Additional named results, which are reported but not compared.</summary>
     public IReadOnlyDictionary<string, double>? Figures { get; init; }
 }
 
@@ -64,12 +64,12 @@ internal sealed record RatioLine(
     /// <summary>The mean share of CPU time that the hypervisor withheld during the rounds, in percent.</summary>
     public double StealPct { get; init; }
 
-    /// <summary>Processor time per operation, all processes of the side, in microseconds: less sensitive to noise than rates.</summary>
+    /// <summary>CPU microseconds per operation, summed over all processes. This is less sensitive to noise than a rate.</summary>
     public double OursCpuUsPerOp { get; init; }
 
     public double PeerCpuUsPerOp { get; init; }
 
-    /// <summary>Managed bytes allocated per operation, all processes of the side; a broker's are not known.</summary>
+    /// <summary>Managed bytes allocated per operation, summed over all processes except external brokers.</summary>
     public double OursAllocBytesPerOp { get; init; }
 
     public double PeerAllocBytesPerOp { get; init; }

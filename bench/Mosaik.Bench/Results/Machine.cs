@@ -6,7 +6,7 @@ using Mosaik.Bench.Peers;
 
 namespace Mosaik.Bench.Results;
 
-/// <summary>What the machine is and how busy it is. Facts that the system does not offer are left out.</summary>
+/// <summary>Describes the host and its load. Values that the operating system does not provide are omitted.</summary>
 internal static class Machine
 {
     public static EnvLine Describe(string runId) => new(
@@ -30,7 +30,7 @@ internal static class Machine
         $"{(OperatingSystem.IsLinux() ? "linux" : OperatingSystem.IsWindows() ? "windows" : "macos")}-"
             + $"{RuntimeInformation.ProcessArchitecture.ToString().ToLowerInvariant()}-{Environment.ProcessorCount}c");
 
-    /// <summary>The 1-minute load.</summary>
+    /// <summary>Returns the one-minute load average.</summary>
     public static double Load() => File.Exists("/proc/loadavg")
         ? double.Parse(File.ReadAllText("/proc/loadavg").Split(' ')[0], CultureInfo.InvariantCulture)
         : 0;

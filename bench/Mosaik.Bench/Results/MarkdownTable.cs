@@ -3,7 +3,7 @@ using System.Text.Json;
 
 namespace Mosaik.Bench.Results;
 
-/// <summary>Markdown tables of ratios and floors for the documentation.</summary>
+/// <summary>Formats result files as Markdown tables of ratios and baseline measurements (floors), for the documentation.</summary>
 internal static class MarkdownTable
 {
     public static void Write(IEnumerable<string> paths, TextWriter output)

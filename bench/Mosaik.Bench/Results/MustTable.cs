@@ -2,7 +2,7 @@ using Mosaik.Bench.Workloads;
 
 namespace Mosaik.Bench.Results;
 
-/// <summary>The keys of all ratios that a complete run must show, from the catalog's targets.</summary>
+/// <summary>Lists the keys of all ratios that have a required (MUST) target. A complete run must report each of them.</summary>
 internal static class MustTable
 {
     public static IEnumerable<string> Expected() =>

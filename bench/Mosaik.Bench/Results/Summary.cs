@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace Mosaik.Bench.Results;
 
-/// <summary>What a person wants to know while a run goes on and at its end.</summary>
+/// <summary>Prints human-readable progress during a run, and a summary at its end.</summary>
 internal sealed class Summary(TextWriter output)
 {
     private const int MustMissed = 2;
@@ -14,7 +14,7 @@ internal sealed class Summary(TextWriter output)
     public void Show(FloorLine floor) =>
         output.WriteLine($"floor {floor.Name} {floor.Variant} {floor.Placement}: {Number(floor.Value)} {floor.Unit}");
 
-    /// <summary>Samples are many and stay in the file, except what only they can show.</summary>
+    /// <summary>Prints only a sample's additional results, which no ratio line contains.</summary>
     public void Show(SampleLine s)
     {
         if (s is not { Discarded: false, Figures: { } figures })
@@ -38,7 +38,7 @@ internal sealed class Summary(TextWriter output)
             _missed.Add(Name(r));
     }
 
-    /// <summary>A ratio that was asked for and could not be measured: its target counts as not shown.</summary>
+    /// <summary>Reports that a requested ratio could not be measured. A required (MUST) target then counts as missed.</summary>
     public void NotShown(string name, bool hasMust)
     {
         output.WriteLine($"{name}: not shown");
@@ -52,7 +52,7 @@ internal sealed class Summary(TextWriter output)
         _failed.Add(name);
     }
 
-    /// <returns>The exit code: 0 fine, 2 a MUST missed or not shown, 3 a side failed.</returns>
+    /// <returns>The exit code: 0 success, 2 a required target missed or not measured, 3 a measured system failed.</returns>
     public int End()
     {
         output.WriteLine(

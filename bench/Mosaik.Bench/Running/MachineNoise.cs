@@ -3,17 +3,15 @@ using System.Globalization;
 
 namespace Mosaik.Bench.Running;
 
-/// <summary>
-/// What the machine did besides a round (B7): processor time of others, and time stolen by the hypervisor.
-/// </summary>
+/// <summary>Measures interference during a benchmark round: CPU time used by other processes, and time stolen by the hypervisor.</summary>
 /// <remarks>
-/// The load average cannot tell, because it contains the benchmark itself: with two busy processes on two cores every round
-/// but the first would be refused. The processor time of this process and of the children it has waited for is taken off
-/// what all processes used. Interrupts are left out: most of them are the benchmark's own packets.
+/// The load average is unsuitable because it includes the benchmark: with two busy processes on two cores, every round after the first
+/// would be rejected. Instead, the CPU time of this process and its reaped children is subtracted from the system's total. Interrupts are
+/// excluded, because the benchmark's own packets cause most of them.
 /// </remarks>
 internal sealed class MachineNoise
 {
-    /// <summary>Others may use half a core: the amount of load that B7 tolerates.</summary>
+    /// <summary>A round is noisy if other processes use more cores than this.</summary>
     private const double MaxForeignCores = 0.5;
 
     private const double MaxStealPercent = 1;
@@ -24,8 +22,8 @@ internal sealed class MachineNoise
     private readonly long _start = Stopwatch.GetTimestamp();
     private readonly Ticks _before = Read();
 
-    /// <summary>Ends the round.</summary>
-    /// <returns>The part of all time that was stolen, and why the round is noisy, if it is.</returns>
+    /// <summary>Finishes the measurement.</summary>
+    /// <returns>The steal time in percent, and why the round is noisy (null if it is not).</returns>
     public (double StealPercent, string? Reason) End()
     {
         var after = Read();
@@ -41,7 +39,7 @@ internal sealed class MachineNoise
             return default;
         // user nice system idle iowait irq softirq steal
         var all = Numbers(File.ReadLines("/proc/stat").First(), skip: 1);
-        // Behind the name, which may contain blanks: utime stime cutime cstime are the fields 14 to 17.
+        // utime, stime, cutime and cstime are fields 14 to 17. Skip the process name first, because it may contain spaces.
         var stat = File.ReadAllText("/proc/self/stat");
         var own = Numbers(stat[(stat.LastIndexOf(')') + 1)..], skip: 11);
         return new Ticks(all[0] + all[1] + all[2], own[0] + own[1] + own[2] + own[3], all[7], all.Sum());

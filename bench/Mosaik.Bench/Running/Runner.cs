@@ -6,10 +6,10 @@ using Mosaik.Bench.Results;
 namespace Mosaik.Bench.Running;
 
 /// <summary>
-/// Runs workloads so that a result can be trusted on a machine that does other things: floors first; ours and the peers interleaved, round by
-/// round; ratios per round, oriented so that larger is better, and their median. A round that the machine disturbed is
-/// repeated; when it stays disturbed the last attempt is kept and says so, for a machine that is never quiet shall still
-/// give ratios, which suffer less than rates. A round that lost application data is void.
+/// Runs benchmarks in a way that tolerates a shared machine. The baseline measurements (floors) run first. Each round then runs Mosaik and
+/// the compared systems (peers) in turn and yields a ratio, where larger is better. The result is the median ratio. A noisy round is
+/// repeated. If it stays noisy, the last attempt is kept and marked, because noise affects ratios less than absolute rates. A round that
+/// lost application data is discarded.
 /// </summary>
 internal sealed class Runner(ResultWriter writer, Summary summary, RunOptions options)
 {
@@ -42,7 +42,7 @@ internal sealed class Runner(ResultWriter writer, Summary summary, RunOptions op
     public async Task RunAsync(Workload workload)
     {
         var placements = options.Placements ?? (options.IsQuick ? [workload.Placements[0]] : workload.Placements);
-        // One process has no two places.
+        // Pinning to separate cores requires at least two processes.
         if (Processes(workload) == 1)
             placements = [Placement.Free];
         var variants = options.Variants.Count > 0 ? workload.Variants.Where(options.Variants.Contains)
@@ -82,7 +82,7 @@ internal sealed class Runner(ResultWriter writer, Summary summary, RunOptions op
 
     private int Processes(Workload workload) => options.Processes ?? workload.Processes;
 
-    // One round of B1: ours, then each peer; the next round begins with ours again.
+    // Runs one round: Mosaik first, then each compared system.
     private async Task<Round?> RoundAsync(Workload workload, RunPlan plan, List<IWorkloadSide> peers, int round)
     {
         for (var attempt = 0; ; attempt++)
@@ -123,7 +123,7 @@ internal sealed class Runner(ResultWriter writer, Summary summary, RunOptions op
         }
         catch (Exception e) when (e is not OutOfMemoryException)
         {
-            // The others can still be measured; the run as a whole has failed.
+            // Mark the run as failed, but continue with the remaining measurements.
             summary.Failed($"{workload.Id} {plan.Variant} {side.Name}", e.Message);
             return null;
         }

@@ -14,7 +14,7 @@ using Mosaik.Bench.Workloads.Web;
 
 namespace Mosaik.Bench.Workloads;
 
-/// <summary>All workloads, with the ratios to the peers that each has to reach.</summary>
+/// <summary>Lists all benchmarks, with their target ratios to the compared systems (peers). bench/README.md describes them by id.</summary>
 internal static class Catalog
 {
     private const double MegaByte = 1e6;
@@ -28,7 +28,7 @@ internal static class Catalog
         .. JobWorkloads.All,
     ];
 
-    /// <summary>What <c>micro</c> runs, by the names it takes.</summary>
+    /// <summary>The benchmarks of the <c>micro</c> command, by argument name.</summary>
     public static IReadOnlyDictionary<string, Workload> Micro { get; } =
         new SortedDictionary<string, Workload>(StringComparer.OrdinalIgnoreCase) { ["codec"] = X1(), ["catalog"] = M1() };
 
@@ -39,11 +39,11 @@ internal static class Catalog
         QuickVariants = ["order", "order-hand", "entry", "ints"],
         Ours = static _ => new PostcardCodec(),
         Peers = static _ => PeerList.Codecs,
-        // "≤ 2 × the peer's time" is stored as a ratio of at least 1/2 (B1).
+        // "At most twice the peer's time" is stored as a ratio of at least 1/2.
         Targets = static (variant, peer) => (variant, peer) switch
         {
-            // Published without a target: MemoryPack copies the memory of a list, whatever is in it, while the form of
-            // postcard has to be computed from every number. The list of the target is "ints" (see CodecData).
+            // These variants have no target: MemoryPack copies a list's memory regardless of its values, whereas postcard encodes each
+            // number. The target applies to "ints" (see CodecData).
             ("ints-small" or "ints-mixed", _) => null,
             ("order-hand", "memorypack") => new Target(1, null),
             (_, "memorypack") => new Target(1 / 2.0, 1 / 1.3),
@@ -52,14 +52,14 @@ internal static class Catalog
         },
     };
 
-    // The peers are smaller catalogs of our own: what an entry costs must not depend on how many others there are.
+    // Compares a large peer catalog with smaller ones: the cost per entry must not depend on the catalog's size.
     private static Workload M1() => new(
-        "M1", "a catalog of 10,000 peers beside smaller ones", "time",
+        "M1", "a catalog of 10,000 peers compared with smaller ones", "time",
         ["lookup", "iterate", "keep-alive", "upsert", "sync-send", "sync-known", "sync-merge"], 1, [Placement.Free])
     {
         Ours = static _ => new CatalogSide("n=10000", 10_000),
         Peers = static _ => [static () => new CatalogSide("n=1000", 1_000), static () => new CatalogSide("n=100", 100)],
-        // No growth is a ratio of 1; what remains is caches and the depth of a tree. One step per peer would be 0.01 to 0.1.
+        // Constant cost gives a ratio of 1, reduced by cache misses and tree depth. Linear cost would give 0.01 to 0.1.
         Targets = static (variant, _) => variant switch
         {
             "keep-alive" => new Target(0.5, 0.8),
@@ -101,7 +101,7 @@ internal static class Catalog
     };
 
     private static Workload Q3() => new(
-        "Q3", "bytes over one stream while 1,000,000 random and 100,000 well-formed first datagrams arrive", "rate",
+        "Q3", "bytes over one stream while 1,000,000 random and 100,000 valid Initial datagrams arrive", "rate",
         ["rate=25000", "rate=250000"], 2, [Placement.Free])
     {
         QuickVariants = ["rate=25000"],
@@ -111,16 +111,16 @@ internal static class Catalog
             static () => new StrangersSide("undisturbed", StrangersTarget.None, CreateRole),
             static () => new StrangersSide("sent-elsewhere", StrangersTarget.Elsewhere, CreateRole),
         ],
-        // At the higher rate two cores lose more than a tenth to the sender alone, as "sent-elsewhere" shows.
+        // The higher rate has no target: on two cores, generating the flood alone costs over 10 %, as "sent-elsewhere" shows.
         Targets = static (variant, peer) => (variant, peer) is ("rate=25000", "undisturbed") ? new Target(0.9, null) : null,
     };
 
     private static Workload Q4() => new(
-        "Q4", "requests and answers of 64 B on one connection, 64 in flight", "rate",
+        "Q4", "requests and responses of 64 B on one connection, 64 in flight", "rate",
         [RequestVariants.OneStream, RequestVariants.StreamEach], 2, [Placement.Free, Placement.Pinned])
     {
         Ours = static variant => Requests("mosaik", "quic-request-server", "quic-request-client", variant),
-        // It has nothing but one stream of bytes.
+        // SslStream has no multiplexing, so it always uses one stream.
         Peers = static _ =>
             [static () => Requests("sslstream", "ssl-request-server", "ssl-request-client", RequestVariants.OneStream)],
         Targets = static (_, _) => null,
@@ -135,7 +135,7 @@ internal static class Catalog
         Floor = Encrypted,
     };
 
-    /// <summary>Bytes over one stream between two processes: Q1, and what others compare with.</summary>
+    /// <summary>Measures the throughput of one stream between two processes. This is Q1, and the reference for other benchmarks.</summary>
     public static IWorkloadSide OneStream(string name) => new TwoNodeSide(
         name, "quic-sink", "quic-source", measureAtServer: true, "MB/s", MegaByte, Start(concurrency: 1), GibiByte, CreateRole);
 

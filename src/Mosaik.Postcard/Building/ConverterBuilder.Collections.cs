@@ -67,7 +67,7 @@ internal sealed partial class ConverterBuilder
         return ExtendedCollectionConverter<TDictionary>.Around(new MapConverter<TDictionary, TKey, TValue>(dictionaryShape, key, value, order));
     }
 
-    // The state of a visit to a collection whose annotations say that no element is null.
+    // The visitor state for a collection whose elements are annotated as non-nullable.
     private static readonly object NoNulls = new();
 
     /// <summary>A collection accepts null strings unless the member that holds it is annotated otherwise.</summary>
@@ -80,7 +80,7 @@ internal sealed partial class ConverterBuilder
                 : ConverterOf(element);
         }
 
-        // Annotations reach only as far as type arguments do, which also ends the descent into a collection of itself.
+        // Annotations exist only for array elements and type arguments. This also stops the recursion for a collection of its own type.
         var isAnnotated = typeof(TCollection).IsArray || typeof(TCollection).GenericTypeArguments.Contains(typeof(T));
         return isAnnotated ? ConverterWithoutNulls(element) : ConverterOf(element);
     }

@@ -8,8 +8,8 @@ namespace Mosaik.Postcard.Building;
 
 internal sealed partial class ConverterBuilder
 {
-    // A computed property is not on the wire; one that holds a value and cannot be set is refused, as it would arrive empty.
-    // One that may be either is tried when values are written.
+    // Computed properties are not serialized. A property that stores a value but cannot be set is rejected, because the value would be
+    // lost. Ambiguous properties are checked by ProbingConverter when values are written.
     public override object? VisitObject<T>(IObjectTypeShape<T> objectShape, object? state = null)
     {
         if (IsOptional(typeof(T)))
@@ -44,12 +44,12 @@ internal sealed partial class ConverterBuilder
 
         if (members.Count == 0 && !ReferenceEquals(state, Variant) && HiddenState.IsIn(typeof(T)))
             throw Refuse<T>("none of its state is publicly readable and settable, so it would be deserialized empty");
-        var converter = (PostcardConverter<T>)constructor.Accept(this, members)!; // VisitConstructor returns one
+        var converter = (PostcardConverter<T>)constructor.Accept(this, members)!; // VisitConstructor returns a converter
         GetterProbe<T>[] probes =
         [
             .. objectShape.Properties.Where(p => p.HasGetter && !members.Exists(m => m.Property == p) && HiddenState.MayBeShownBy(p))
-                .Select(p => (GetterProbe<T>)p.Accept(this, Probe)!), // VisitProperty returns one
-            .. members.Where(m => custom.Count == 0 && HiddenState.MayBeConvertedTwice(m)).Select(m => (GetterProbe<T>)m.Property.Accept(this, ExactProbe)!), // likewise
+                .Select(p => (GetterProbe<T>)p.Accept(this, Probe)!), // VisitProperty returns a probe
+            .. members.Where(m => custom.Count == 0 && HiddenState.MayBeConvertedTwice(m)).Select(m => (GetterProbe<T>)m.Property.Accept(this, ExactProbe)!), // as above
         ];
         return probes.Length == 0 ? converter : new ProbingConverter<T>(converter, probes);
     }
@@ -57,7 +57,7 @@ internal sealed partial class ConverterBuilder
     public override object? VisitConstructor<TDeclaringType, TArgumentState>(
         IConstructorShape<TDeclaringType, TArgumentState> constructorShape, object? state = null)
     {
-        var members = (List<WireMember>)state!; // given by VisitObject
+        var members = (List<WireMember>)state!; // passed by VisitObject
         var writers = new MemberWriter<TDeclaringType>[members.Count];
         var readers = new object[members.Count];
         for (var i = 0; i < members.Count; i++)
@@ -102,11 +102,11 @@ internal sealed partial class ConverterBuilder
         if (ReferenceEquals(state, OptionalValue))
             return new OptionalConverter<TPropertyType>(converter);
 
-        // A converter of the program's own knows what it does with null.
+        // A custom converter handles null itself.
         if (converter.GetType().Assembly == typeof(PostcardConverter).Assembly && annotations.Unsupported is { } nullable)
             throw Refuse<TDeclaringType>($"elements of '{propertyShape.Name}' may be null, which postcard supports only for strings and "
                 + $"Optional<{nullable.Name}>");
-        var member = (WireMember)state!; // given by VisitConstructor
+        var member = (WireMember)state!; // passed by VisitConstructor
         var isOption = IsOption(propertyShape);
         var getter = propertyShape.GetGetter();
         var writer = isOption
@@ -124,14 +124,14 @@ internal sealed partial class ConverterBuilder
     public override object? VisitParameter<TArgumentState, TParameterType>(
         IParameterShape<TArgumentState, TParameterType> parameterShape, object? state = null)
     {
-        var (converter, isOption) = ((PostcardConverter<TParameterType>, bool))state!; // given by VisitProperty, for the same type
+        var (converter, isOption) = ((PostcardConverter<TParameterType>, bool))state!; // passed by VisitProperty, for the same type
         return CreateReader(parameterShape.GetSetter(), converter, isOption);
     }
 
     private static readonly object OptionalValue = new();
     private static readonly object Probe = new(), ExactProbe = new();
 
-    // A variant without members is told by its tag. What else it holds is the same tag, as in a union of F#.
+    // The visitor state for a union case. A case without members is identified by its tag, which is its only hidden state (as in F#).
     private static readonly object Variant = new();
 
     private static object CreateReader<TOwner, T>(Setter<TOwner, T> setter, PostcardConverter<T> converter, bool isOption) =>
@@ -153,11 +153,11 @@ internal sealed partial class ConverterBuilder
                 if (isOption)
                     writer.WriteOption(value is not null);
                 if (!isOption || value is not null)
-                    converter.Write(ref writer, in value!); // a converter refuses a null that it cannot write
+                    converter.Write(ref writer, in value!); // the converter rejects an unsupported null
             };
         }
 
-        // A nullable member that an old value lacks is null whatever its initializer says, which needs no constructor to run.
+        // A nullable member that is missing from older data becomes null regardless of its initializer, so no constructor has to run.
         if (isOption)
             return static (ref writer, _) => writer.WriteOption(false);
         if (property.PropertyType is IOptionalTypeShape || IsOptional(typeof(T)))
@@ -191,7 +191,7 @@ internal sealed partial class ConverterBuilder
         return (definition is PropertyInfo p ? p.PropertyType : ((FieldInfo)definition).FieldType).IsGenericParameter;
     }
 
-    // Simple types the shape provider knows but postcard does not; their shapes are empty objects.
+    // Types that the shape provider describes as empty objects, and that postcard cannot represent.
     private static bool IsUnmapped(Type type) =>
         type == typeof(object) || type == typeof(Half) || type == typeof(StringBuilder)
         || type.IsPointer || type.IsAssignableTo(typeof(Delegate)) || type.IsAssignableTo(typeof(Exception))

@@ -6,8 +6,8 @@ using PolyType.Abstractions;
 namespace Mosaik.Postcard.Building;
 
 /// <summary>
-/// Builds the converter tree of a type by walking its shape once. Everything that cannot be mapped is refused here,
-/// with the way to it in the message, and never when a value is written or read.
+/// Builds the converter tree of a type by visiting its PolyType shape once. Unsupported types are rejected here, with the member path in
+/// the message, rather than when a value is written or read.
 /// </summary>
 /// <remarks>
 /// Order of precedence for each type: a converter given to the serializer, one named by
@@ -54,7 +54,7 @@ internal sealed partial class ConverterBuilder(FrozenDictionary<Type, PostcardCo
         {
             if (unionCase.Tag is < 0 or > MaxUnionTag || !tags.Add(unionCase.Tag))
                 throw Refuse<TUnion>($"the tag {unionCase.Tag} of {unionCase.Name} is a duplicate or is outside the range 0 to {MaxUnionTag}");
-            cases[unionCase.Index] = (UnionCase<TUnion>)unionCase.Accept(this)!; // VisitUnionCase returns one
+            cases[unionCase.Index] = (UnionCase<TUnion>)unionCase.Accept(this)!; // VisitUnionCase returns a case
         }
 
         return new UnionConverter<TUnion>(unionShape.GetGetUnionCaseIndex(), cases);
@@ -63,7 +63,7 @@ internal sealed partial class ConverterBuilder(FrozenDictionary<Type, PostcardCo
     public override object? VisitUnionCase<TUnionCase, TUnion>(
         IUnionCaseShape<TUnionCase, TUnion> unionCaseShape, object? state = null)
     {
-        // A union that is its own variant has the same type for both; its fields are then those of its plain shape.
+        // If the union type is itself a case, use its object shape, because the cached converter is the union's.
         var converter = typeof(TUnionCase) == typeof(TUnion)
             ? (PostcardConverter<TUnionCase>)unionCaseShape.UnionCaseType.Accept(this, Variant)! // the builder returns converters
             : ConverterOf(unionCaseShape.UnionCaseType);
@@ -81,7 +81,7 @@ internal sealed partial class ConverterBuilder(FrozenDictionary<Type, PostcardCo
         || shape.AttributeProvider.GetCustomAttribute<PostcardConverterAttribute>(inherit: false) is not null;
 
     private PostcardConverter<T> ConverterOf<T>(ITypeShape<T> shape) =>
-        (PostcardConverter<T>)self.Invoke(shape, this)!; // the cache and the builder only hold converters of T for T
+        (PostcardConverter<T>)self.Invoke(shape, this)!; // the converter for a shape of T is always a PostcardConverter<T>
 
     private NotSupportedException RefuseMember<T>(string member) => new(
         $"{typeof(T)} cannot be encoded as postcard{Place()}: its member '{member}' has no public setter, so it would "

@@ -3,12 +3,15 @@ using PolyType.Abstractions;
 
 namespace Mosaik.Postcard.Building;
 
-/// <summary>What the nullable annotations of a member say about the elements of its type.</summary>
+/// <summary>The nullability of a member's array elements or type arguments, according to its annotations.</summary>
 /// <param name="Unsupported">A type that may be null in a place where postcard has no encoding for null; null if there is none.</param>
 /// <param name="HasNoNulls">Whether all elements are annotated as not null.</param>
 internal readonly record struct ElementAnnotations(Type? Unsupported, bool HasNoNulls)
 {
-    /// <summary>Code without annotations says nothing, and neither do members of generic types, whose arguments have none.</summary>
+    /// <summary>
+    /// Reads a member's annotations. Returns the default for unannotated code, and for members of generic types, whose type arguments have
+    /// no annotations at run time.
+    /// </summary>
     public static ElementAnnotations Of(IPropertyShape property)
     {
         if (AppContext.TryGetSwitch("System.Reflection.NullabilityInfoContext.IsSupported", out var isSupported) && !isSupported)

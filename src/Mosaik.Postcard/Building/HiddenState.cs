@@ -6,17 +6,14 @@ using PolyType.Abstractions;
 
 namespace Mosaik.Postcard.Building;
 
-/// <summary>
-/// Finds what an object holds and its image would leave out, so that the type is refused instead of arriving without it.
-/// </summary>
+/// <summary>Detects object state that serialization would omit, so that the type is rejected instead of silently losing data.</summary>
 internal static class HiddenState
 {
     private const BindingFlags OwnFields =
         BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
 
     /// <summary>
-    /// Whether a member that cannot be set from outside holds a value of its own. One that is computed from others does
-    /// not: the compiler writes the getters of those that hold one.
+    /// Whether a member stores a value instead of computing it: it is a field, has a setter, or has a compiler-generated getter.
     /// </summary>
     public static bool IsHeldBy(IPropertyShape property) => property.MemberInfo switch
     {
@@ -27,11 +24,10 @@ internal static class HiddenState
     };
 
     /// <summary>
-    /// Whether a member that counts as computed may show a private field instead: there is one of its name, or both are collections
-    /// or numbers.
+    /// Whether a get-only property may expose a private field: a field has the same name, or both are collections, or both are numbers.
     /// </summary>
     [UnconditionalSuppressMessage("Trimming", "IL2075", Justification =
-        "Where fields may have been trimmed, which is where dynamic code is missing, every collection is suspected.")]
+        "Without dynamic code, fields may have been trimmed, so every collection is checked.")]
     public static bool MayBeShownBy(IPropertyShape property)
     {
         var isCollection = IsCollection(property.PropertyType.Type);
@@ -52,9 +48,9 @@ internal static class HiddenState
         return false;
     }
 
-    /// <summary>Whether a type without any member on the wire holds something all the same.</summary>
+    /// <summary>Whether a type without serialized members nevertheless has state.</summary>
     [UnconditionalSuppressMessage("Trimming", "IL2070", Justification =
-        "Fields that the trimmer has removed are missed; the types of the framework, the likeliest mistake, are known by name.")]
+        "Trimmed fields are missed, but framework types, the likeliest mistake, are recognized by namespace.")]
     [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "The same holds for base types.")]
     public static bool IsIn(Type type)
     {
@@ -71,7 +67,10 @@ internal static class HiddenState
         return false;
     }
 
-    /// <summary>Whether a member is a number or a text that only a constructor assigns, which may convert it again when it is read.</summary>
+    /// <summary>
+    /// Whether a member is a number or string that only a constructor assigns. That constructor might transform the value again on
+    /// deserialization.
+    /// </summary>
     public static bool MayBeConvertedTwice(WireMember member) => member is { Parameter: not null, Property.MemberInfo: PropertyInfo { CanWrite: false } property }
         && (IsNumber(property.PropertyType) || property.PropertyType == typeof(string)) && property.DeclaringType?.Assembly != typeof(object).Assembly;
 
@@ -79,7 +78,9 @@ internal static class HiddenState
 
     private static bool IsCollection(Type type) => type != typeof(string) && type.IsAssignableTo(typeof(IEnumerable));
 
-    /// <summary><c>lines</c> for <c>_lines</c>, <c>m_lines</c>, and the compiler's <c>&lt;lines&gt;P</c>.</summary>
+    /// <summary>
+    /// Strips field name decorations: <c>_lines</c>, <c>m_lines</c> and the compiler's <c>&lt;lines&gt;P</c> all become <c>lines</c>.
+    /// </summary>
     private static string PlainName(string field) =>
         field.StartsWith('<') ? field[1..].Split('>')[0] : field.StartsWith("m_", StringComparison.Ordinal) ? field[2..] : field.Trim('_');
 }

@@ -16,7 +16,7 @@ internal sealed class LateSetters : TypeShapeVisitor
     public static bool CanSet(IPropertyShape property) =>
         property.HasGetter && HiddenState.IsHeldBy(property) && (Included(property) is not null || RefillOf(property.PropertyType) is not null);
 
-    /// <summary>The setter of a member for which <see cref="CanSet"/> holds.</summary>
+    /// <summary>Creates the setter of a member. <see cref="CanSet"/> must be true for it.</summary>
     public static Setter<TOwner, T> Of<TOwner, T>(IPropertyShape<TOwner, T> property)
     {
         if (Included(property) is { } included)

@@ -3,19 +3,18 @@ using PolyType.Abstractions;
 
 namespace Mosaik.Postcard.Building;
 
-/// <summary>A property or field that is on the wire.</summary>
+/// <summary>A serialized property or field.</summary>
 /// <param name="Property">The property or field.</param>
-/// <param name="Parameter">What sets it while the object is constructed: a parameter or an initializer; null = its setter.</param>
+/// <param name="Parameter">The constructor parameter or initializer that sets the member, or null if it is set after construction.</param>
 internal sealed record WireMember(IPropertyShape Property, IParameterShape? Parameter)
 {
     /// <summary>Whether the member is set by <see cref="LateSetters"/>.</summary>
     public bool IsLate => Parameter is null && !Property.HasSetter;
 
     /// <summary>
-    /// What is on the wire of an object: every property or field that can be set, by a constructor parameter of the same name and
-    /// type, an initializer, a setter or <see cref="LateSetters"/>.
-    /// Order: ascending PropertyShape.Order where one is set; otherwise the parameters of a
-    /// positional record, then the declaration.
+    /// Returns an object's serialized members: every property or field that can be set by a constructor parameter of the same name and
+    /// type, an initializer, a setter or <see cref="LateSetters"/>. They are sorted by PropertyShape.Order if it is used. Otherwise a
+    /// positional record's parameters come first, followed by the rest in declaration order.
     /// </summary>
     public static List<WireMember> Of(IObjectTypeShape shape)
     {
@@ -43,7 +42,7 @@ internal sealed record WireMember(IPropertyShape Property, IParameterShape? Para
         return [.. members.OrderBy(m => positions[m.Property])];
     }
 
-    /// <summary>The property or field that has the value of a constructor parameter.</summary>
+    /// <summary>Finds the property or field that corresponds to a constructor parameter.</summary>
     public static IPropertyShape? Find(IObjectTypeShape shape, IParameterShape parameter) =>
         Match(shape, parameter, StringComparison.Ordinal) ?? Match(shape, parameter, StringComparison.OrdinalIgnoreCase);
 

@@ -4,7 +4,7 @@ using System.Net.Sockets;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>IPAddress as IpAddr: 0 and 4 octets, or 1 and 16 octets. The scope id is not encoded.</summary>
+/// <summary>Encodes IPAddress as Rust's IpAddr: tag 0 followed by 4 bytes, or tag 1 followed by 16 bytes. The scope id is not encoded.</summary>
 internal readonly struct IPAddressCodec : IValueCodec<IPAddress>
 {
     private const byte V4 = 0;
@@ -31,7 +31,7 @@ internal readonly struct IPAddressCodec : IValueCodec<IPAddress>
     }
 }
 
-/// <summary>IPEndPoint as SocketAddr: the address and a varint port.</summary>
+/// <summary>Encodes IPEndPoint as Rust's SocketAddr: the address and a varint port.</summary>
 internal readonly struct IPEndPointCodec : IValueCodec<IPEndPoint>
 {
     public static int MinimumSize => 6;

@@ -4,7 +4,7 @@ using System.Numerics;
 namespace Mosaik.Postcard.Converters;
 
 /// <summary>
-/// BigInteger as Rust's BigInt: its sign (−1, 0 or 1 as i8), then its size as a sequence of u32 digits, the lowest first.
+/// Encodes BigInteger as Rust's BigInt: the sign (−1, 0 or 1 as i8), then the magnitude as u32 digits, least significant first.
 /// </summary>
 internal readonly struct BigIntegerCodec : IValueCodec<BigInteger>
 {
@@ -34,7 +34,7 @@ internal readonly struct BigIntegerCodec : IValueCodec<BigInteger>
             return false;
         if (sign is < -1 or > 1 || count > Array.MaxLength / Digit)
             return reader.Fail(PostcardError.InvalidValue, start);
-        var bytes = new byte[count * Digit]; // each digit has a byte of the input, at least
+        var bytes = new byte[count * Digit]; // bounded, because each digit uses at least one input byte
         for (var i = 0; i < count; i++)
         {
             if (!reader.TryReadUInt32(out var digit))

@@ -6,7 +6,10 @@ using Mosaik.Postcard.Layouts;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>A tuple of built-in types under Native AOT, where it has no shape and nobody can put <c>[GenerateShape]</c> on it.</summary>
+/// <summary>
+/// Converts a tuple of built-in types by reflection under Native AOT, where tuples have no shape and cannot be annotated with
+/// <c>[GenerateShape]</c>.
+/// </summary>
 internal sealed class BoxedTupleConverter<T> : PostcardConverter<T>
 {
     private readonly (FieldInfo Field, PostcardConverter Converter)[] _items;
@@ -25,7 +28,7 @@ internal sealed class BoxedTupleConverter<T> : PostcardConverter<T>
             : throw new NotSupportedException($"Without dynamic code, a tuple can have only built-in types and enums. Replace {typeof(T)} with a record that has [GenerateShape].")),
     ];
 
-    /// <summary>Whether this converter is the only one for the type.</summary>
+    /// <summary>Whether the type is a value tuple and dynamic code is unavailable.</summary>
     public static bool IsNeeded => !RuntimeFeature.IsDynamicCodeSupported && typeof(T).IsValueType && default(T) is ITuple && typeof(T).Namespace == nameof(System);
 
     public override int MinimumSize => _items.Sum(static item => item.Converter.MinimumSize);

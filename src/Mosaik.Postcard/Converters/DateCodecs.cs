@@ -1,6 +1,6 @@
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>DateOnly as the text <c>YYYY-MM-DD</c>, which is chrono's NaiveDate.</summary>
+/// <summary>Encodes DateOnly as the string <c>YYYY-MM-DD</c>, like Rust's chrono::NaiveDate.</summary>
 internal readonly struct DateOnlyCodec : IValueCodec<DateOnly>
 {
     private const int Length = 10;
@@ -34,7 +34,7 @@ internal readonly struct DateOnlyCodec : IValueCodec<DateOnly>
 }
 
 /// <summary>
-/// TimeOnly as the text <c>hh:mm:ss</c> with a fraction of 3, 6 or 9 digits if there is one, which is chrono's NaiveTime.
+/// Encodes TimeOnly as the string <c>hh:mm:ss</c> with an optional fraction of 3, 6 or 9 digits, like Rust's chrono::NaiveTime.
 /// </summary>
 internal readonly struct TimeOnlyCodec : IValueCodec<TimeOnly>
 {
@@ -68,7 +68,7 @@ internal readonly struct TimeOnlyCodec : IValueCodec<TimeOnly>
             || !Rfc3339.TryFraction(text, SecondsEnd, out var fraction, out var end) || end != text.Length)
             return reader.Fail(PostcardError.InvalidValue, start);
 
-        // A leap second is the last tick before it is over, as in a timestamp.
+        // A leap second maps to the last tick of second 59, as in Rfc3339.
         value = second == 60
             ? new TimeOnly(new TimeOnly(hour, minute, 59).Ticks + TimeSpan.TicksPerSecond - 1)
             : new TimeOnly(new TimeOnly(hour, minute, second).Ticks + fraction);

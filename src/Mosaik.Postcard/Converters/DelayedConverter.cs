@@ -4,7 +4,7 @@ using PolyType.Utilities;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>Stands for the converter of a recursive type while that converter is being built.</summary>
+/// <summary>A placeholder that forwards to the converter of a recursive type, for use while that converter is being built.</summary>
 internal sealed class DelayedConverter<T>(DelayedValue<PostcardConverter<T>> self) : PostcardConverter<T>
 {
     public override int MinimumSize => self.IsCompleted ? self.Result.MinimumSize : 0;
@@ -20,7 +20,7 @@ internal sealed class DelayedConverter<T>(DelayedValue<PostcardConverter<T>> sel
         self.Result.TryReadOutermost(ref reader, out value);
 }
 
-/// <summary>Makes <see cref="DelayedConverter{T}"/> where the type graph closes a circle.</summary>
+/// <summary>Creates a <see cref="DelayedConverter{T}"/> for each cycle in the type graph.</summary>
 internal sealed class DelayedConverterFactory : IDelayedValueFactory
 {
     public DelayedValue Create<T>(ITypeShape<T> typeShape) =>

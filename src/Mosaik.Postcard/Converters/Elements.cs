@@ -3,10 +3,10 @@ using System.Runtime.CompilerServices;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>Reads counted elements into memory that grows with what was really read.</summary>
+/// <summary>Reads count-prefixed elements. Buffers grow as elements are read, so a forged count cannot cause a large allocation.</summary>
 internal static class Elements
 {
-    // A reference and the smallest object behind it; for content-free elements this is what the input must justify.
+    // A reference plus the smallest heap object. Elements that encode to zero bytes are charged this against the reader's memory limit.
     private const int SmallestObject = 32;
 
     public static int MemoryOf<T>() => RuntimeHelpers.IsReferenceOrContainsReferences<T>()

@@ -8,9 +8,8 @@ namespace Mosaik.Postcard.Converters;
 /// values give equal bytes.
 /// </summary>
 /// <remarks>
-/// Entries are written where they belong, in whatever order the collection has them, and marked with
-/// <see cref="Mark"/>. <see cref="Apply"/> then sorts the marks (heap sort: in place, no allocation, no worst case) and
-/// rearranges the bytes through one pooled copy. Already ordered entries are left alone.
+/// The caller writes the entries in enumeration order, and records each with <see cref="Mark"/>. <see cref="Apply"/> then heap-sorts the
+/// records (in place and always O(n log n)) and rearranges the bytes through one pooled copy, unless they are already in order.
 /// </remarks>
 internal ref struct EncodedOrder(int count)
 {
@@ -29,8 +28,7 @@ internal ref struct EncodedOrder(int count)
     }
 
     /// <summary>
-    /// Orders everything that was written since <paramref name="start"/>, unless the collection's own order is to be
-    /// kept, and gives the pooled memory back.
+    /// Sorts the entries written since <paramref name="start"/>, unless <paramref name="keepOrder"/> is set, and returns the pooled memory.
     /// </summary>
     public readonly void Apply(ref PostcardWriter writer, int start, bool keepOrder = false)
     {

@@ -6,10 +6,10 @@ using Mosaik.Postcard.Layouts;
 namespace Mosaik.Postcard.Converters;
 
 /// <summary>
-/// An enum: its value as an unsigned varint, a negative one sign-extended to 64 bits. For the values 0 to n − 1 that is Rust's
+/// Encodes an enum's value as an unsigned varint, sign-extending negative values to 64 bits. For the values 0 to n − 1, this equals Rust's
 /// variant index. Valid values are the members, 0 (an unset field), and any combination of a <c>[Flags]</c> enum's bits.
 /// </summary>
-/// <typeparam name="TEnum">An enum; not a constraint, so that code without that knowledge can create the converter.</typeparam>
+/// <typeparam name="TEnum">The enum type. It is unconstrained, so that unconstrained generic code can create the converter.</typeparam>
 internal sealed class EnumConverter<TEnum> : PostcardConverter<TEnum>
 {
     private readonly bool _isSigned = Type.GetTypeCode(typeof(TEnum)) is TypeCode.SByte or TypeCode.Int16 or TypeCode.Int32 or TypeCode.Int64;
@@ -19,7 +19,7 @@ internal sealed class EnumConverter<TEnum> : PostcardConverter<TEnum>
     private readonly ulong[] _values;
     private readonly ulong _allBits;
 
-    // All values below this are valid, which spares most enums the search.
+    // All values below this are valid, so most enums never need the binary search.
     private readonly ulong _denseCount = 1;
 
     /// <param name="type">The enum, if <typeparamref name="TEnum"/> is only its underlying type.</param>

@@ -5,14 +5,16 @@ using PolyType;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>Refuses a collection whose own properties, such as the total of a page, would not arrive with its elements.</summary>
+/// <summary>
+/// Rejects a collection whose additional properties, such as a page's total count, would be lost because only elements are serialized.
+/// </summary>
 internal sealed class ExtendedCollectionConverter<T>(PostcardConverter<T> inner, PropertyInfo[] properties) : PostcardConverter<T>
 {
     public override int MinimumSize => inner.MinimumSize;
 
     internal override PostcardConverter Inner => inner;
 
-    /// <summary>Adds the check if the application has declared automatic properties on the collection.</summary>
+    /// <summary>Wraps <paramref name="inner"/> if the application's collection type declares auto-properties.</summary>
     [UnconditionalSuppressMessage("Trimming", "IL2090", Justification = "Properties that the trimmer has removed are missed.")]
     public static PostcardConverter<T> Around(PostcardConverter<T> inner) => Array.FindAll(typeof(T).GetProperties(BindingFlags.Instance | BindingFlags.Public), static p =>
         p.DeclaringType?.Namespace?.Split('.')[0] is not ("System" or "Microsoft") && p.GetMethod?.IsDefined(typeof(CompilerGeneratedAttribute), inherit: false) == true

@@ -3,24 +3,26 @@ using PolyType.Abstractions;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>A member with a getter alone that may show a private field: computed from what is sent, or about to be lost.</summary>
+/// <summary>
+/// Checks whether a get-only member survives a round trip. It may be computed from serialized data, or expose a private field that is lost.
+/// </summary>
 internal abstract class GetterProbe<TOwner>(string name)
 {
     private int _proven;
 
     public string Name => name;
 
-    /// <summary>The largest <see cref="SizeIn"/> that a copy has had as well. Threads may overwrite each other: it is tried again then.</summary>
+    /// <summary>The largest <see cref="SizeIn"/> that has survived a round trip. A race between threads only causes a repeated check.</summary>
     public int Proven
     {
         get => Volatile.Read(ref _proven);
         set => Volatile.Write(ref _proven, value);
     }
 
-    /// <summary>How much the member shows: the count of a collection, else 1 for anything but nothing. Null if its getter fails.</summary>
+    /// <summary>Returns a collection's count, 0 for a default or empty value, 1 for any other value, or null if the getter throws.</summary>
     public abstract int? SizeIn(TOwner owner);
 
-    /// <summary>Whether the member is serialized and still has another value in a copy.</summary>
+    /// <summary>Whether the member is serialized but has a different value in the deserialized <paramref name="copy"/>.</summary>
     public abstract bool IsChanged(TOwner owner, TOwner copy);
 }
 
@@ -33,7 +35,7 @@ internal sealed class GetterProbe<TOwner, T>(string name, Getter<TOwner, T> gett
     /// <inheritdoc/>
     public override int? SizeIn(TOwner owner)
     {
-        // A number has no larger size to prove, so its getter need not run again.
+        // A scalar's size cannot exceed 1, so its getter need not run again.
         if (Proven > 0 && (isSerialized || typeof(T).IsPrimitive || typeof(T) == typeof(decimal)))
             return Proven;
         try
@@ -48,7 +50,7 @@ internal sealed class GetterProbe<TOwner, T>(string name, Getter<TOwner, T> gett
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            return null; // code of the program that is not on the wire, and may not be meant for this state: it proves nothing
+            return null; // inconclusive: an application's getter may be invalid in this state
         }
     }
 

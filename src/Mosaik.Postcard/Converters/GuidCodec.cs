@@ -1,6 +1,6 @@
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>Guid as a byte buffer of 16 bytes in the order of its text, which is Rust's Uuid.</summary>
+/// <summary>Encodes Guid as 16 length-prefixed bytes in big-endian order, like Rust's Uuid.</summary>
 internal readonly struct GuidCodec : IValueCodec<Guid>
 {
     private const int Length = 16;
@@ -10,7 +10,7 @@ internal readonly struct GuidCodec : IValueCodec<Guid>
     public static void Write(ref PostcardWriter writer, Guid value)
     {
         writer.WriteByte(Length);
-        value.TryWriteBytes(writer.Take(Length), bigEndian: true, out _); // there is room
+        value.TryWriteBytes(writer.Take(Length), bigEndian: true, out _); // cannot fail: the span is large enough
     }
 
     public static bool TryRead(ref PostcardReader reader, out Guid value)

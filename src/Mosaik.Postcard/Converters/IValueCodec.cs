@@ -3,12 +3,11 @@ using System.Diagnostics.CodeAnalysis;
 namespace Mosaik.Postcard.Converters;
 
 /// <summary>
-/// How one built-in type is written and read. Implemented by empty structs, so that the code that uses them is
-/// specialised and the calls are inlined.
+/// Writes and reads one built-in type. Implementations are empty structs, so the JIT specializes generic callers and inlines the calls.
 /// </summary>
 internal interface IValueCodec<T>
 {
-    /// <summary>The fewest bytes a value can take.</summary>
+    /// <summary>The minimum encoded size of a value, in bytes.</summary>
     static abstract int MinimumSize { get; }
 
     static abstract void Write(ref PostcardWriter writer, T value);

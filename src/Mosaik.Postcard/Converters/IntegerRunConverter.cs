@@ -1,14 +1,14 @@
 namespace Mosaik.Postcard.Converters;
 
 /// <summary>
-/// Integers of 16, 32 and 64 bits. Runs of short varints go through <see cref="VarintRuns"/>, everything else number by
-/// number.
+/// Converts 16-, 32- and 64-bit integers. Runs of short varints are vectorized by <see cref="VarintRuns"/>; the rest are converted one by
+/// one.
 /// </summary>
 internal sealed class IntegerRunConverter<T, TCodec> : ValueConverter<T, TCodec>
     where T : unmanaged
     where TCodec : struct, IValueCodec<T>
 {
-    // Keeps what is asked of the output small.
+    // Limits the output space that is reserved at a time.
     private const int WrittenAtOnce = 256;
 
     public override void WriteMany(ref PostcardWriter writer, scoped ReadOnlySpan<T> values)

@@ -6,7 +6,7 @@ using System.Text.Json.Nodes;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>JsonElement as its JSON text; the default value as an empty text.</summary>
+/// <summary>Encodes JsonElement as a string of JSON. The default value is the empty string.</summary>
 internal readonly struct JsonElementCodec : IValueCodec<JsonElement>
 {
     public static int MinimumSize => 1;
@@ -33,7 +33,7 @@ internal readonly struct JsonElementCodec : IValueCodec<JsonElement>
     }
 }
 
-/// <summary>JsonNode, JsonObject or JsonArray as its JSON text.</summary>
+/// <summary>Encodes JsonNode, JsonObject or JsonArray as a string of JSON.</summary>
 internal readonly struct JsonNodeCodec<T> : IValueCodec<T>
     where T : JsonNode
 {
@@ -65,14 +65,14 @@ internal readonly struct JsonNodeCodec<T> : IValueCodec<T>
     }
 }
 
-/// <summary>What the JSON types share.</summary>
+/// <summary>Helpers shared by the JSON codecs.</summary>
 internal static class JsonText
 {
-    /// <summary>The raw text of an element keeps the comments and trailing commas that its parser allowed.</summary>
+    /// <summary>Allows comments and trailing commas, because an element's raw text may still contain them.</summary>
     public static JsonDocumentOptions Options =>
         new() { AllowTrailingCommas = true, CommentHandling = JsonCommentHandling.Skip, MaxDepth = PostcardReader.MaxDepth };
 
-    /// <summary>Writes a text that a reader will accept.</summary>
+    /// <summary>Writes JSON text, after checking that it does not exceed the reader's depth limit.</summary>
     public static void Write(ref PostcardWriter writer, scoped ReadOnlySpan<byte> json)
     {
         if (json.Count((byte)'{') + json.Count((byte)'[') > PostcardReader.MaxDepth)

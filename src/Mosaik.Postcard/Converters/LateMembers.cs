@@ -19,20 +19,20 @@ internal struct LateArguments<TOwner, TArguments>
 /// <summary>Sets a member of an object that has been constructed.</summary>
 internal delegate void LateAssignment<TOwner>(ref TOwner owner);
 
-/// <summary>Reads a constructor argument of an object that also has late members.</summary>
+/// <summary>Reads a constructor argument of an object that also has members that are set after construction.</summary>
 internal sealed class EarlyMemberReader<TOwner, TArguments>(MemberReader<TArguments> inner) : MemberReader<LateArguments<TOwner, TArguments>>
 {
     public override bool TryRead(ref PostcardReader reader, ref LateArguments<TOwner, TArguments> owner) =>
         inner.TryRead(ref reader, ref owner.Arguments);
 }
 
-/// <summary>A member that can only be set on an object that exists.</summary>
+/// <summary>A member that can be set only after its object has been constructed.</summary>
 internal abstract class LateMember<TOwner>
 {
-    /// <summary>The reader for an object that is created first.</summary>
+    /// <summary>Creates the reader for an object with a parameterless constructor, which sets the member immediately.</summary>
     public abstract MemberReader<TOwner> Reader();
 
-    /// <summary>The reader for an object that is created from arguments.</summary>
+    /// <summary>Creates the reader for an object with constructor arguments, which defers the assignment.</summary>
     public abstract MemberReader<LateArguments<TOwner, TArguments>> Reader<TArguments>();
 }
 

@@ -5,9 +5,7 @@ using PolyType.Abstractions;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>
-/// Dictionary: count and entries in ascending order of their keys' bytes. The last of equal keys wins.
-/// </summary>
+/// <summary>Encodes a Dictionary as a count followed by the entries, sorted by encoded key. For duplicate keys, the last entry wins.</summary>
 internal sealed class DictionaryConverter<TKey, TValue>(PostcardConverter<TKey> key, PostcardConverter<TValue> element)
     : PostcardConverter<Dictionary<TKey, TValue>>
     where TKey : notnull
@@ -44,7 +42,7 @@ internal sealed class DictionaryConverter<TKey, TValue>(PostcardConverter<TKey> 
         if (!reader.TryEnter() || !_reader.TryReadCount(ref reader, out var count))
             return false;
 
-        // An entry also takes a bucket, a hash code and a link.
+        // Each entry also needs 12 bytes for a bucket, a hash code and a next index.
         var entrySize = Unsafe.SizeOf<KeyValuePair<TKey, TValue>>() + 12;
         var map = new Dictionary<TKey, TValue>(PostcardReader.InitialCapacity(count, entrySize));
         var state = MapReader<TKey, TValue>.Start();
@@ -63,20 +61,20 @@ internal sealed class DictionaryConverter<TKey, TValue>(PostcardConverter<TKey> 
     internal override LayoutNode Describe(LayoutBuilder builder) => builder.Container(NodeKind.Map, key, element);
 }
 
-/// <summary>In which order the entries of a map are written.</summary>
+/// <summary>The order in which the entries of a map are written.</summary>
 internal enum MapOrder
 {
-    /// <summary>The map has none: ascending bytes of the keys.</summary>
+    /// <summary>The map is unordered, so entries are sorted by their encoded keys.</summary>
     Bytes,
 
-    /// <summary>It is sorted by its keys.</summary>
+    /// <summary>The map is sorted, so entries are written in key order.</summary>
     Keys,
 
-    /// <summary>Its own, which is part of what it says.</summary>
+    /// <summary>The enumeration order is part of the value and is preserved, as for OrderedDictionary.</summary>
     Own,
 }
 
-/// <summary>Any other map.</summary>
+/// <summary>Converts any map type other than Dictionary, using its type shape.</summary>
 internal sealed class MapConverter<TMap, TKey, TValue> : PostcardConverter<TMap>
     where TKey : notnull
 {
@@ -160,12 +158,12 @@ internal sealed class MapConverter<TMap, TKey, TValue> : PostcardConverter<TMap>
     internal override LayoutNode Describe(LayoutBuilder builder) => builder.Container(NodeKind.Map, _key, _value);
 }
 
-/// <summary>Reads the entries of a map and collapses equal keys, of which the last wins.</summary>
+/// <summary>Reads the entries of a map. For duplicate keys, the last entry wins.</summary>
 internal sealed class MapReader<TKey, TValue>(
     PostcardConverter<TKey> key, PostcardConverter<TValue> value, MapOrder order)
     where TKey : notnull
 {
-    /// <summary>The key before, for the canonical order.</summary>
+    /// <summary>The previous key, for checking the canonical order.</summary>
     internal struct State
     {
         public int PreviousStart;
@@ -217,7 +215,7 @@ internal sealed class MapReader<TKey, TValue>(
 
         entries = order == MapOrder.Keys ? CollapseOrdered(items) : CollapseUnordered(items);
 
-        // In a map with an order of its own, repeated keys are not found by their order.
+        // An order-preserving map has no order check that would catch duplicate keys, so compare the counts.
         return order != MapOrder.Own || !reader.IsCanonical || entries.Length == items.Length
             || reader.Fail(PostcardError.NotCanonical, start);
     }

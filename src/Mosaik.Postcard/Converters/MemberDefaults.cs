@@ -5,7 +5,7 @@ namespace Mosaik.Postcard.Converters;
 /// <param name="createBlank">Creates an object without setting any member.</param>
 internal delegate void MemberDefault<TOwner>(ref PostcardWriter writer, Func<TOwner> createBlank);
 
-/// <summary>The encoded defaults of the last members of an object, which a value of an earlier release may lack.</summary>
+/// <summary>The encoded defaults of an object's trailing members, which data from an earlier version of the type may lack.</summary>
 /// <remarks>
 /// Defaults are kept as bytes and decoded like input, so no two objects share a mutable default, and a layout can record them.
 /// </remarks>

@@ -5,7 +5,7 @@ namespace Mosaik.Postcard.Converters;
 /// <summary>Writes one member of an object: one virtual call and one getter.</summary>
 internal abstract class MemberWriter<TOwner>
 {
-    /// <summary>Its name in the type, for errors.</summary>
+    /// <summary>The member's name, for error messages.</summary>
     public string Name { get; set; } = "";
 
     /// <summary>The converter of the member's type, for layouts.</summary>
@@ -28,7 +28,7 @@ internal abstract class MemberReader<TOwner>
     public abstract bool TryRead(ref PostcardReader reader, ref TOwner owner);
 }
 
-/// <summary>A member of a built-in type.</summary>
+/// <summary>Writes a member of a built-in type.</summary>
 internal sealed class ValueMemberWriter<TOwner, T, TCodec>(Getter<TOwner, T> getter) : MemberWriter<TOwner>
     where TCodec : struct, IValueCodec<T>
 {
@@ -38,7 +38,7 @@ internal sealed class ValueMemberWriter<TOwner, T, TCodec>(Getter<TOwner, T> get
         TCodec.Write(ref writer, getter(ref owner));
 }
 
-/// <summary>A member of a built-in type.</summary>
+/// <summary>Reads a member of a built-in type.</summary>
 internal sealed class ValueMemberReader<TOwner, T, TCodec>(Setter<TOwner, T> setter) : MemberReader<TOwner>
     where TCodec : struct, IValueCodec<T>
 {
@@ -51,7 +51,7 @@ internal sealed class ValueMemberReader<TOwner, T, TCodec>(Setter<TOwner, T> set
     }
 }
 
-/// <summary>A member whose type has a converter of its own.</summary>
+/// <summary>Writes a member through its type's converter.</summary>
 internal sealed class ConverterMemberWriter<TOwner, T>(Getter<TOwner, T> getter, PostcardConverter<T> converter)
     : MemberWriter<TOwner>
 {
@@ -61,7 +61,7 @@ internal sealed class ConverterMemberWriter<TOwner, T>(Getter<TOwner, T> getter,
         converter.Write(ref writer, getter(ref owner));
 }
 
-/// <summary>A member whose type has a converter of its own.</summary>
+/// <summary>Reads a member through its type's converter.</summary>
 internal sealed class ConverterMemberReader<TOwner, T>(Setter<TOwner, T> setter, PostcardConverter<T> converter)
     : MemberReader<TOwner>
 {
@@ -74,7 +74,7 @@ internal sealed class ConverterMemberReader<TOwner, T>(Setter<TOwner, T> setter,
     }
 }
 
-/// <summary>A member whose reference type is annotated nullable: an option.</summary>
+/// <summary>Writes a nullable reference member as an option.</summary>
 internal sealed class NullableMemberWriter<TOwner, T>(Getter<TOwner, T> getter, PostcardConverter<T> converter)
     : MemberWriter<TOwner>
 {
@@ -89,7 +89,7 @@ internal sealed class NullableMemberWriter<TOwner, T>(Getter<TOwner, T> getter, 
     }
 }
 
-/// <summary>A member whose reference type is annotated nullable: an option.</summary>
+/// <summary>Reads a nullable reference member from an option.</summary>
 internal sealed class NullableMemberReader<TOwner, T>(Setter<TOwner, T> setter, PostcardConverter<T> converter)
     : MemberReader<TOwner>
 {
@@ -100,7 +100,7 @@ internal sealed class NullableMemberReader<TOwner, T>(Setter<TOwner, T> setter, 
         T? value = default;
         if (isSome && !converter.TryRead(ref reader, out value))
             return false;
-        setter(ref owner, value!); // null is what the member's annotation allows
+        setter(ref owner, value!); // the member is nullable
         return true;
     }
 }

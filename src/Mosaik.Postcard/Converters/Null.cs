@@ -2,7 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>The one message for a null where the type promises a value.</summary>
+/// <summary>Throws the exception for a null value of a non-nullable type.</summary>
 internal static class Null
 {
     [DoesNotReturn]

@@ -5,12 +5,13 @@ using PolyType.Abstractions;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>A class, struct, record or tuple: its members in wire order, without length or tag.</summary>
+/// <summary>Encodes a class, struct, record or tuple as its members in order, without a length or tag.</summary>
 internal abstract class ObjectConverter<T>(MemberWriter<T>[] members) : PostcardConverter<T>
 {
     private const int Unknown = -1;
 
-    // What this thread is computing. Others see nothing but the result: a size that is too small refuses long collections.
+    // Detects recursion in ComputeMinimumSize. It is per thread so that other threads never see a provisional size, which could make them
+    // reject long collections.
     [ThreadStatic]
     private static ObjectConverter<T>? InComputation;
 
@@ -96,9 +97,8 @@ internal abstract class ObjectConverter<T>(MemberWriter<T>[] members) : Postcard
         }
     }
 
-    // Computed at first use, when all converters of the type graph exist. A type that contains itself without an
-    // option, a collection or a union in between has no finite value; the zero it meets on its way round is a correct
-    // lower bound.
+    // Computed at first use, when all converters of the type graph exist. A type that contains itself without an option, collection or
+    // union in between has no finite value, so zero is a valid lower bound for the recursive occurrence.
     private int ComputeMinimumSize()
     {
         if (InComputation == this)
@@ -119,7 +119,7 @@ internal abstract class ObjectConverter<T>(MemberWriter<T>[] members) : Postcard
     }
 }
 
-/// <summary>An object that is made empty and then filled.</summary>
+/// <summary>Deserializes an object by calling its parameterless constructor and then its setters.</summary>
 internal sealed class MutableObjectConverter<T>(
     Func<T> create, MemberWriter<T>[] writers, MemberReader<T>[] readers) : ObjectConverter<T>(writers)
 {
@@ -149,7 +149,7 @@ internal sealed class MutableObjectConverter<T>(
     protected override T CreateBlank() => create();
 }
 
-/// <summary>An object whose members are arguments of its constructor or initializers.</summary>
+/// <summary>Deserializes an object through constructor arguments and initializers.</summary>
 internal sealed class ConstructedObjectConverter<T, TArguments>(
     Func<TArguments> createArguments,
     Constructor<TArguments, T> create,

@@ -4,9 +4,7 @@ using PolyType.Abstractions;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>
-/// <c>T?</c> of a value type, and other option types the shape provider knows: 0, or 1 and the value.
-/// </summary>
+/// <summary>Encodes nullable value types and other option types known to the shape provider: tag 0, or tag 1 followed by the value.</summary>
 internal sealed class OptionConverter<TOption, T>(
     OptionDeconstructor<TOption, T> deconstruct,
     Func<TOption> createNone,
@@ -20,7 +18,7 @@ internal sealed class OptionConverter<TOption, T>(
         var isSome = deconstruct(value, out var inner);
         writer.WriteOption(isSome);
         if (isSome)
-            element.Write(ref writer, in inner!); // set, because the deconstructor said so
+            element.Write(ref writer, in inner!); // not null when isSome is true
     }
 
     public override bool TryRead(ref PostcardReader reader, [MaybeNullWhen(false)] out TOption value)
@@ -43,7 +41,7 @@ internal sealed class OptionConverter<TOption, T>(
     internal override LayoutNode Describe(LayoutBuilder builder) => builder.Container(NodeKind.Option, element);
 }
 
-/// <summary><see cref="Optional{T}"/>: 0, or 1 and the value.</summary>
+/// <summary>Encodes <see cref="Optional{T}"/> as tag 0, or tag 1 followed by the value.</summary>
 internal sealed class OptionalConverter<T>(PostcardConverter<T> element) : PostcardConverter<Optional<T>>
 {
     public override int MinimumSize => 1;

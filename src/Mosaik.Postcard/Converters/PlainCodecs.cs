@@ -16,7 +16,7 @@ internal readonly struct BoolCodec : IValueCodec<bool>
     public static bool TryRead(ref PostcardReader reader, out bool value) => reader.TryReadBool(out value);
 }
 
-/// <summary>byte: as it is.</summary>
+/// <summary>byte: one raw byte.</summary>
 internal readonly struct ByteCodec : IValueCodec<byte>
 {
     public static int MinimumSize => 1;
@@ -160,7 +160,7 @@ internal readonly struct DoubleCodec : IValueCodec<double>
     public static bool TryRead(ref PostcardReader reader, out double value) => reader.TryReadDouble(out value);
 }
 
-/// <summary>nuint as usize: always 64 bits on the wire.</summary>
+/// <summary>nuint as Rust's usize: always a 64-bit varint.</summary>
 internal readonly struct UIntPtrCodec : IValueCodec<nuint>
 {
     public static int MinimumSize => 1;
@@ -176,7 +176,7 @@ internal readonly struct UIntPtrCodec : IValueCodec<nuint>
     }
 }
 
-/// <summary>nint as isize: always 64 bits on the wire.</summary>
+/// <summary>nint as Rust's isize: always a 64-bit zigzag varint.</summary>
 internal readonly struct IntPtrCodec : IValueCodec<nint>
 {
     public static int MinimumSize => 1;
@@ -192,10 +192,10 @@ internal readonly struct IntPtrCodec : IValueCodec<nint>
     }
 }
 
-/// <summary>Rune as char.</summary>
+/// <summary>Rune as Rust's char.</summary>
 internal readonly struct RuneCodec : IValueCodec<Rune>
 {
-    // Length 1 and one byte.
+    // A length prefix and at least one byte of UTF-8.
     public static int MinimumSize => 2;
 
     public static void Write(ref PostcardWriter writer, Rune value) => writer.WriteRune(value);
@@ -203,7 +203,7 @@ internal readonly struct RuneCodec : IValueCodec<Rune>
     public static bool TryRead(ref PostcardReader reader, out Rune value) => reader.TryReadRune(out value);
 }
 
-/// <summary>string; null has no image unless the member says it may be null.</summary>
+/// <summary>string: length-prefixed UTF-8. Null is rejected; nullable members are encoded as options.</summary>
 internal readonly struct StringCodec : IValueCodec<string>
 {
     public static int MinimumSize => 1;

@@ -2,11 +2,11 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>Refuses an object that shows something through a getter, such as <c>Lines =&gt; _lines</c>, that would not arrive.</summary>
+/// <summary>Rejects an object if a get-only property, such as <c>Lines =&gt; _lines</c>, exposes data that serialization would lose.</summary>
 /// <remarks>
-/// The type alone does not tell: the field may be a cache, or be filled by the constructor from what is sent. So a value is tried: written,
-/// read, and the copy compared. That happens only when a member shows more than it ever did, so types that lose nothing keep their bytes
-/// and nearly their speed.
+/// This cannot be decided from the type: the field may be a cache, or the constructor may fill it from serialized members. The converter
+/// therefore deserializes the written value and compares the copy. It does so only when a member is larger than ever before, so the check
+/// costs lossless types almost nothing and does not change their encoding.
 /// </remarks>
 internal sealed class ProbingConverter<T>(PostcardConverter<T> inner, GetterProbe<T>[] probes) : PostcardConverter<T>
 {
@@ -36,11 +36,11 @@ internal sealed class ProbingConverter<T>(PostcardConverter<T> inner, GetterProb
 
     private void Try(GetterProbe<T> probe, T value, int size, ReadOnlySpan<byte> image)
     {
-        // An image that the type itself refuses is told where it is read.
+        // A decoding failure is ignored here, and reported when the value is actually read.
         var isRead = inner.TryDecode(image, out var copy).IsSuccess;
-        if (isRead && probe.IsChanged(value, copy!)) // there is one on success
+        if (isRead && probe.IsChanged(value, copy!)) // copy is set on success
             PostcardWriter.Refuse($"The constructor of {typeof(T)} changes the member '{probe.Name}' each time it is read. Convert the value in a factory method instead.");
-        if (isRead && probe.SizeIn(copy!) < size) // there is one on success
+        if (isRead && probe.SizeIn(copy!) < size) // copy is set on success
         {
             PostcardWriter.Refuse(
                 $"The member '{probe.Name}' of {typeof(T)} exposes a private field and has no public setter, so its value would "

@@ -1,12 +1,12 @@
 namespace Mosaik.Postcard.Converters;
 
 /// <summary>
-/// The text of a UTC timestamp: <c>YYYY-MM-DDThh:mm:ss</c>, a fraction of 0, 3, 6 or 9 digits (the fewest that lose
-/// nothing) and <c>Z</c>. Reading takes any number of digits, truncated to 100 ns, and any offset.
+/// Formats and parses UTC timestamps: <c>YYYY-MM-DDThh:mm:ss</c>, the shortest exact fraction of 0, 3, 6 or 9 digits, and <c>Z</c>. Parsing
+/// accepts any offset and any number of digits, truncated to 100 ns.
 /// </summary>
 internal static class Rfc3339
 {
-    /// <summary>The text up to the seconds.</summary>
+    /// <summary>The length of <c>YYYY-MM-DDThh:mm:ss</c>.</summary>
     private const int SecondsEnd = 19;
 
     private const int TicksPerMillisecond = (int)TimeSpan.TicksPerMillisecond;
@@ -35,7 +35,7 @@ internal static class Rfc3339
         offset.CopyTo(text[^offset.Length..]);
     }
 
-    /// <summary>Reads a text; one without an offset is UTC, if it is allowed to lack it.</summary>
+    /// <summary>Reads a timestamp. If <paramref name="needsOffset"/> is false, a missing offset means UTC.</summary>
     public static bool TryRead(ref PostcardReader reader, out long utcTicks, bool needsOffset = true)
     {
         var start = reader.Position;
@@ -57,7 +57,7 @@ internal static class Rfc3339
             || !TryGet(text, 17, 2, out var second))
             return false;
 
-        // A leap second is accepted as the last tick before it is over; the CLR type has no place for it.
+        // DateTime cannot represent a leap second, so it maps to the last tick of second 59.
         var leap = second == 60;
         if (year < 1 || month is < 1 or > 12 || day < 1 || day > DateTime.DaysInMonth(year, month)
             || hour > 23 || minute > 59 || second > 60)
@@ -74,7 +74,7 @@ internal static class Rfc3339
         return inRange;
     }
 
-    /// <summary>Reads a fraction of a second, if there is one, cut off at 100 ns.</summary>
+    /// <summary>Parses an optional fraction of a second, truncated to 100 ns.</summary>
     public static bool TryFraction(scoped ReadOnlySpan<byte> text, int start, out long ticks, out int end)
     {
         ticks = 0;
@@ -103,11 +103,11 @@ internal static class Rfc3339
         return true;
     }
 
-    /// <summary>The length of a fraction with its dot: 3, 6 or 9 digits, the fewest that lose nothing.</summary>
+    /// <summary>Returns the length of the shortest exact fraction of 0, 3, 6 or 9 digits, including its dot.</summary>
     public static int FractionLength(int ticks) =>
         ticks == 0 ? 0 : ticks % TicksPerMillisecond == 0 ? 4 : ticks % 10 == 0 ? 7 : 10;
 
-    /// <summary>Writes a fraction of that length.</summary>
+    /// <summary>Writes a fraction into a span of <see cref="FractionLength"/> bytes.</summary>
     public static void PutFraction(Span<byte> text, int ticks)
     {
         if (text.IsEmpty)
@@ -126,7 +126,7 @@ internal static class Rfc3339
         }
     }
 
-    /// <summary>Reads a number of so many digits.</summary>
+    /// <summary>Parses a number with a fixed count of digits.</summary>
     public static bool TryGet(scoped ReadOnlySpan<byte> text, int at, int digits, out int value)
     {
         value = 0;

@@ -6,7 +6,7 @@ using PolyType.Abstractions;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>T[]: count and elements.</summary>
+/// <summary>Encodes an array as a count followed by the elements.</summary>
 internal sealed class ArrayConverter<T>(PostcardConverter<T> element) : PostcardConverter<T[]>
 {
     public override int MinimumSize => 1;
@@ -61,7 +61,7 @@ internal sealed class ArrayBackedConverter<TSequence, T>(PostcardConverter<T> el
     internal override LayoutNode Describe(LayoutBuilder builder) => _array.Describe(builder);
 }
 
-/// <summary>List: count and elements.</summary>
+/// <summary>Encodes a List as a count followed by the elements.</summary>
 internal sealed class ListConverter<T>(PostcardConverter<T> element) : PostcardConverter<List<T>>
 {
     public override int MinimumSize => 1;
@@ -99,7 +99,7 @@ internal sealed class ListConverter<T>(PostcardConverter<T> element) : PostcardC
     internal override LayoutNode Describe(LayoutBuilder builder) => builder.Container(NodeKind.Sequence, element);
 }
 
-/// <summary>An inline array: its elements, without a count.</summary>
+/// <summary>Encodes an inline array as its elements, without a count.</summary>
 internal sealed class InlineArrayConverter<TArray, T>(PostcardConverter<T> element) : PostcardConverter<TArray>
 {
     private static readonly int Length = Unsafe.SizeOf<TArray>() / Unsafe.SizeOf<T>();
@@ -129,8 +129,8 @@ internal sealed class InlineArrayConverter<TArray, T>(PostcardConverter<T> eleme
 }
 
 /// <summary>
-/// Any other ordered or insertion-ordered collection: count and elements in the order of its enumerator. Collections
-/// that are built from a span get their elements at once, others one by one.
+/// Encodes any other sorted or insertion-ordered collection as a count followed by the elements in enumeration order. Depending on its
+/// shape, the collection is constructed from a span or filled element by element.
 /// </summary>
 internal sealed class EnumerableConverter<TEnumerable, T> : PostcardConverter<TEnumerable>
 {
@@ -222,7 +222,7 @@ internal sealed class EnumerableConverter<TEnumerable, T> : PostcardConverter<TE
         {
             var start = reader.Position;
             if (!_element.TryRead(ref reader, out var element)
-                || (i > 0 && !TryCheckOrder(ref reader, previous!, element, start))) // read in the round before
+                || (i > 0 && !TryCheckOrder(ref reader, previous!, element, start))) // set by the previous iteration
                 return false;
             _append!(ref result, element); // checked by the caller
             previous = element;
@@ -241,7 +241,7 @@ internal sealed class EnumerableConverter<TEnumerable, T> : PostcardConverter<TE
         builder.Container(_isOrderedSet ? NodeKind.Set : NodeKind.Sequence, _element);
 }
 
-/// <summary>Queue: count and elements from the front.</summary>
+/// <summary>Encodes a Queue as a count followed by the elements, front first.</summary>
 internal sealed class QueueConverter<T>(PostcardConverter<T> element) : PostcardConverter<Queue<T>>
 {
     public override int MinimumSize => 1;

@@ -5,7 +5,7 @@ using PolyType.Abstractions;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>HashSet: count and elements in ascending order of their bytes. Duplicates collapse.</summary>
+/// <summary>Encodes a HashSet as a count followed by the elements, sorted by their encoded bytes. Duplicates are merged on reading.</summary>
 internal sealed class HashSetConverter<T>(PostcardConverter<T> element) : PostcardConverter<HashSet<T>>
 {
     public override int MinimumSize => 1;
@@ -35,7 +35,7 @@ internal sealed class HashSetConverter<T>(PostcardConverter<T> element) : Postca
         if (!reader.TryEnter() || !Elements.TryReadCount(ref reader, element, out var count))
             return false;
 
-        // An entry also takes a bucket, a hash code and a link.
+        // Each entry also needs 12 bytes for a bucket, a hash code and a next index.
         var set = new HashSet<T>(PostcardReader.InitialCapacity(count, Unsafe.SizeOf<T>() + 12));
         int previousStart = -1, previousEnd = -1;
         for (var i = 0; i < count; i++)
@@ -56,7 +56,7 @@ internal sealed class HashSetConverter<T>(PostcardConverter<T> element) : Postca
     internal override LayoutNode Describe(LayoutBuilder builder) => builder.Container(NodeKind.Set, element);
 }
 
-/// <summary>Any other unordered set: like <see cref="HashSetConverter{T}"/>, through the collection's shape.</summary>
+/// <summary>Encodes any other unordered set like <see cref="HashSetConverter{T}"/>, using its type shape.</summary>
 internal sealed class UnorderedSetConverter<TSet, T> : PostcardConverter<TSet>
 {
     private readonly HashSetConverter<T> _inner;

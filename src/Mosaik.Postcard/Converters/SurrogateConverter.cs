@@ -3,7 +3,7 @@ using PolyType;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>A type that is written as another one, which its shape names.</summary>
+/// <summary>Serializes a type by converting it to and from the surrogate type that its shape declares.</summary>
 internal sealed class SurrogateConverter<T, TSurrogate>(
     IMarshaler<T, TSurrogate> marshaler, PostcardConverter<TSurrogate> converter) : PostcardConverter<T>
 {

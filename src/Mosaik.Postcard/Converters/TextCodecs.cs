@@ -4,7 +4,7 @@ using System.Text;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>decimal as its text, with the digits behind the point that it has: Rust's Decimal with <c>serde-str</c>.</summary>
+/// <summary>Encodes decimal as a string that preserves its scale, like Rust's Decimal with <c>serde-str</c>.</summary>
 internal readonly struct DecimalCodec : IValueCodec<decimal>
 {
     // 29 digits, a zero before the point, the point and a sign.
@@ -15,7 +15,7 @@ internal readonly struct DecimalCodec : IValueCodec<decimal>
     public static void Write(ref PostcardWriter writer, decimal value)
     {
         Span<byte> text = stackalloc byte[MaxLength];
-        value.TryFormat(text, out var length, default, CultureInfo.InvariantCulture); // the longest one fits
+        value.TryFormat(text, out var length, default, CultureInfo.InvariantCulture); // cannot fail: any decimal fits
         writer.WriteBytes(text[..length]);
     }
 
@@ -32,8 +32,8 @@ internal readonly struct DecimalCodec : IValueCodec<decimal>
 }
 
 /// <summary>
-/// Uri as its text: an absolute one escaped and normalised, as Rust's Url is; a relative one, which Rust refuses, as it
-/// was given.
+/// Encodes Uri as a string. An absolute URI is escaped and normalized, like Rust's Url. A relative URI, which Rust rejects, is written
+/// unchanged.
 /// </summary>
 internal readonly struct UriCodec : IValueCodec<Uri>
 {
@@ -53,16 +53,16 @@ internal readonly struct UriCodec : IValueCodec<Uri>
         if (!reader.TryReadString(out var text))
             return false;
 
-        // Unix takes /path for an absolute file name.
+        // On Unix, "/path" would otherwise be parsed as an absolute file URI.
         var kind = text.StartsWith('/') ? UriKind.Relative : UriKind.RelativeOrAbsolute;
         return Uri.TryCreate(text, kind, out value) || reader.Fail(PostcardError.InvalidValue, start);
     }
 }
 
-/// <summary>Version as its text of two to four numbers; with three of them it is Rust's semver too.</summary>
+/// <summary>Encodes Version as a string of two to four numbers. The three-number form is compatible with Rust's semver.</summary>
 internal readonly struct VersionCodec : IValueCodec<Version>
 {
-    // "0.0"
+    // A length prefix and "0.0".
     public static int MinimumSize => 4;
 
     public static void Write(ref PostcardWriter writer, Version value)
@@ -82,7 +82,7 @@ internal readonly struct VersionCodec : IValueCodec<Version>
     }
 }
 
-/// <summary>char as a text of one scalar value, like <see cref="Rune"/> and Rust's char.</summary>
+/// <summary>Encodes char as a string of one Unicode scalar value, like <see cref="Rune"/> and Rust's char.</summary>
 internal readonly struct CharCodec : IValueCodec<char>
 {
     public static int MinimumSize => 2;
@@ -99,8 +99,8 @@ internal readonly struct CharCodec : IValueCodec<char>
 }
 
 /// <summary>
-/// A string element that may be null. <c>List&lt;string?&gt;</c> and <c>List&lt;string&gt;</c> are one type at run time, so null cannot
-/// be an option: it is a text that is not valid UTF-8, which a reader that expects no null refuses.
+/// Encodes a nullable string element. <c>List&lt;string?&gt;</c> and <c>List&lt;string&gt;</c> are the same run-time type, so the element
+/// cannot be an option. Null is instead written as invalid UTF-8, which a reader of non-nullable strings rejects.
 /// </summary>
 internal readonly struct NullableStringCodec : IValueCodec<string?>
 {

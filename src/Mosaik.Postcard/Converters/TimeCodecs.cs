@@ -1,8 +1,8 @@
 namespace Mosaik.Postcard.Converters;
 
 /// <summary>
-/// TimeSpan as Duration: seconds u64, nanoseconds u32. Rust's longer ones, which stand for "no limit", are read as the
-/// longest TimeSpan. A negative one is its magnitude with bit 32 of the nanoseconds set, which a reader of Duration refuses.
+/// Encodes TimeSpan as Rust's Duration: u64 seconds and u32 nanoseconds. A longer duration, which means "no limit", is read as
+/// TimeSpan.MaxValue. A negative value is written as its magnitude with bit 32 of the nanoseconds set, which Rust rejects.
 /// </summary>
 internal readonly struct TimeSpanCodec : IValueCodec<TimeSpan>
 {
@@ -44,7 +44,7 @@ internal readonly struct TimeSpanCodec : IValueCodec<TimeSpan>
     }
 }
 
-/// <summary>DateTimeOffset as an RFC 3339 string in UTC; reads the other forms of Rust too.</summary>
+/// <summary>Encodes DateTimeOffset as an RFC 3339 string in UTC. It reads all formats of <see cref="Instant"/>.</summary>
 internal readonly struct DateTimeOffsetCodec : IValueCodec<DateTimeOffset>
 {
     public static int MinimumSize => Instant.MinimumSize;
@@ -61,8 +61,8 @@ internal readonly struct DateTimeOffsetCodec : IValueCodec<DateTimeOffset>
 }
 
 /// <summary>
-/// DateTime as an RFC 3339 string whose suffix carries the kind: <c>Z</c> for UTC, <c>+00:00</c> for the UTC instant of a local time,
-/// and <c>-00:00</c>, the standard's "offset unknown", for an unspecified one. Reads the other forms of Rust too, as UTC.
+/// Encodes DateTime as an RFC 3339 string whose suffix carries the kind: <c>Z</c> for UTC, <c>+00:00</c> for a local time converted to UTC,
+/// and <c>-00:00</c> (the RFC's "unknown offset") for unspecified. The other formats of <see cref="Instant"/> are read as UTC.
 /// </summary>
 internal readonly struct DateTimeCodec : IValueCodec<DateTime>
 {
@@ -74,7 +74,7 @@ internal readonly struct DateTimeCodec : IValueCodec<DateTime>
 
     public static void Write(ref PostcardWriter writer, DateTime value)
     {
-        // The default value has always been written with Z.
+        // default(DateTime) is written with Z, for compatibility with existing data.
         if (value.Kind == DateTimeKind.Local)
             Rfc3339.Write(ref writer, value.ToUniversalTime().Ticks, Local);
         else if (value.Kind == DateTimeKind.Unspecified && value.Ticks != 0)
@@ -99,19 +99,19 @@ internal readonly struct DateTimeCodec : IValueCodec<DateTime>
 }
 
 /// <summary>
-/// The forms that moments have in Rust: chrono's <c>DateTime</c> (a text with an offset) and <c>NaiveDateTime</c> (one
-/// without, taken as UTC), and the standard library's <c>SystemTime</c> (seconds u64 and nanoseconds u32 since 1970).
+/// Reads Rust's timestamp formats: chrono's <c>DateTime</c> (a string with an offset) and <c>NaiveDateTime</c> (a string without one, read
+/// as UTC), and the standard library's <c>SystemTime</c> (u64 seconds and u32 nanoseconds since 1970).
 /// </summary>
 internal static class Instant
 {
-    /// <summary>A <c>SystemTime</c> that can be told from a text.</summary>
+    /// <summary>The size of the smallest <c>SystemTime</c> that is distinguishable from a string.</summary>
     public const int MinimumSize = 3;
 
     private const byte MoreBytesFollow = 0x80;
 
     public static bool TryRead(ref PostcardReader reader, out long utcTicks)
     {
-        // No such text is so long that its length takes two bytes, and since 1970-01-01 00:02:08 the seconds do.
+        // A timestamp string's length prefix is always one byte, whereas the seconds need more from 1970-01-01 00:02:08 on.
         var isCount = !reader.IsCanonical && !reader.IsAtEnd && reader.Unread[0] >= MoreBytesFollow;
         return isCount ? TryReadCount(ref reader, out utcTicks) : Rfc3339.TryRead(ref reader, out utcTicks, needsOffset: reader.IsCanonical);
     }

@@ -5,7 +5,7 @@ using PolyType.Abstractions;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>One variant of a union.</summary>
+/// <summary>Writes and reads one case of a union.</summary>
 internal abstract class UnionCase<TUnion>(int tag)
 {
     public uint Tag { get; } = (uint)tag;
@@ -17,34 +17,32 @@ internal abstract class UnionCase<TUnion>(int tag)
     public abstract bool TryRead(ref PostcardReader reader, bool isOutermost, [MaybeNullWhen(false)] out TUnion value);
 }
 
-/// <summary>One variant of a union, held by its own type.</summary>
+/// <summary>A union case that is represented by the type <typeparamref name="TCase"/>.</summary>
 internal sealed class UnionCase<TCase, TUnion>(
     int tag, IMarshaler<TCase, TUnion> marshaler, PostcardConverter<TCase> converter) : UnionCase<TUnion>(tag)
 {
     public override PostcardConverter Converter => converter;
 
     public override void Write(ref PostcardWriter writer, in TUnion value) =>
-        converter.Write(ref writer, marshaler.Unmarshal(value)!); // the case index says that it is one
+        converter.Write(ref writer, marshaler.Unmarshal(value)!); // the case index guarantees a TCase
 
     public override bool TryRead(ref PostcardReader reader, bool isOutermost, [MaybeNullWhen(false)] out TUnion value)
     {
         value = default;
         if (!(isOutermost ? converter.TryReadOutermost(ref reader, out var read) : converter.TryRead(ref reader, out read)))
             return false;
-        value = marshaler.Marshal(read)!; // not null, because what was read is not
+        value = marshaler.Marshal(read)!; // not null, because read is not
         return true;
     }
 }
 
-/// <summary>
-/// A closed hierarchy: the variant index (the tag of its <c>DerivedTypeShape</c>) and the variant's fields.
-/// </summary>
+/// <summary>Encodes a closed type hierarchy as the case's <c>DerivedTypeShape</c> tag (Rust's variant index), followed by its fields.</summary>
 internal sealed class UnionConverter<TUnion>(Getter<TUnion, int> getCaseIndex, UnionCase<TUnion>[] cases)
     : PostcardConverter<TUnion>
 {
     private readonly UnionCase<TUnion>?[] _byTag = IndexByTag(cases);
 
-    // The index; the fields of the smallest variant are left out, which keeps recursive unions finite.
+    // Counts only the tag, which avoids infinite recursion for recursive unions.
     public override int MinimumSize => 1;
 
     public override void Write(ref PostcardWriter writer, in TUnion value)

@@ -4,7 +4,7 @@ using PolyType.Abstractions;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>The converter of a built-in type: its codec, inlined into every loop and member that uses it.</summary>
+/// <summary>The converter of a built-in type. Its codec is inlined into the loops and member accessors that use it.</summary>
 internal class ValueConverter<T, TCodec> : PostcardConverter<T>
     where TCodec : struct, IValueCodec<T>
 {

@@ -5,16 +5,15 @@ using System.Runtime.Intrinsics.X86;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <content>The same in steps of thirty-two, where one instruction closes all gaps instead of shuffles from a
-/// table.</content>
+/// <content>The AVX-512 path, with 32 lanes per step. One compress instruction replaces the table-driven shuffles.</content>
 internal static partial class VarintRuns
 {
-    /// <summary>Numbers that are written, and bytes that are read, in the longer step.</summary>
+    /// <summary>The number of integers written, or bytes read, per AVX-512 step.</summary>
     private const int WideBlock = 32;
 
     private static bool IsWide => Avx512Vbmi2.IsSupported;
 
-    // The bytes used; 0 if a number is too large.
+    // Returns the number of bytes written, or 0 if an integer needs more than two bytes.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static int TryWriteWide<T>(ref T source, ref byte destination)
         where T : unmanaged
@@ -33,7 +32,7 @@ internal static partial class VarintRuns
         return WideBlock + BitOperations.PopCount(isLong.ExtractMostSignificantBits());
     }
 
-    // How many numbers end in these bytes, or 0 if something begins in them that is not for this class.
+    // Returns how many varints end in this block, or 0 if one exceeds two bytes or violates the requested canonical form.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static int TryReadWide<T>(ref byte source, ref T destination, bool canonical)
         where T : unmanaged

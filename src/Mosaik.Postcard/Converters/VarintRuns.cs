@@ -6,31 +6,21 @@ using System.Runtime.Intrinsics.X86;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>
-/// Runs of integers whose varints have one or two bytes, sixteen at a time by vectors, and thirty-two where the machine
-/// can close gaps in a vector of 64 bytes.
-/// </summary>
+/// <summary>Encodes and decodes runs of one- and two-byte varints with SIMD: 16 at a time, or 32 with AVX-512 VBMI2.</summary>
 /// <remarks>
-/// <para>
-/// Writing: sixteen numbers below 2^14 become sixteen lanes of two bytes, low group first. A lane below 0x80 gives one
-/// byte, any other two; the pattern for the eight bits that say which is looked up, and one shuffle closes the gaps.
-/// </para>
-/// <para>
-/// Reading: for each of sixteen bytes the number is computed that would end there, from that byte and the one before.
-/// The bytes without continuation bit say where numbers really end; one shuffle per eight bytes brings those together.
-/// A block may begin in the middle of a number, so no block waits for the length of the one before.
-/// </para>
-/// <para>
-/// Not done here: numbers of three and more bytes, over-long forms in canonical form, the end of the input. Where they
-/// begin the run ends, and the caller goes on number by number, which also reports what is wrong and where.
-/// </para>
+/// <para>Writing expands 16 integers below 2^14 into two-byte lanes, low 7 bits first. A value below 0x80 needs only one byte. For every 8
+/// lanes, the mask of two-byte values selects a shuffle pattern that removes the unused bytes.</para> <para>Reading computes, for each of
+/// 16 bytes, the value of a varint that would end there, from that byte and its predecessor. One shuffle per 8 bytes then keeps the lanes
+/// without a continuation bit. A block may start inside a varint, so its position does not depend on the previous block's content.</para>
+/// <para>A run stops at a varint of three or more bytes, at an overlong encoding in canonical form, and near the end of the input. The
+/// caller continues with scalar code, which also reports errors.</para>
 /// </remarks>
 internal static partial class VarintRuns
 {
-    /// <summary>Numbers that are written, and bytes that are read, in the shorter step.</summary>
+    /// <summary>The number of integers written, or bytes read, per step.</summary>
     public const int Block = 16;
 
-    /// <summary>Bytes of the longest number that is written here.</summary>
+    /// <summary>The length of the longest varint that this class writes.</summary>
     public const int MaxNumberBytes = 2;
 
     private const int Half = Block / 2;
@@ -40,15 +30,13 @@ internal static partial class VarintRuns
     private static readonly byte[] PackPatterns = MakePatterns(packsBytes: true);
     private static readonly byte[] GatherPatterns = MakePatterns(packsBytes: false);
 
-    /// <summary>Whether the machine gains anything by it.</summary>
     public static bool IsSupported => Vector128.IsHardwareAccelerated && BitConverter.IsLittleEndian;
 
     /// <summary>
-    /// Writes as many numbers as it can, in whole blocks, into <see cref="MaxNumberBytes"/> of room for each.
-    /// <paramref name="used"/> is how many bytes they took.
+    /// Writes whole blocks of integers. The destination needs <see cref="MaxNumberBytes"/> bytes per integer. <paramref name="used"/>
+    /// receives the number of bytes written.
     /// </summary>
-    /// <returns>How many numbers were written; the next block has one that is too large, or the numbers end in
-    /// it.</returns>
+    /// <returns>The number of integers written. Writing stops at a block that is incomplete or contains a value that is too large.</returns>
     public static int Write<T>(ReadOnlySpan<T> numbers, Span<byte> destination, out int used)
         where T : unmanaged
     {
@@ -100,8 +88,8 @@ internal static partial class VarintRuns
         return length + Half + BitOperations.PopCount(second);
     }
 
-    /// <summary>Reads as many numbers as it can. <paramref name="used"/> is how many bytes they took.</summary>
-    /// <returns>How many numbers were read.</returns>
+    /// <summary>Reads as many integers as possible. <paramref name="used"/> receives the number of bytes consumed.</summary>
+    /// <returns>The number of integers read.</returns>
     public static int Read<T>(ReadOnlySpan<byte> input, Span<T> numbers, bool canonical, out int used)
         where T : unmanaged
     {
@@ -111,7 +99,7 @@ internal static partial class VarintRuns
         nuint count = 0;
         while (at + Block <= (uint)input.Length && count + Block <= (uint)numbers.Length)
         {
-            // Its look at the byte before needs one.
+            // The wide path loads the preceding byte, so it cannot start at offset 0.
             if (IsWide && at > 0 && at + WideBlock <= (uint)input.Length && count + WideBlock <= (uint)numbers.Length)
             {
                 var read = TryReadWide(ref Unsafe.Add(ref source, at), ref Unsafe.Add(ref destination, count), canonical);
@@ -124,7 +112,7 @@ internal static partial class VarintRuns
             }
 
             var bytes = Vector128.LoadUnsafe(ref source, at);
-            // The byte before each; before the first of all lies something that is not part of this run.
+            // Each byte's predecessor. At offset 0, shift in a zero instead of reading before the input.
             var before = at == 0
                 ? Vector128.Shuffle(bytes, Vector128.Create((byte)16, 0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14))
                 : Vector128.LoadUnsafe(ref source, at - 1);
@@ -159,7 +147,7 @@ internal static partial class VarintRuns
             at += Block;
         }
 
-        // The first byte of a number that the next block would have completed.
+        // If the last byte starts an unfinished varint, leave it to the caller.
         used = (int)(at > 0 && Unsafe.Add(ref source, at - 1) >= 0x80 ? at - 1 : at);
         return (int)count;
     }
@@ -167,7 +155,7 @@ internal static partial class VarintRuns
     // A constant once the method is compiled for T.
     private static bool IsSigned<T>() => typeof(T) == typeof(short) || typeof(T) == typeof(int) || typeof(T) == typeof(long);
 
-    /// <summary>Sixteen numbers in sixteen bits each; false if the varint of one has three or more bytes.</summary>
+    /// <summary>Loads 16 integers into 16-bit lanes. Returns false if any needs a varint of three or more bytes.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static bool TryLoad<T>(ref T source, out Vector256<ushort> lanes)
         where T : unmanaged
@@ -205,19 +193,19 @@ internal static partial class VarintRuns
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static Vector256<ushort> Widen(Vector128<byte> bytes)
     {
-        // The portable way below takes three instructions more here.
+        // On AVX2, this saves three instructions over the portable code below.
         if (Avx2.IsSupported)
             return Avx2.ConvertToVector256Int16(bytes).AsUInt16();
         var (lower, upper) = Vector128.Widen(bytes);
         return Vector256.Create(lower, upper);
     }
 
-    // Undoes the zigzag where there is one. Fourteen bits stay within sixteen, with sign.
+    // Only signed types are zigzag-encoded. A decoded 14-bit value fits in a signed 16-bit lane.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static Vector256<ushort> Unfold<T>(Vector256<ushort> v) =>
         IsSigned<T>() ? (v >>> 1) ^ (Vector256<ushort>.Zero - (v & Vector256<ushort>.One)) : v;
 
-    /// <summary>Stores eight numbers at the width of T, with their sign if T has one.</summary>
+    /// <summary>Widens eight lanes to T, with sign extension if T is signed, and stores them.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static void Store<T>(Vector128<ushort> v, ref T destination)
         where T : unmanaged
@@ -286,8 +274,8 @@ internal static partial class VarintRuns
             lanes.AsByte(), Vector128.LoadUnsafe(ref MemoryMarshal.GetArrayDataReference(patterns), mask * Pattern));
 
     /// <summary>
-    /// For each of 256 masks the bytes of eight lanes that are kept, in order: of a lane whose bit is set both, else
-    /// the low one (<paramref name="packsBytes"/>) or none. What follows does not matter.
+    /// Builds a shuffle pattern for each 8-bit lane mask. A lane whose bit is set keeps both bytes. Any other lane keeps its low byte if
+    /// <paramref name="packsBytes"/> is true, and is dropped otherwise. The rest of each pattern is unused.
     /// </summary>
     private static byte[] MakePatterns(bool packsBytes)
     {

@@ -1,8 +1,8 @@
 namespace Mosaik.Postcard.Converters;
 
 /// <summary>
-/// The order in which sorted sets and maps are written: that of Rust's. Text is in the order of its UTF-8 bytes, everywhere, where
-/// .NET sorts it as the culture has it.
+/// The order in which sorted sets and maps are written, which matches Rust's. Strings are sorted by their UTF-8 bytes, not by .NET's
+/// culture-sensitive default.
 /// </summary>
 internal static class WireOrder<T>
 {
@@ -11,7 +11,7 @@ internal static class WireOrder<T>
         ? (IComparer<T>)(object)new Utf8Order() // T is string
         : System.Collections.Generic.Comparer<T>.Default;
 
-    /// <summary>Whether collections may have another one.</summary>
+    /// <summary>Whether the wire order may differ from the collection's order.</summary>
     public static bool IsOther => typeof(T) == typeof(string);
 
     private sealed class Utf8Order : IComparer<string>
@@ -25,7 +25,7 @@ internal static class WireOrder<T>
                 : Weight(one[same]).CompareTo(Weight(other[same]));
         }
 
-        // Characters of two halves come behind all others.
+        // In UTF-8, supplementary characters (surrogate pairs) sort after all others.
         private static int Weight(char half) => char.IsSurrogate(half) ? half + char.MaxValue : half;
     }
 }

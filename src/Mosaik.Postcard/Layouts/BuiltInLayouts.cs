@@ -6,7 +6,10 @@ using Mosaik.Postcard.Building;
 
 namespace Mosaik.Postcard.Layouts;
 
-/// <summary>The nodes of the built-in types. Types with the same encoding have the same node. The names are stored and sent.</summary>
+/// <summary>
+/// Creates the layout nodes of built-in types. Types with the same encoding get the same node. The names are persisted and sent to peers,
+/// so they must not change.
+/// </summary>
 internal static class BuiltInLayouts
 {
     public static LayoutNode Of(Type type, LayoutBuilder builder) =>

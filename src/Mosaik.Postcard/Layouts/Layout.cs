@@ -3,12 +3,12 @@ using System.Collections.Immutable;
 namespace Mosaik.Postcard.Layouts;
 
 /// <summary>
-/// Describes how the types of a group, collection or stream are encoded: their members, cases and defaults
-/// (docs/protocol/layouts.md). Postcard bytes do not describe themselves, so layouts are what tells two releases apart.
+/// The schema of the types of a group, collection or stream: their members, cases and defaults (docs/protocol/layouts.md). Postcard is not
+/// self-describing, so layouts are compared to detect incompatible changes between application releases.
 /// </summary>
 /// <remarks>
 /// The types form a graph, which has cycles if a type is recursive. Node 0 lists the roles, such as "key" and "value". A layout also
-/// remembers the members that other releases had (<see cref="Remember"/>). Layouts are immutable, and equal if their encodings are.
+/// records the members that other releases had (<see cref="Remember"/>). Layouts are immutable, and equal if their encodings are.
 /// </remarks>
 internal sealed class Layout : IEquatable<Layout>
 {
@@ -20,32 +20,32 @@ internal sealed class Layout : IEquatable<Layout>
 
     public ImmutableArray<LayoutMember> Roles => Nodes[0].Members;
 
-    /// <summary>The encoding. Readers refuse one of more than <see cref="LayoutCodec.MaxBytes"/>.</summary>
+    /// <summary>The serialized layout. Readers reject more than <see cref="LayoutCodec.MaxBytes"/>.</summary>
     public ReadOnlyMemory<byte> Encoded => _encoded ??= LayoutCodec.Encode(this);
 
-    /// <summary>The layout of types in their roles.</summary>
+    /// <summary>Builds a layout from the converter of each role.</summary>
     public static Layout Of(params ReadOnlySpan<(string Role, LayoutUse Use, PostcardConverter Converter)> roles) =>
         new LayoutBuilder().Build(roles);
 
     /// <summary>
-    /// The layout of the roles that contain a record, an enum or a union; null if none does. It suits objects whose id is derived from the
-    /// names of their types, because the name of any other type says all that is known about it.
+    /// Builds a layout of only the roles that contain a record, enum or union, or returns null if none does. Use it for objects whose id is
+    /// derived from their type names, because any other type is fully described by its name.
     /// </summary>
     public static Layout? OfTypesWithMembers(IEnumerable<(string Role, LayoutUse Use, PostcardConverter Converter)> roles) =>
         roles.Where(static role => Of(role).Nodes.Any(static node => node.IsTagged || node.Kind == NodeKind.Record)).ToArray() is [_, ..] described
             ? Of(described)
             : null;
 
-    /// <summary>Reads an encoding that may come from anyone; null if it is malformed or too large.</summary>
+    /// <summary>Decodes untrusted bytes. Returns null if they are malformed or too large.</summary>
     public static Layout? Decode(ReadOnlySpan<byte> bytes) => LayoutCodec.Decode(bytes);
 
     /// <summary>
-    /// Why this release cannot share data with another, with the type, the member and the fix; null if it can. For a
-    /// <see cref="LayoutUse.Message"/> the other release is the sender. A role that only one side has is not compared.
+    /// Returns a message with the type, the member and the fix if <paramref name="other"/> is incompatible, or else null. For a
+    /// <see cref="LayoutUse.Message"/>, the other release is the sender. A role that only one side has is not compared.
     /// </summary>
     public string? FindConflict(Layout other) => Equals(other) ? null : new LayoutCheck(this, other).Run();
 
-    /// <summary>This layout, extended by what a compatible layout has or remembers in addition.</summary>
+    /// <summary>Returns this layout, extended by the additional current and removed members of a compatible layout.</summary>
     public Layout Remember(Layout other) => Equals(other) ? this : new LayoutMerge(this, other).Run();
 
     public LayoutMember? FindRole(string role) => Roles.FirstOrDefault(member => member.Name == role);
@@ -56,6 +56,6 @@ internal sealed class Layout : IEquatable<Layout>
 
     public override int GetHashCode() => Encoded.Length;
 
-    /// <summary>The types as text for people, one member on a line.</summary>
+    /// <summary>Formats the types for display, one member per line.</summary>
     public override string ToString() => LayoutText.Of(this);
 }

@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace Mosaik.Postcard.Layouts;
 
-/// <summary>Builds a layout from converters, so that it describes what is really written.</summary>
+/// <summary>Builds a layout from converters, so that it always matches the actual encoding.</summary>
 internal sealed class LayoutBuilder
 {
     private readonly Dictionary<PostcardConverter, int> _indexes = new(ReferenceEqualityComparer.Instance);
@@ -55,7 +55,7 @@ internal sealed class LayoutBuilder
         if (_indexes.TryGetValue(converter, out var index))
             return index;
 
-        // The index is taken first, because a recursive type refers to it while it is described.
+        // Reserve the index first, because a recursive type's description refers to it.
         _indexes[converter] = index = _nodes.Count;
         _nodes.Add(null);
         Converters.Add(converter);

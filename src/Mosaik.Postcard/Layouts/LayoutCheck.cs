@@ -1,12 +1,12 @@
 namespace Mosaik.Postcard.Layouts;
 
 /// <summary>Compares the layouts of two releases by the rules of docs/data.md#changing-a-type, and explains the first conflict.</summary>
-/// <remarks>The other layout may come from anyone, so the walk uses no recursion and its work is bounded.</remarks>
-/// <param name="own">This release.</param>
+/// <remarks>The other layout is untrusted, so the traversal is iterative and its work is bounded.</remarks>
+/// <param name="own">This release's layout.</param>
 /// <param name="other">The recorded layout, or a peer's.</param>
 internal sealed class LayoutCheck(Layout own, Layout other)
 {
-    // Members that are compared. Two honest layouts of the largest size need a small fraction of this.
+    // The maximum number of member comparisons. Two legitimate layouts of the maximum size need a small fraction of this.
     private const int MaxWork = 1 << 18;
 
     private const string Migrate = "or move the data to a new name.";
@@ -124,7 +124,7 @@ internal sealed class LayoutCheck(Layout own, Layout other)
                 + $"Restore {mine.Name} and append the member to the outermost record, {Migrate}";
         }
 
-        // A required member takes away the defaults of those before it, so the last one without a default is the cause.
+        // A required member disables the defaults of all members before it, so the last member without a default is the cause.
         if ((pair.Use == LayoutUse.Message && !isOwn) || extra.LastOrDefault(static member => member.Default is null) is not { } required)
             return null;
         return $"{Only(required)} It is neither nullable nor has a constant default, so the release that has it could not read the other's values. "
@@ -187,6 +187,6 @@ internal sealed class LayoutCheck(Layout own, Layout other)
             : null;
     }
 
-    /// <summary>A type of each layout in the same place, such as "Order.Lines".</summary>
+    /// <summary>The types that the two layouts have at the same path, such as "Order.Lines".</summary>
     private readonly record struct Pair(int Own, int Other, LayoutUse Use, bool IsOutermost, string Place);
 }

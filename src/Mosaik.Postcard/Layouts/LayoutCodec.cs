@@ -2,17 +2,17 @@ using System.Collections.Immutable;
 
 namespace Mosaik.Postcard.Layouts;
 
-/// <summary>The bytes of a layout (docs/protocol/layouts.md#encoding). A decoded layout has no dangling index and no misshapen node.</summary>
+/// <summary>Encodes and decodes layouts (docs/protocol/layouts.md#encoding). Decoding rejects dangling indexes and malformed nodes.</summary>
 internal static class LayoutCodec
 {
-    /// <summary>The largest encoding. It bounds the numbers of types and members too.</summary>
+    /// <summary>The maximum encoded size, which also bounds the number of types and members.</summary>
     public const int MaxBytes = 60 * 1024;
 
     private const int MaxNameLength = 200;
     private const byte Version = 1;
     private const byte HasDefault = 1, MayBeAbsent = 2, IsRemoved = 4;
 
-    /// <summary>Cuts a name to the length that readers accept.</summary>
+    /// <summary>Truncates a name to the length that readers accept.</summary>
     public static string Shorten(string name) =>
         name.Length <= MaxNameLength ? name : name[..(char.IsHighSurrogate(name[MaxNameLength - 1]) ? MaxNameLength - 1 : MaxNameLength)];
 
@@ -84,7 +84,7 @@ internal static class LayoutCodec
         return IsWellFormed(node) ? node : null;
     }
 
-    // Names reach logs and terminals, so they carry no control characters.
+    // Names are printed to logs and terminals, so control characters are rejected.
     private static string? ReadName(ref PostcardReader reader) =>
         reader.TryReadString(out var name) && name.Length <= MaxNameLength && !name.Any(char.IsControl) ? name : null;
 

@@ -3,8 +3,8 @@ using System.Numerics;
 namespace Mosaik.Postcard.Layouts;
 
 /// <summary>
-/// What this release can write and another release does not know: appended members, added enum members and union cases, and wider
-/// integers. It tells whether one encoded value uses any of that. Immutable.
+/// Detects whether an encoded value uses schema additions that another release does not know: appended members, added enum members or union
+/// cases, and wider integers. Instances are immutable.
 /// </summary>
 internal sealed class LayoutGap
 {
@@ -42,8 +42,10 @@ internal sealed class LayoutGap
         }
     }
 
-    /// <summary>The gap in a role; null if the other release can read every value, or does not describe the role.</summary>
-    /// <param name="own">The layout of this release, as it was built.</param>
+    /// <summary>
+    /// Compares two layouts for one role. Returns null if the other release can read every value, or does not describe the role.
+    /// </summary>
+    /// <param name="own">This release's layout, before any merge.</param>
     /// <param name="converters">The converters of its nodes.</param>
     /// <param name="other">A layout that has passed <see cref="Layout.FindConflict"/> against it, which bounds the work here too.</param>
     /// <param name="role">The role.</param>
@@ -51,7 +53,9 @@ internal sealed class LayoutGap
         own.FindRole(role) is { } mine && other.FindRole(role) is { IsRemoved: false } theirs
         && new LayoutGap(own, converters, other, (mine.Type, theirs.Type)) is { _differing.Count: > 0 } gap ? gap : null;
 
-    /// <summary>The first thing in a value that the other release does not know, such as "Order.Remark"; null if there is none.</summary>
+    /// <summary>
+    /// Returns the first part of a value that the other release does not know, such as "Order.Remark", or null if there is none.
+    /// </summary>
     /// <param name="value">A value that this release has encoded.</param>
     public string? FindIn(ReadOnlySpan<byte> value)
     {
@@ -81,7 +85,7 @@ internal sealed class LayoutGap
         }
     }
 
-    // The depth is that of a value that was just written, which the writer bounds. Bytes that cannot be followed count as unknown.
+    // Recursion is bounded by the writer's depth limit, because the value was just written. Unparsable bytes are reported as unknown.
     private string? Walk(ref PostcardReader reader, (int Own, int Other) pair, string place)
     {
         var mine = _own.Nodes[pair.Own];
@@ -143,7 +147,7 @@ internal sealed class LayoutGap
 
     private string? WalkElements(ref PostcardReader reader, LayoutNode mine, LayoutNode theirs, string place)
     {
-        // The tag of an option is its count of elements.
+        // An option's tag (0 or 1) is read as an element count.
         var count = (uint)mine.Size;
         if (mine.Kind != NodeKind.Array && !reader.TryReadUInt32(out count))
             return place;

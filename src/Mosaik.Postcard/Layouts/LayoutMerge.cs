@@ -3,10 +3,10 @@ using System.Collections.Immutable;
 namespace Mosaik.Postcard.Layouts;
 
 /// <summary>
-/// Adds to a layout the members that only a compatible one has, marked as removed, and marks the members that either one lacks. The
-/// result describes all values that may be stored, however many releases ago they were written.
+/// Merges two compatible layouts. Members that only the other layout has are added and marked as removed, and record members that either
+/// lacks are marked as possibly absent. The result describes every stored value, whichever release wrote it.
 /// </summary>
-/// <param name="own">The layout whose names and integer widths the result has.</param>
+/// <param name="own">This release's layout, which supplies the names and integer widths.</param>
 /// <param name="other">A layout that has passed <see cref="LayoutCheck"/> against it, which bounds the pairs of types here too.</param>
 internal sealed class LayoutMerge(Layout own, Layout other)
 {
@@ -31,7 +31,7 @@ internal sealed class LayoutMerge(Layout own, Layout other)
 
     private int IndexOf(int mine, int theirs)
     {
-        // A type without members has nothing to remember, and one node serves all its uses.
+        // A type without members needs no merging, so all its uses share one node.
         if (mine != None && theirs != None && own.Nodes[mine].Members.IsEmpty && other.Nodes[theirs].Members.IsEmpty)
             theirs = None;
         if (mine == None && theirs == None)
@@ -48,7 +48,7 @@ internal sealed class LayoutMerge(Layout own, Layout other)
     private LayoutNode Merge(LayoutNode mine, LayoutNode theirs)
     {
         if (mine.Kind != theirs.Kind && !(mine.IsEnum && theirs.IsEnum))
-            return Copy(mine, isOwn: true); // only the types of messages may differ like that, and nothing of them is stored
+            return Copy(mine, isOwn: true); // only message types may differ in kind, and messages are not stored
         var known = theirs.Members.Select((member, i) => (Key: KeyOf(theirs, member, i), member)).ToLookup(static x => x.Key, static x => x.member);
         var keys = mine.Members.Select((member, i) => KeyOf(mine, member, i)).ToList();
         var members = mine.Members.Select((member, i) => known[keys[i]].FirstOrDefault() is { } same
@@ -60,7 +60,7 @@ internal sealed class LayoutMerge(Layout own, Layout other)
         return mine with { Members = [.. members, .. removed] };
     }
 
-    /// <summary>What identifies a member across releases.</summary>
+    /// <summary>Returns the key that identifies a member across releases.</summary>
     private static (ulong Number, string Role) KeyOf(LayoutNode node, LayoutMember member, int position) =>
         node.Kind == NodeKind.Roles ? (0, member.Name) : (node.IsTagged ? member.Tag : (ulong)position, "");
 }

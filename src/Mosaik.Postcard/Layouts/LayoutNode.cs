@@ -2,13 +2,13 @@ using System.Collections.Immutable;
 
 namespace Mosaik.Postcard.Layouts;
 
-/// <summary>What a node of a layout describes. The numbers are stored and sent.</summary>
+/// <summary>The kind of type that a layout node describes. The values are persisted and sent to peers, so they must not change.</summary>
 internal enum NodeKind : byte
 {
     /// <summary>The root. Its members are the roles of a group, collection or stream, each tagged with a <see cref="LayoutUse"/>.</summary>
     Roles = 0,
 
-    /// <summary>A type with a converter of the application, whose bytes are unknown.</summary>
+    /// <summary>A type with a custom converter, whose encoding is unknown.</summary>
     Opaque = 1,
 
     /// <summary>A built-in type, identified by its name.</summary>
@@ -40,7 +40,9 @@ internal enum NodeKind : byte
     Union = 13,
 }
 
-/// <summary>How a type is used, which decides the changes that it may undergo. The numbers are stored and sent.</summary>
+/// <summary>
+/// How a type is used, which determines how it may evolve. The values are persisted and sent to peers, so they must not change.
+/// </summary>
 internal enum LayoutUse : byte
 {
     /// <summary>Stored or replicated: all releases must read each other's values.</summary>
@@ -54,7 +56,7 @@ internal enum LayoutUse : byte
 }
 
 /// <summary>One type of a layout.</summary>
-/// <param name="Kind">What it is.</param>
+/// <param name="Kind">The kind of type.</param>
 /// <param name="Name">The name of the type, without its namespace. It is compared only for a scalar.</param>
 /// <param name="Members">The members, cases, or element types.</param>
 /// <param name="Size">The bits of an integer, or the length of an inline array.</param>

@@ -3,7 +3,7 @@ using System.Text;
 
 namespace Mosaik.Postcard.Layouts;
 
-/// <summary>A layout as text for people.</summary>
+/// <summary>Formats layouts for display.</summary>
 internal static class LayoutText
 {
     private const int MaxShownDepth = 4;
@@ -30,7 +30,7 @@ internal static class LayoutText
 
     public static string Number(ulong tag) => ((long)tag).ToString(CultureInfo.InvariantCulture);
 
-    /// <summary>A type as C# would write it.</summary>
+    /// <summary>Formats a type's name in C# syntax.</summary>
     public static string NameOf(Layout layout, int type) => NameOf(layout, type, 0);
 
     private static string NameOf(Layout layout, int type, int depth)

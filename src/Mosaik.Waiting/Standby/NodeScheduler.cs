@@ -1,6 +1,6 @@
 namespace Mosaik.Waiting;
 
-/// <summary>Takes the place of <see cref="TaskScheduler.Default"/> for the tasks that start <see cref="NodeWork"/>.</summary>
+/// <summary>Replaces <see cref="TaskScheduler.Default"/> for a node's tasks, and marks them as <see cref="NodeWork"/>.</summary>
 internal sealed class NodeScheduler : TaskScheduler
 {
     public static NodeScheduler Instance { get; } = new();

@@ -1,6 +1,6 @@
 namespace Mosaik.Waiting;
 
-/// <summary>A timer of the system clock whose callback is <see cref="NodeWork"/>.</summary>
+/// <summary>A system-clock timer whose callback runs as <see cref="NodeWork"/>, so it also fires while the thread pool is starved.</summary>
 internal sealed class NodeTimer : ITimer, IThreadPoolWorkItem
 {
     private readonly TimerCallback _callback;

@@ -32,7 +32,10 @@ internal sealed class NodeWorkItem : IThreadPoolWorkItem
     /// <summary>Runs the work, unless another thread has taken it.</summary>
     public void Execute() => Interlocked.Exchange(ref _work, null)?.Execute();
 
-    /// <summary>For the monitor: the number of earlier looks that found the same work waiting, or null if the slot needs no more watching.</summary>
+    /// <summary>
+    /// Called by <see cref="StarvationMonitor"/>. Returns how many earlier checks found the same work waiting, or null to stop watching the
+    /// slot.
+    /// </summary>
     public int? Look()
     {
         if (Volatile.Read(ref _work) is null)

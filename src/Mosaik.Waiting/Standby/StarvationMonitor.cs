@@ -44,7 +44,7 @@ internal static class StarvationMonitor
         EnsureRunning();
     }
 
-    /// <summary>Schedules a look unless one is scheduled. Call it after you have queued work.</summary>
+    /// <summary>Schedules a check unless one is pending. Call it after queuing work.</summary>
     public static void EnsureRunning()
     {
         if (Interlocked.CompareExchange(ref IsRunning, 1, 0) == 0)

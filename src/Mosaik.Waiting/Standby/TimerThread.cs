@@ -1,6 +1,9 @@
 namespace Mosaik.Waiting;
 
-/// <summary>Keeps the timers of all nodes in the process. The runtime's timers cannot be used, because they fire only on the thread pool.</summary>
+/// <summary>
+/// Runs the timers of all nodes in the process on a dedicated thread. The runtime's timers are unsuitable, because they fire only on the
+/// thread pool.
+/// </summary>
 internal static class TimerThread
 {
     private static readonly TimeSpan LongestSleep = TimeSpan.FromHours(1);
@@ -13,7 +16,7 @@ internal static class TimerThread
 
     private static TimeSpan Now => TimeProvider.System.GetElapsedTime(Epoch);
 
-    /// <summary>Makes an entry fire once after a delay, instead of at the time for which it was scheduled.</summary>
+    /// <summary>Schedules an entry to fire once after a delay, replacing any earlier due time.</summary>
     public static void Schedule(Entry entry, TimeSpan delay)
     {
         var now = Now;

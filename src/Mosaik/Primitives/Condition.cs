@@ -102,7 +102,7 @@ public sealed class Condition
     /// <param name="cancellationToken">A token that cancels the enumeration.</param>
     /// <returns>True for each change to met, and false for each change to not met.</returns>
     public IAsyncEnumerable<bool> TransitionsAsync(CancellationToken cancellationToken = default) =>
-        // Looks at once, so that changes count from the call and not from the first step of the enumeration.
+        // Take the snapshot now, so that changes between this call and the start of the enumeration are included.
         EnumerateAsync(_source.Look(), cancellationToken);
 
     private async IAsyncEnumerable<bool> EnumerateAsync(
@@ -145,7 +145,7 @@ public sealed class Condition
         var available = state.TransitionsTo(_wanted);
         if (available <= delivered)
             return false;
-        // Concurrent waits deliver the same transitions; the memory only moves forward.
+        // Concurrent waits may deliver the same transitions, so _delivered must only increase.
         var known = Volatile.Read(ref _delivered);
         while (known < available)
         {

@@ -3,12 +3,12 @@ using Mosaik.Waiting;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// The owner's side of conditions: one boolean with a counted history. The owner sets it where the state changes; any
-/// number of <see cref="Condition"/>s look at it, each with its own memory of what it has already delivered.
+/// The writable source of <see cref="Condition"/>s: a Boolean with a count of its transitions. The owner sets it, and any number of
+/// conditions observe it, each tracking which transitions it has delivered.
 /// </summary>
 /// <remarks>
-/// A change is a transition; transitions alternate, so a counter is the whole history. The source knows no condition
-/// and no wait, hence nothing has to be unregistered. Thread-safe; continuations are posted to the given scheduler.
+/// Transitions alternate, so the count is a complete history. Conditions do not register with the source, so they need no cleanup. This
+/// class is thread-safe, and posts continuations to the given scheduler.
 /// </remarks>
 internal sealed class ConditionSource
 {
@@ -19,8 +19,7 @@ internal sealed class ConditionSource
     private long _transitions;
     private bool _met;
 
-    /// <summary>A source in its first state.</summary>
-    /// <param name="met">Whether the condition is met at the beginning.</param>
+    /// <param name="met">The initial value.</param>
     /// <param name="scheduler">Where the continuations of waits run.</param>
     public ConditionSource(bool met = false, TaskScheduler? scheduler = null)
     {
@@ -28,22 +27,21 @@ internal sealed class ConditionSource
         _scheduler = scheduler;
     }
 
-    /// <summary>The clock of waits with a time limit.</summary>
+    /// <summary>The clock for timeouts.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
-    /// <summary>What it is about, for the message of such a wait.</summary>
+    /// <summary>Names the observed object in timeout messages.</summary>
     public string Subject { get; init; } = "the node";
 
-    /// <summary>The current value.</summary>
     public bool IsMet => Volatile.Read(ref _met);
 
-    /// <summary>A condition over this source with fresh memory.</summary>
+    /// <summary>Creates an edge-triggered condition with no history of waits.</summary>
     public Condition Condition => new(this, inverted: false);
 
-    /// <summary>The same where every wait completes at once while it is met.</summary>
+    /// <summary>Creates a level-triggered condition, whose waits complete immediately while it is met.</summary>
     public Condition Level => new(this, inverted: false, isLevel: true);
 
-    /// <summary>Sets the value; an equal one is no transition.</summary>
+    /// <summary>Sets the value. Only a change counts as a transition.</summary>
     public void Set(bool met)
     {
         Completion? changed;
@@ -59,15 +57,12 @@ internal sealed class ConditionSource
     }
 
     /// <summary>
-    /// The thing waited on is gone: every wait without a transition left to deliver fails with
-    /// <paramref name="error"/>, from now on. The value stays as it is; set it before, where the end decides it.
+    /// Closes the source: pending and future waits fail with <paramref name="error"/> unless they have an undelivered transition. The value
+    /// is frozen, so set any final value first.
     /// </summary>
     public void Fail(Exception error) => Fail(() => error);
 
-    /// <summary>
-    /// The same with an exception of its own for every wait: one object thrown by thousands of waits gathers the stack
-    /// of each.
-    /// </summary>
+    /// <summary>Closes the source with a new exception per wait. A shared exception would accumulate every waiter's stack trace.</summary>
     public void Fail(Func<Exception> error)
     {
         Completion? changed;
@@ -81,9 +76,7 @@ internal sealed class ConditionSource
         changed?.TrySetResult();
     }
 
-    /// <summary>
-    /// Everything a wait decides on, from one instant, and a signal for the next change of any of it.
-    /// </summary>
+    /// <summary>Atomically reads the state, together with a signal for its next change.</summary>
     public Snapshot Look()
     {
         lock (_lock)
@@ -96,14 +89,11 @@ internal sealed class ConditionSource
 
     /// <param name="Met">The value.</param>
     /// <param name="Transitions">How often the value has changed.</param>
-    /// <param name="Error">Makes the exception that says why there will be no further change, if so.</param>
-    /// <param name="Changed">Completes at the next change; null after the end.</param>
+    /// <param name="Error">Creates the exception for waits if the source is closed; otherwise null.</param>
+    /// <param name="Changed">Completes at the next change. Null if the source is closed.</param>
     internal readonly record struct Snapshot(bool Met, long Transitions, Func<Exception>? Error, Completion? Changed)
     {
-        /// <summary>
-        /// How often the value has become <paramref name="wanted"/>: every second transition, ending with the last or
-        /// the one before.
-        /// </summary>
+        /// <summary>Returns how often the value has changed to <paramref name="wanted"/>, which is every other transition.</summary>
         public long TransitionsTo(bool wanted) => Met == wanted ? (Transitions + 1) / 2 : Transitions / 2;
     }
 }

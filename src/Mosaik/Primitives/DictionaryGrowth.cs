@@ -1,14 +1,13 @@
 namespace Mosaik.Primitives;
 
-/// <summary>How dictionaries and sets with an entry per peer grow: there are several in each of many nodes of a process.</summary>
+/// <summary>
+/// Grows per-peer dictionaries and sets in small steps to save memory. Each node has several, and a process may run many nodes.
+/// </summary>
 internal static class DictionaryGrowth
 {
     private const int Share = 4;
 
-    /// <summary>
-    /// Makes room for one more entry: a full dictionary grows by a quarter, where by itself it would double. To be called
-    /// before a new key is put in.
-    /// </summary>
+    /// <summary>Grows a full dictionary by 25 % instead of letting it double. Call it before adding a key.</summary>
     public static void GrowFrugally<TKey, TValue>(this Dictionary<TKey, TValue> dictionary)
         where TKey : notnull
     {
@@ -17,7 +16,7 @@ internal static class DictionaryGrowth
             dictionary.EnsureCapacity(capacity + (capacity / Share) + 1);
     }
 
-    /// <summary>The same for a set.</summary>
+    /// <summary>Grows a full set by 25 %. Call it before adding an element.</summary>
     public static void GrowFrugally<T>(this HashSet<T> set)
     {
         var capacity = set.EnsureCapacity(0);

@@ -2,29 +2,29 @@ using System.Globalization;
 
 namespace Mosaik.Primitives;
 
-/// <summary>What all conditions do that are awaited for a limited time, by the clock of their node.</summary>
+/// <summary>Adds a timeout, measured on the node's clock, to the wait for a condition.</summary>
 internal static class TimeLimit
 {
-    /// <summary>Runs a wait, and cancels it when the time is over.</summary>
+    /// <summary>Runs a wait, and cancels it when the timeout elapses.</summary>
     /// <param name="wait">The wait.</param>
-    /// <param name="timeout">The limit. With zero, what is met already passes.</param>
+    /// <param name="timeout">The timeout. With zero, the wait succeeds only if the condition is already met.</param>
     /// <param name="time">The clock.</param>
-    /// <param name="subject">What the condition is about, for the message: "stream prices".</param>
-    /// <param name="cancellationToken">Of the caller.</param>
-    /// <exception cref="TimeoutException">The time was over first.</exception>
+    /// <param name="subject">Names the observed object in the exception message, such as "stream prices".</param>
+    /// <param name="cancellationToken">The caller's token.</param>
+    /// <exception cref="TimeoutException">The timeout elapsed first.</exception>
     public static async ValueTask WaitAsync(
         Func<CancellationToken, ValueTask> wait, TimeSpan timeout, TimeProvider time, string subject, CancellationToken cancellationToken)
     {
         if (timeout != Timeout.InfiniteTimeSpan)
         {
             ArgumentOutOfRangeException.ThrowIfLessThan(timeout, TimeSpan.Zero);
-            ArgumentOutOfRangeException.ThrowIfGreaterThan(timeout, TimeSpan.FromDays(49)); // what timers can count
+            ArgumentOutOfRangeException.ThrowIfGreaterThan(timeout, TimeSpan.FromDays(49)); // the maximum delay of a timer
         }
 
         using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var waiting = wait(end.Token); // before the clock runs
+        var waiting = wait(end.Token); // started before the timer, which may fire immediately
         using var limit = new CancellationTokenSource(timeout, time);
-        using var ending = limit.Token.UnsafeRegister(static end => ((CancellationTokenSource)end!).Cancel(), end); // given right here
+        using var ending = limit.Token.UnsafeRegister(static end => ((CancellationTokenSource)end!).Cancel(), end); // the state is not null
         try
         {
             await waiting.ConfigureAwait(false);

@@ -1,6 +1,6 @@
 namespace Mosaik.Primitives;
 
-/// <summary>A field of a record that has no say in whether two are equal.</summary>
+/// <summary>Wraps a record's field to exclude it from the record's equality and hash code.</summary>
 internal readonly record struct Uncompared<T>(T Value)
 {
     public bool Equals(Uncompared<T> other) => true;

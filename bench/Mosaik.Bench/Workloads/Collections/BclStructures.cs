@@ -2,10 +2,12 @@ using System.Collections.Immutable;
 
 namespace Mosaik.Bench.Workloads.Collections;
 
-/// <summary>What the base class library has for the same: immutable collections, whose every version can be kept.</summary>
+/// <summary>
+/// Runs the collection benchmarks on the base class library's immutable collections, which also support snapshots of every version.
+/// </summary>
 internal static class BclStructures
 {
-    /// <summary>The name of the peer; null = there is none.</summary>
+    /// <summary>Returns the name of the collection that an operation is compared with, or null if there is none.</summary>
     public static string? NameOf(string operation) => operation switch
     {
         "insert" or "insert-alone" or "extend" or "get" => "immutable-dictionary",
@@ -55,7 +57,7 @@ internal static class BclStructures
         };
     }
 
-    /// <summary>As many changes in a builder as ours has in one state.</summary>
+    /// <summary>Batches changes in a builder, with the same number of changes per snapshot as Mosaik's benchmark.</summary>
     private static Action<int> Build<T, TBuilder>(
         T collection, int entries, Func<T, TBuilder> toBuilder, Action<TBuilder, ulong> change, Func<TBuilder, T> toImmutable)
         where T : class

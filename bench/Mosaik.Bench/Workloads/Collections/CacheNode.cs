@@ -3,7 +3,7 @@ using Mosaik.Collections;
 
 namespace Mosaik.Bench.Workloads.Collections;
 
-/// <summary>A node with a cache. It waits for all others however slow they are, so that sets go at the rate of the slowest.</summary>
+/// <summary>A node with a Mosaik cache. Each set waits for all other nodes, however slow, so the slowest node determines the rate.</summary>
 internal sealed class CacheNode : CacheCallers
 {
     private Network? _network;
@@ -29,10 +29,10 @@ internal sealed class CacheNode : CacheCallers
     protected override void RequireValid()
     {
         if (_cache?.Members.Count != _others)
-            throw new InvalidOperationException("A node is lost, so sets have not waited for it.");
+            throw new InvalidOperationException("A node disconnected, so the sets did not wait for it.");
     }
 
-    protected override async ValueTask<byte[]?> GetAsync(string key) => (await _cache!.GetAsync(key)).Value; // it was opened
+    protected override async ValueTask<byte[]?> GetAsync(string key) => (await _cache!.GetAsync(key)).Value; // set by OpenAsync
 
-    protected override ValueTask SetAsync(string key, byte[] value) => _cache!.SetAsync(key, value); // it was opened
+    protected override ValueTask SetAsync(string key, byte[] value) => _cache!.SetAsync(key, value); // set by OpenAsync
 }

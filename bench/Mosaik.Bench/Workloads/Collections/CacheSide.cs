@@ -4,7 +4,10 @@ using Mosaik.Bench.Peers.Messaging;
 
 namespace Mosaik.Bench.Workloads.Collections;
 
-/// <summary>A side of W3: processes of one role, of which the last has the callers. CPU time is that of all, and of the Redis server.</summary>
+/// <summary>
+/// Measures a cache in benchmark W3. All processes run the same role, and the last one generates the load. The reported CPU time covers all
+/// of them and the Redis server.
+/// </summary>
 internal sealed class CacheSide(string name, string role, int processes) : IWorkloadSide
 {
     private readonly List<NodeProcess> _nodes = [];

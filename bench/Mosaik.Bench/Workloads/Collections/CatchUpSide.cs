@@ -3,7 +3,7 @@ using Mosaik.Bench.Contracts;
 namespace Mosaik.Bench.Workloads.Collections;
 
 /// <summary>
-/// Our side of C3: one node more gets a map from those that have it, while the leader goes on with 5,000 writes per second.
+/// Benchmark C3: a joining node fetches a map from the existing members, optionally while the leader performs 5,000 writes per second.
 /// </summary>
 internal sealed class CatchUpSide(string name, int entries, int sources, bool hasWrites) : IWorkloadSide
 {
@@ -19,14 +19,14 @@ internal sealed class CatchUpSide(string name, int entries, int sources, bool ha
 
     public bool IsEncrypted => true;
 
-    /// <summary>Whether the late node has fetched the map twice before, and has compiled what that takes.</summary>
+    /// <summary>Whether the joining node fetches the map twice beforehand, to warm up the JIT.</summary>
     public bool IsWarm { get; init; }
 
     public async ValueTask StartAsync(RunPlan plan) => _nodes = await CollectionNodes.StartAsync(sources, entries, hasLate: true);
 
     public async ValueTask<Sample> RunAsync(RunPlan plan)
     {
-        var (leader, late) = (_nodes!.Leader, _nodes.Last); // they were started
+        var (leader, late) = (_nodes!.Leader, _nodes.Last); // set by StartAsync
         for (var i = 0; IsWarm && i < 2; i++)
             await late.MeasureAsync(CollectionMember.Extend(1));
         var before = hasWrites ? await leader.MeasureAsync(CollectionMember.Write(2, WritesPerSecond)) : NodeMeasured.Nothing;

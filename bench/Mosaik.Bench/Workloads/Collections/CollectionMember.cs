@@ -9,12 +9,12 @@ using Mosaik.Primitives;
 namespace Mosaik.Bench.Workloads.Collections;
 
 /// <summary>
-/// A node with a map of 100-byte values. The first one fills it and writes; the others have it; a late one opens it when it
-/// is measured.
+/// A replica of a map with 100-byte values. The first node fills the map and writes to it. A late joiner opens the map only when its
+/// measurement starts.
 /// </summary>
 internal sealed class CollectionMember(bool isLate) : INodeRole
 {
-    /// <summary>The figure of a late one: how long it took from the request to the state, without finding the others.</summary>
+    /// <summary>The name of a late joiner's result: the duration of the state transfer, excluding discovery.</summary>
     public const string FetchSeconds = "fetchSeconds";
 
     private const int ValueBytes = 100;
@@ -26,13 +26,13 @@ internal sealed class CollectionMember(bool isLate) : INodeRole
     private MapReader<ulong, byte[]>? _map;
     private ulong _next;
 
-    /// <summary>Asks for as many writes as there are in the time, each with 1000 entries.</summary>
+    /// <summary>Requests writes of 1,000 entries each, as fast as possible.</summary>
     public static NodeMeasure Extend(double seconds) => new(0, seconds, 0);
 
-    /// <summary>Asks for so many single writes per second, by a schedule that waits for none of them.</summary>
+    /// <summary>Requests single-entry writes at a fixed rate (open loop).</summary>
     public static NodeMeasure Write(double seconds, long perSecond) => new(0, seconds, perSecond);
 
-    /// <summary>A node at its address that knows those which are named before it.</summary>
+    /// <summary>Starts a node, and syncs it with the nodes that precede it in the address list.</summary>
     public static async Task<Network> JoinAsync(NodeStart start)
     {
         var own = IPEndPoint.Parse(start.Address);
@@ -64,7 +64,7 @@ internal sealed class CollectionMember(bool isLate) : INodeRole
     {
         if (isLate && _map is not null)
         {
-            // It comes late once more.
+            // Close the map, so that the node has to join again.
             await _map.DisposeAsync();
             _map = null;
             await CompilerRest.WaitAsync(TimeSpan.FromSeconds(1));
@@ -77,7 +77,7 @@ internal sealed class CollectionMember(bool isLate) : INodeRole
         {
             var fetching = 0.0;
             using var listener = ListenToFetching(seconds => fetching = seconds);
-            var map = _network!.Collections.MapReader<ulong, byte[]>("bench"); // it was started
+            var map = _network!.Collections.MapReader<ulong, byte[]>("bench"); // set by StartAsync
             _map = map;
             await map.When.Online().WaitAsync().AsTask().WaitAsync(Patience);
             return Measured(map.Count) with { Figures = new Dictionary<string, double>(StringComparer.Ordinal) { [FetchSeconds] = fetching } };
@@ -154,10 +154,10 @@ internal sealed class CollectionMember(bool isLate) : INodeRole
         latencies.Record(start);
     }
 
-    /// <summary>Writes until it is done: on a busy machine members may miss their leader, and its writes begin again.</summary>
+    /// <summary>Writes the entries, retrying while the map is offline. A busy machine can cause a spurious election.</summary>
     private async Task WriteAsync(int entries)
     {
-        var map = (Map<ulong, byte[]>)_map!; // only writers are asked
+        var map = (Map<ulong, byte[]>)_map!; // late joiners, which are readers, never get here
         var next = Next(entries);
         while (true)
         {

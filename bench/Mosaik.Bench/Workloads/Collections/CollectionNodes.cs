@@ -3,18 +3,16 @@ using Mosaik.Bench.Contracts.Consensus;
 
 namespace Mosaik.Bench.Workloads.Collections;
 
-/// <summary>Members of one map, each a process of its own; the first one leads and writes.</summary>
+/// <summary>The member processes of one replicated map. The first is the leader and performs the writes.</summary>
 internal sealed class CollectionNodes : IAsyncDisposable
 {
     private readonly List<NodeProcess> _nodes = [];
 
-    /// <summary>The one that leads.</summary>
     public NodeProcess Leader => _nodes[0];
 
-    /// <summary>The last one.</summary>
     public NodeProcess Last => _nodes[^1];
 
-    /// <summary>Starts them one after the other: the second one finds a leader.</summary>
+    /// <summary>Starts the members one at a time, so that the first becomes the leader.</summary>
     public static async Task<CollectionNodes> StartAsync(int members, int entries, bool hasLate)
     {
         var started = new CollectionNodes();

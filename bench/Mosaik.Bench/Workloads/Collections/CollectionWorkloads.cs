@@ -5,7 +5,7 @@ using Mosaik.Bench.Peers.Messaging;
 
 namespace Mosaik.Bench.Workloads.Collections;
 
-/// <summary>C1 to C4: what collections cost on one node, over the network, and to a node that comes late. W3: a cache.</summary>
+/// <summary>Defines benchmarks C1 to C4 (local, replicated and catch-up performance of collections) and W3 (cache).</summary>
 internal static class CollectionWorkloads
 {
     private const string OneSource = "one-source";
@@ -34,7 +34,7 @@ internal static class CollectionWorkloads
             ? new StructureSide("mosaik", () => OwnStructures.Prepare(operation, entries))
             : new ExtendSide(Split(variant).Number),
         Peers = static variant => Split(variant).Unit == "entries" ? OfBaseClassLibrary(variant) : [static () => new RedisSetSide()],
-        // "≤ k × the peer's time" is stored as a ratio of at least 1/k (B1).
+        // "At most k times the peer's time" is stored as a ratio of at least 1/k.
         Targets = static (variant, _) => variant switch
         {
             "insert,entries=1000000" => new Target(2, 3),
@@ -58,7 +58,7 @@ internal static class CollectionWorkloads
     };
 
     private static Workload C3() => new(
-        "C3", "a node more gets a map of 100-byte values from those that have it", "rate",
+        "C3", "a joining node fetches a map of 100-byte values", "rate",
         [
             "writes,sources=3,entries=1000000", "idle,sources=1,entries=1000000", "idle,sources=2,entries=1000000",
             "warm,sources=1,entries=1000000", "idle,sources=1,entries=100000", "idle,sources=1,entries=10000",

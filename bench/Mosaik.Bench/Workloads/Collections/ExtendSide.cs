@@ -2,7 +2,7 @@ using Mosaik.Bench.Contracts;
 
 namespace Mosaik.Bench.Workloads.Collections;
 
-/// <summary>Our side of C1 over the network: 1000 entries per write, committed and applied; the time of one entry.</summary>
+/// <summary>The replicated variant of benchmark C1: measures the time per entry to commit and apply writes of 1,000 entries.</summary>
 internal sealed class ExtendSide(int members) : IWorkloadSide
 {
     private const double Nanoseconds = 1e9;
@@ -16,10 +16,10 @@ internal sealed class ExtendSide(int members) : IWorkloadSide
 
     public async ValueTask<Sample> RunAsync(RunPlan plan)
     {
-        var leader = _nodes!.Leader; // they were started
+        var leader = _nodes!.Leader; // set by StartAsync
         await leader.MeasureAsync(CollectionMember.Extend(plan.WarmUp.TotalSeconds));
 
-        // The runtime puts optimizing off while all cores are busy with writes.
+        // Pause the load, because the JIT postpones optimization while all cores are busy.
         await leader.MeasureAsync(new NodeMeasure(1, 0, 0));
         var measured = await leader.MeasureAsync(CollectionMember.Extend(plan.Window.TotalSeconds));
         return new Sample(Nanoseconds * measured.Seconds / measured.Operations, "ns/op", false, measured.Operations, measured.Seconds)

@@ -1,16 +1,16 @@
 namespace Mosaik.Bench.Workloads.Collections;
 
-/// <summary>The same keys for all sides: all different, in no order, of the lengths that ids have.</summary>
+/// <summary>Generates the keys for all compared collections: distinct, unordered and as long as typical ids.</summary>
 internal static class Keys
 {
     private const ulong Odd = 0x9e3779b97f4a7c15;
 
-    /// <summary>How many entries one write has where there are many.</summary>
+    /// <summary>The number of entries in a batch write.</summary>
     public const int AtOnce = 1000;
 
     public static ulong At(ulong index) => index * Odd;
 
-    /// <summary>Entries for one write.</summary>
+    /// <summary>Returns the entries for the next batch write.</summary>
     public static KeyValuePair<ulong, ulong>[] Next(ref ulong index)
     {
         var entries = new KeyValuePair<ulong, ulong>[AtOnce];

@@ -7,7 +7,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Bench.Workloads.Collections;
 
-/// <summary>A replica of a map of orders in C4. The callers run on a follower, so that each call crosses the network as etcd's do.</summary>
+/// <summary>A replica of a map of orders in benchmark C4. The callers run on a follower, so that each call crosses the network as etcd's do.</summary>
 internal sealed class MapMember : ConsensusMember
 {
     private const int Keys = 256;

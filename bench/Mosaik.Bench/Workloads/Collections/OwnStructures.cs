@@ -5,9 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Bench.Workloads.Collections;
 
-/// <summary>
-/// Our side of C1 and C2: what one member does with a write, from the arguments to a new state, and with a read.
-/// </summary>
+/// <summary>Runs benchmarks C1 and C2 on Mosaik's collections, without a network. A write includes encoding and applying its command.</summary>
 internal static class OwnStructures
 {
     public static Action<int> Prepare(string operation, int entries) => operation switch
@@ -46,7 +44,7 @@ internal static class OwnStructures
         return core;
     }
 
-    /// <summary>Writes that a group commits together become one state, which readers can keep.</summary>
+    /// <summary>Takes one snapshot per <paramref name="perState"/> writes, as a group does for writes that it commits together.</summary>
     private static Action<int> Write(CollectionCore core, Func<ulong, byte[]> command, int perState = Keys.AtOnce)
     {
         var next = (ulong)core.Freeze(0).Items.Count;

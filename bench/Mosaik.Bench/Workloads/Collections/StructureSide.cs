@@ -3,9 +3,9 @@ using Mosaik.Bench.Contracts;
 
 namespace Mosaik.Bench.Workloads.Collections;
 
-/// <summary>One collection in this process: the time of one operation on so many entries.</summary>
-/// <param name="name">What it is.</param>
-/// <param name="prepare">Makes it with the entries of a variant, and gives the operation, which runs many times.</param>
+/// <summary>Measures the time per operation on a prefilled in-process collection.</summary>
+/// <param name="name">The name shown in the results.</param>
+/// <param name="prepare">Creates and fills the collection, and returns a delegate that runs the operation a given number of times.</param>
 internal sealed class StructureSide(string name, Func<Action<int>> prepare) : IWorkloadSide
 {
     private static readonly TimeSpan Window = TimeSpan.FromSeconds(1);
@@ -26,7 +26,7 @@ internal sealed class StructureSide(string name, Func<Action<int>> prepare) : IW
     }
 
     public ValueTask<Sample> RunAsync(RunPlan plan) =>
-        ValueTask.FromResult(TimedLoop.Time(plan with { WarmUp = WarmUp, Window = Window }, _runMany!)); // it was started
+        ValueTask.FromResult(TimedLoop.Time(plan with { WarmUp = WarmUp, Window = Window }, _runMany!)); // set by StartAsync
 
     public ValueTask StopAsync()
     {
@@ -34,7 +34,7 @@ internal sealed class StructureSide(string name, Func<Action<int>> prepare) : IW
         return ValueTask.CompletedTask;
     }
 
-    /// <summary>Keeps what was made or read alive, so that it is not optimised away.</summary>
+    /// <summary>Keeps a result alive, so that the JIT cannot eliminate the operation.</summary>
     [MethodImpl(MethodImplOptions.NoInlining)]
     public static void Keep(object? value) => Kept = value;
 }

@@ -4,7 +4,7 @@ using Mosaik.FileSystem.Driver;
 
 namespace Mosaik.Bench.Workloads.Disks;
 
-/// <summary>The floor of D2: one block after the other is written and flushed, in a file that has its length already.</summary>
+/// <summary>The baseline of benchmark D2: writes and flushes (fsync) one block at a time in a preallocated file.</summary>
 internal sealed class BareFlushSide : IWorkloadSide
 {
     private const int Block = 4096, Blocks = 4096;

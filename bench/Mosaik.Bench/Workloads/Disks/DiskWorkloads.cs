@@ -6,7 +6,7 @@ using Mosaik.Bench.Workloads.Groups;
 
 namespace Mosaik.Bench.Workloads.Disks;
 
-/// <summary>D1 to D5: groups and collections with a data directory on a real disk.</summary>
+/// <summary>Defines benchmarks D1 to D5: groups and collections with a data directory on a real disk.</summary>
 internal static class DiskWorkloads
 {
     private const string Etcd = "etcd-disk";

@@ -7,7 +7,7 @@ using Mosaik.Bench.Workloads.Groups;
 
 namespace Mosaik.Bench.Workloads.Disks;
 
-/// <summary>Our side of D2: a group of one executes one command at a time, and its own metrics say what its flushes take.</summary>
+/// <summary>Benchmark D2: a single-member group executes one command at a time, and the flush duration is read from its metrics.</summary>
 internal sealed class GroupFlushSide : IWorkloadSide
 {
     private const string Flushes = "mosaik.groups.disk.flushes", Time = "mosaik.groups.disk.flush.time";
@@ -56,9 +56,9 @@ internal sealed class GroupFlushSide : IWorkloadSide
 
     private async Task<(long Commands, TimeSpan Time)> ExecuteAsync(TimeSpan duration)
     {
-        var (command, start, count) = (new byte[63], Stopwatch.GetTimestamp(), 0L); // 64 with its length
+        var (command, start, count) = (new byte[63], Stopwatch.GetTimestamp(), 0L); // 64 bytes with the length prefix
         for (; Stopwatch.GetElapsedTime(start) < duration; count++)
-            await _member!.Group.ExecuteAsync(command); // it was started
+            await _member!.Group.ExecuteAsync(command); // set by StartAsync
         return (count, Stopwatch.GetElapsedTime(start));
     }
 }

@@ -9,7 +9,7 @@ using Mosaik.Groups.Persistence.Protocol;
 
 namespace Mosaik.Bench.Workloads.Disks;
 
-/// <summary>D5: a single voter fills a map, and then overwrites batches of entries until it has saved a snapshot of the full map.</summary>
+/// <summary>Benchmark D5: a single voter fills a map, and then overwrites batches of entries until it has saved a snapshot of the full map.</summary>
 internal sealed class SnapshotPauseSide(int entries) : IWorkloadSide
 {
     private const int Batch = 500, ValueBytes = 100;

@@ -7,7 +7,10 @@ using Mosaik.Groups;
 
 namespace Mosaik.Bench.Workloads.Disks;
 
-/// <summary>The only member of a map on disk. Its address is its directory, its concurrency the number of entries.</summary>
+/// <summary>
+/// The only member of a persistent map. <see cref="NodeStart.Address"/> carries the data directory, and <see cref="NodeStart.Concurrency"/>
+/// the number of entries.
+/// </summary>
 internal sealed class StoredMapNode : INodeRole
 {
     public const string Role = "stored-map", Fill = "fill";

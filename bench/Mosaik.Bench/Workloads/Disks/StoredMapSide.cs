@@ -2,7 +2,7 @@ using Mosaik.Bench.Contracts;
 
 namespace Mosaik.Bench.Workloads.Disks;
 
-/// <summary>Our side of D3: one process fills a map and leaves, a new one opens it.</summary>
+/// <summary>Benchmark D3: one process fills a persistent map and exits, and a new process is timed while it opens the map.</summary>
 internal sealed class StoredMapSide(int entries) : IWorkloadSide
 {
     public string Name => "mosaik";
@@ -20,7 +20,7 @@ internal sealed class StoredMapSide(int entries) : IWorkloadSide
         return new Sample(opened.Seconds * 1000, "ms", IsHigherBetter: false, entries, opened.Seconds)
         {
             Resources = opened.Resources,
-            Figures = new Dictionary<string, double>(opened.Figures!, StringComparer.Ordinal) // it tells them
+            Figures = new Dictionary<string, double>(opened.Figures!, StringComparer.Ordinal) // the role reports them
             {
                 ["diskBytesPerEntry"] = (double)bytes / entries,
                 ["peakBytesPerEntry"] = (double)opened.Resources.PeakResidentBytes / entries,

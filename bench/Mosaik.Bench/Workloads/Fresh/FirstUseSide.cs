@@ -3,7 +3,7 @@ using Mosaik.Bench.Contracts;
 
 namespace Mosaik.Bench.Workloads.Fresh;
 
-/// <summary>Our side of F1: the time from starting processes until the last of them has had its first use.</summary>
+/// <summary>Benchmark F1: measures the time from launching processes until all of them have completed their first operation.</summary>
 internal sealed class FirstUseSide(string use, int count) : IWorkloadSide
 {
     private readonly List<NodeProcess> _nodes = [];
@@ -12,7 +12,7 @@ internal sealed class FirstUseSide(string use, int count) : IWorkloadSide
 
     public bool IsEncrypted => true;
 
-    public ValueTask StartAsync(RunPlan plan) => ValueTask.CompletedTask; // their start is what is measured
+    public ValueTask StartAsync(RunPlan plan) => ValueTask.CompletedTask; // startup is part of the measurement
 
     public async ValueTask<Sample> RunAsync(RunPlan plan)
     {

@@ -8,15 +8,17 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Bench.Workloads.Fresh;
 
-/// <summary>A node with default settings, which is told of all others. It is ready when its first use is over, and does nothing then.</summary>
+/// <summary>
+/// A node with default settings and all other nodes as its seed peers. It reports ready after its first operation, and then stays idle.
+/// </summary>
 internal sealed class FreshNode : INodeRole
 {
     private Network? _network;
 
-    /// <summary>Starts processes at once, and waits until all are ready.</summary>
+    /// <summary>Starts the nodes concurrently, and waits until all are ready.</summary>
     /// <param name="nodes">The processes.</param>
-    /// <param name="use">"datum", "write" or "majority".</param>
-    /// <param name="maps">To how many maps each writes.</param>
+    /// <param name="use">The first operation: "datum" (a stream message), "write" (a map write) or "majority" (a quorum write).</param>
+    /// <param name="maps">The number of maps that each node writes to.</param>
     public static Task StartAllAsync(IReadOnlyList<NodeProcess> nodes, string use, int maps)
     {
         var addresses = ClusterSide.FreeAddresses(nodes.Count);
@@ -27,7 +29,7 @@ internal sealed class FreshNode : INodeRole
     {
         var all = start.Key.Split(' ');
 
-        // Alone it is a program as it is first written: without a key and a port of its own.
+        // A single node is configured like a user's first program, without a fixed identity key or port.
         _network = await Network.StartAsync("bench", all.Length == 1 ? new() { BindAddresses = [new(IPAddress.Loopback, 0)] } : new NetworkOptions
         {
             SecretKey = KeyOf(start.Address),

@@ -5,7 +5,7 @@ using Mosaik.Quic;
 
 namespace Mosaik.Bench.Workloads.Fresh;
 
-/// <summary>Our side of Q6: the source of Q1, without a warm-up.</summary>
+/// <summary>Benchmark Q6: measures the throughput of one QUIC stream between new processes, without a warm-up.</summary>
 internal sealed class FreshTransferSide : IWorkloadSide
 {
     private readonly List<NodeProcess> _nodes = [];
@@ -36,7 +36,7 @@ internal sealed class FreshTransferSide : IWorkloadSide
     }
 }
 
-/// <summary>Receives the first bytes of one stream, and tells how long they took from its beginning.</summary>
+/// <summary>Measures how long the first <see cref="Mebibytes"/> MiB of a stream take to arrive.</summary>
 internal sealed class FreshSink : QuicRole
 {
     public const int Mebibytes = 300;
@@ -53,7 +53,7 @@ internal sealed class FreshSink : QuicRole
 
     private async Task<NodeMeasured> ReadAsync()
     {
-        var connection = await Endpoint!.AcceptAsync(Stopping); // bound before it begins
+        var connection = await Endpoint!.AcceptAsync(Stopping); // set by StartAsync
         var stream = await connection.AcceptStreamAsync(QuicStreamDirection.Unidirectional, Stopping);
         var (buffer, bytes, start) = (new byte[256 * 1024], 0L, Stopwatch.GetTimestamp());
         while (bytes < (long)Mebibytes << 20 && await stream.ReadAsync(buffer, Stopping) is > 0 and var read)

@@ -4,7 +4,7 @@ using Mosaik.Bench.Workloads.Transport;
 
 namespace Mosaik.Bench.Workloads.Fresh;
 
-/// <summary>F1, F2 and Q6: what a process does that has just started, and one that has nothing to do.</summary>
+/// <summary>Defines benchmarks F1 and Q6 (cold start) and F2 (idle CPU usage).</summary>
 internal static class FreshWorkloads
 {
     private const string Limit = "limit";
@@ -27,7 +27,7 @@ internal static class FreshWorkloads
     };
 
     private static Workload F1() => new(
-        "F1", "from the start of processes to their first datum, and to the first write of each", "time",
+        "F1", "time from process start to the first message or write", "time",
         ["datum,nodes=2", "write,nodes=1", "write,nodes=3", "majority,nodes=3"], 2, [Placement.Free])
     {
         Ours = static variant => new FirstUseSide(variant.Split(',')[0], variant[^1] - '0'),
@@ -36,7 +36,7 @@ internal static class FreshWorkloads
     };
 
     private static Workload F2() => new(
-        "F2", "processor time of a node whose maps are idle, with the settings of docs/speed.md and without", "time",
+        "F2", "CPU time of a node whose maps are idle, with the settings of docs/speed.md and without", "time",
         ["nodes=4,maps=1", "nodes=2,maps=200"], 2, [Placement.Free])
     {
         Ours = static variant => Idle("mosaik", variant, spins: false),

@@ -2,16 +2,16 @@ using Mosaik.Bench.Contracts;
 
 namespace Mosaik.Bench.Workloads.Fresh;
 
-/// <summary>A side of F2: the mean processor time of nodes that share maps, each of which they have written to once.</summary>
-/// <param name="name">What it is.</param>
-/// <param name="count">How many nodes.</param>
-/// <param name="maps">How many maps.</param>
-/// <param name="spins">Whether threads of the pool spin before they sleep, as they do unless a program says otherwise.</param>
+/// <summary>Benchmark F2: measures the mean CPU usage of idle nodes that have each written once to every shared map.</summary>
+/// <param name="name">The name shown in the results.</param>
+/// <param name="count">The number of nodes.</param>
+/// <param name="maps">The number of maps.</param>
+/// <param name="spins">Whether thread pool threads spin before they sleep, which is the runtime's default.</param>
 internal sealed class IdleSide(string name, int count, int maps, bool spins) : IWorkloadSide
 {
     public const string Unit = "% of a core";
 
-    // A method is compiled anew after 30 calls and after 60, which takes pulses half a minute.
+    // Tiered compilation recompiles a method after 30 and after 60 calls. Heartbeat code needs half a minute to get there.
     private const double SettleSeconds = 50;
 
     // The mean time between two announcements of a node.

@@ -7,7 +7,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Bench.Workloads.Groups;
 
-/// <summary>One member of our side of R1 to R5: a node of its own on loopback, known to the others by a fixed key.</summary>
+/// <summary>
+/// A Mosaik group member for benchmarks R1 to R5. It runs its own node on loopback, with an identity key that the others can derive.
+/// </summary>
 internal sealed class BenchGroup : IAsyncDisposable
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(50);
@@ -19,8 +21,8 @@ internal sealed class BenchGroup : IAsyncDisposable
 
     public Group<byte[], Unit, long> Group { get; }
 
-    /// <summary>Starts it, and waits until it follows a leader and the group is complete.</summary>
-    /// <param name="own">Its address; one that is not among the members is that of a client, which does not vote.</param>
+    /// <summary>Starts the member, and waits until the group has a leader and all its voters.</summary>
+    /// <param name="own">The member's address. If it is not in <paramref name="all"/>, the node joins as a non-voting client.</param>
     /// <param name="all">The addresses of the members.</param>
     /// <param name="plan">The settings.</param>
     public static async Task<BenchGroup> StartAsync(IPEndPoint own, IPEndPoint[] all, ConsensusPlan plan)
@@ -58,7 +60,7 @@ internal sealed class BenchGroup : IAsyncDisposable
         return started;
     }
 
-    /// <summary>Starts a node whose key follows from its address.</summary>
+    /// <summary>Starts a node whose identity key is derived from its address.</summary>
     public static async Task<Network> StartNodeAsync(IPEndPoint own, string? dataDirectory) => await Network.StartAsync("bench", new NetworkOptions
     {
         SecretKey = KeyOf(own),

@@ -4,7 +4,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Bench.Workloads.Groups;
 
-/// <summary>A large table of numbers. A command adds to one of them; blocks that are being saved are copied first.</summary>
+/// <summary>
+/// A state machine with a large table of numbers. A command adds to one number. Blocks shared with a snapshot are copied on write.
+/// </summary>
 [WireName("mosaik_bench::Block")]
 internal sealed class BlockMachine : IStateMachine<ulong, Unit, long>, ISnapshotable
 {

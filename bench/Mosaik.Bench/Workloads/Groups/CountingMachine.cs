@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Bench.Workloads.Groups;
 
-/// <summary>Counts its commands, whatever they are. It has snapshots, as the manual recommends, so its log is bounded.</summary>
+/// <summary>A state machine that only counts commands. It supports snapshots, as the documentation recommends, so its log is bounded.</summary>
 [WireName("mosaik_bench::Counting")]
 internal sealed class CountingMachine : IStateMachine<byte[], Unit, long>, ISnapshotable
 {

@@ -2,7 +2,7 @@ using Mosaik.Bench.Contracts;
 
 namespace Mosaik.Bench.Workloads.Groups;
 
-/// <summary>A limit as a side: what R4 to R6 are held against.</summary>
+/// <summary>Reports a constant in place of a compared system, so that a benchmark can be checked against an absolute limit.</summary>
 internal sealed class FixedLimit(string name, double value, string unit) : IWorkloadSide
 {
     public string Name => name;

@@ -5,24 +5,24 @@ using Mosaik.Groups;
 
 namespace Mosaik.Bench.Workloads.Groups;
 
-/// <summary>Our member in R1 to R3.</summary>
+/// <summary>A Mosaik group member that generates load in benchmarks R1 to R3.</summary>
 internal sealed class GroupBenchMember : ConsensusMember
 {
     private BenchGroup? _member;
     private byte[] _command = [];
 
-    /// <summary>What was fed counts when it is committed.</summary>
+    /// <summary>In feed mode, commands are counted when they are committed, not when they are submitted.</summary>
     protected override long Done =>
         Plan.IsFeed && _member is { } member ? (long)member.Group.Committed.Value : base.Done;
 
     protected override async Task OpenAsync(IPEndPoint own, IPEndPoint[] all)
     {
-        // The encoded command has a length in front of the bytes: together they are the size that was asked for.
+        // Subtract the length prefix, so that the encoded command has the requested size.
         _command = new byte[Plan.Size - (Plan.Size <= 128 ? 1 : 2)];
         _member = await BenchGroup.StartAsync(own, all, Plan);
     }
 
-    // Set by OpenAsync, here and below.
+    // OpenAsync sets _member before the methods below run.
     protected override async Task WaitForLeadershipAsync(CancellationToken cancellationToken) =>
         await _member!.Group.When.IsLeader().WaitAsync(cancellationToken);
 

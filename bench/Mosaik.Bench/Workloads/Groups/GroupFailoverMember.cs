@@ -6,15 +6,16 @@ using Mosaik.Groups;
 
 namespace Mosaik.Bench.Workloads.Groups;
 
-/// <summary>Our member in R4. It is asked whether it leads, or to write until something is committed under another leader.</summary>
+/// <summary>A Mosaik group member in the failover benchmarks (R4 and R7). It serves the two requests below.</summary>
 internal sealed class GroupFailoverMember : INodeRole
 {
-    /// <summary>Asks whether it leads: one operation = yes. Answered when the group is complete.</summary>
+    /// <summary>
+    /// Asks whether this member is the leader. The response is sent once the group has all its voters, and has 1 operation for yes.
+    /// </summary>
     public static readonly NodeMeasure WhoLeads = new(0, 1, 1);
 
     /// <summary>
-    /// Asks it to write until there was a commit under another leader. The answer's seconds are the stopwatch of the machine
-    /// at that moment.
+    /// Requests writes until one commits under a new leader. The response's seconds are the machine-wide stopwatch time of that commit.
     /// </summary>
     public static readonly NodeMeasure WriteUntilNext = new(0, 1, 2);
 
@@ -33,7 +34,7 @@ internal sealed class GroupFailoverMember : INodeRole
 
     public async Task<NodeMeasured> MeasureAsync(NodeMeasure measure)
     {
-        var group = _member!.Group; // it has been started
+        var group = _member!.Group; // set by StartAsync
         if (measure == WriteUntilNext)
             return new NodeMeasured(1, await NextCommitAsync(group), new Resources(), null);
         await group.When.RosterComplete();

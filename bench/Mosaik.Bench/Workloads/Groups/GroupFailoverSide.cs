@@ -4,7 +4,7 @@ using Mosaik.Bench.Contracts.Consensus;
 
 namespace Mosaik.Bench.Workloads.Groups;
 
-/// <summary>Our side of R4 and R7: three members as processes, the one that leads is killed.</summary>
+/// <summary>Measures Mosaik's failover (benchmarks R4 and R7): runs three member processes and kills the leader.</summary>
 internal sealed class GroupFailoverSide(string variant) : FailoverSide("mosaik")
 {
     private readonly List<Member> _members = [];
@@ -29,9 +29,9 @@ internal sealed class GroupFailoverSide(string variant) : FailoverSide("mosaik")
         var answers = await Task.WhenAll(_members.Select(static m => m.Node.MeasureAsync(GroupFailoverMember.WhoLeads)));
         var leader = _members[Array.FindIndex(answers, static a => a.Operations > 0) is >= 0 and var i
             ? i
-            : throw new InvalidDataException("nobody leads")];
+            : throw new InvalidDataException("there is no leader")];
         var survivors = _members.Where(m => m != leader).Select(static m => m.Node.MeasureAsync(GroupFailoverMember.WriteUntilNext)).ToList();
-        await Task.Delay(TimeSpan.FromMilliseconds(50)); // their clients work
+        await Task.Delay(TimeSpan.FromMilliseconds(50)); // let the survivors start writing
         var killedAt = Stopwatch.GetTimestamp() / (double)Stopwatch.Frequency;
         Fail(leader.Node.Process);
         var commits = await Task.WhenAll(survivors);
@@ -43,7 +43,7 @@ internal sealed class GroupFailoverSide(string variant) : FailoverSide("mosaik")
 
     protected override async Task RestoreAsync()
     {
-        var killed = _killed ?? throw new InvalidOperationException("nobody was killed");
+        var killed = _killed ?? throw new InvalidOperationException("no member was killed");
         var again = new Member(Launch(), killed.Start);
         _members[_members.IndexOf(killed)] = again;
         await again.Node.StartAsync(again.Start);

@@ -42,12 +42,12 @@ internal sealed class GroupMemorySide(string variant) : IWorkloadSide
         var (done, seconds, resources) = (0L, 0.0, new Resources());
         for (var left = _plan.Commands; left > 0; left -= AtOnce)
         {
-            var part = await _leader!.MeasureAsync(StateMember.Feed(Math.Min(left, AtOnce))); // it was started
+            var part = await _leader!.MeasureAsync(StateMember.Feed(Math.Min(left, AtOnce))); // set by StartAsync
             (done, seconds) = (part.Operations, seconds + part.Seconds);
             resources = part.Resources.Plus(resources) with { PeakResidentBytes = part.Resources.PeakResidentBytes };
         }
 
-        var late = await _late!.MeasureAsync(StateMember.Feed(0)); // likewise
+        var late = await _late!.MeasureAsync(StateMember.Feed(0)); // set by StartAsync
         var (source, receiver) = (resources.PeakResidentBytes / MegaByte, late.Resources.PeakResidentBytes / MegaByte);
         return new Sample(Math.Max(source, receiver), "MB", IsHigherBetter: false, done, seconds)
         {

@@ -4,10 +4,7 @@ using Mosaik.Bench.Contracts.Consensus;
 
 namespace Mosaik.Bench.Workloads.Groups;
 
-/// <summary>
-/// Our side of R5: the members leave and come back as new processes, one after the other, while a client of another node
-/// writes. What is measured is the longest time that one write took.
-/// </summary>
+/// <summary>Benchmark R5: measures the longest write of a client on a separate node during a rolling restart of all members.</summary>
 internal sealed class GroupRestartSide(string variant) : IWorkloadSide
 {
     private static readonly TimeSpan Rest = TimeSpan.FromMilliseconds(500);
@@ -34,7 +31,7 @@ internal sealed class GroupRestartSide(string variant) : IWorkloadSide
 
     public async ValueTask<Sample> RunAsync(RunPlan plan)
     {
-        var client = _client!; // it was started
+        var client = _client!; // set by StartAsync
         await Task.Delay(plan.WarmUp);
         var before = await client.MeasureAsync(RollingMember.SinceLast);
         var start = Stopwatch.GetTimestamp();

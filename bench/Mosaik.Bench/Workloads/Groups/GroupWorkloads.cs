@@ -5,13 +5,16 @@ using Mosaik.Bench.Peers.Messaging;
 
 namespace Mosaik.Bench.Workloads.Groups;
 
-/// <summary>R1 to R7: commands, elections, restarts and memory of a replicated group. Ours is Majority(n) unless the variant says <c>available</c>.</summary>
+/// <summary>
+/// Defines benchmarks R1 to R7: commands, elections, restarts and memory of a Raft group. Mosaik uses <c>Safety.Majority(n)</c> unless the
+/// variant contains <c>available</c>.
+/// </summary>
 internal static class GroupWorkloads
 {
     private const string Rate = "1/s";
     private const string Time = "us";
 
-    // Feeding waits for nothing: this many commands under way are enough that it never does.
+    // The in-flight limit is high enough that the pipelining client never waits.
     private const string FeedVariant = ",inflight=4096,feed";
 
     public static IReadOnlyList<Workload> All { get; } = [R1(), R2(), R3(), R4(), R5(), R6(), R7()];
@@ -34,7 +37,7 @@ internal static class GroupWorkloads
         QuickVariants = ["n=3"],
         Ours = static variant => Ours(variant, Time),
         Peers = static variant => Peers(variant, Time, "dotnext"),
-        // "≤ k × the peer's time" is stored as a ratio of at least 1/k (B1).
+        // "At most k times the peer's time" is stored as a ratio of at least 1/k.
         Targets = static (variant, peer) => (variant, peer) switch
         {
             ("n=3", "dotnext") => new Target(1 / 2.0, 1),
@@ -76,11 +79,11 @@ internal static class GroupWorkloads
         Ours = static variant => new GroupFailoverSide(variant) { IsEncrypted = true },
         Peers = static _ =>
         [
-            // The longest election time-out, and a little for everything else.
+            // The maximum election timeout plus a margin.
             static () => new FixedLimit("election-limit", ElectionTimes.Longest.TotalMilliseconds + 300, "ms"),
             static () => new EtcdFailoverSide(Brokers.EtcdPorts) { Missing = Brokers.WhyMissing("etcd") },
         ],
-        // The limit is for the 99th of a hundred kills: every round has to meet it.
+        // The limit applies to the 99th percentile of 100 kills, so every round must meet it.
         JudgesWorstRound = true,
         Targets = static (_, peer) => peer == "election-limit" ? new Target(1, null) : new Target(0, 1),
     };

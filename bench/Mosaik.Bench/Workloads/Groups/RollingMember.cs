@@ -7,12 +7,11 @@ using Mosaik.Groups;
 namespace Mosaik.Bench.Workloads.Groups;
 
 /// <summary>
-/// A node in R5: a member that is restarted, or the client, which does not vote and writes all the time. The client is asked
-/// for the latencies since it was asked last.
+/// A node in benchmark R5 (rolling restart): either a member that is restarted, or a non-voting client that writes continuously.
 /// </summary>
 internal sealed class RollingMember(bool isClient) : INodeRole
 {
-    /// <summary>Asks the client.</summary>
+    /// <summary>Requests the client's latencies since the previous request.</summary>
     public static readonly NodeMeasure SinceLast = new(0, 1, 0);
 
     private const int Writers = 16;
@@ -49,7 +48,7 @@ internal sealed class RollingMember(bool isClient) : INodeRole
         _end.Dispose();
     }
 
-    /// <summary>One command after the other, each until it is committed: the time of one is what its user waits.</summary>
+    /// <summary>Executes commands one at a time. Each latency includes all retries until the commit.</summary>
     private async Task WriteAsync(Group<byte[], Unit, long> group)
     {
         while (!_end.IsCancellationRequested)
@@ -61,7 +60,7 @@ internal sealed class RollingMember(bool isClient) : INodeRole
         }
     }
 
-    /// <summary>As the manual says: until somebody leads, and not in a loop that takes the processor from who is to.</summary>
+    /// <summary>Waits as the documentation recommends. A busy retry loop would take CPU time from the election.</summary>
     private async Task WaitForLeaderAsync(Group<byte[], Unit, long> group) =>
         await group.When.Online().WaitAsync(_end.Token).AsTask().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 

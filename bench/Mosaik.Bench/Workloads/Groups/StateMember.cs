@@ -8,8 +8,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Bench.Workloads.Groups;
 
 /// <summary>
-/// A node in R6. The first one leads a machine with a large state and feeds it as many commands as it is asked for; the late
-/// one joins when it is measured. Both tell their peak memory.
+/// A node in benchmark R6, which reports its peak memory. The first node leads a group with a large state and submits the requested number
+/// of commands. The late joiner joins when its measurement starts.
 /// </summary>
 internal sealed class StateMember(bool isLate) : INodeRole
 {
@@ -21,7 +21,7 @@ internal sealed class StateMember(bool isLate) : INodeRole
     private Group<ulong, Unit, long>? _group;
     private int _megabytes;
 
-    /// <summary>Asks for so many commands, or the late one to join.</summary>
+    /// <summary>Requests that the leader submit <paramref name="commands"/> commands, or that the late joiner join.</summary>
     public static NodeMeasure Feed(long commands) => new(0, 1, commands);
 
     public async Task<NodeReady> StartAsync(NodeStart start)
@@ -52,9 +52,9 @@ internal sealed class StateMember(bool isLate) : INodeRole
         var meter = new ResourceMeter();
         var start = Stopwatch.GetTimestamp();
         if (isLate)
-            await JoinAsync(_network!); // it was started
+            await JoinAsync(_network!); // set by StartAsync
         for (var left = isLate ? 0 : measure.MaxBytes; left > 0; left -= AtOnce)
-            await _group!.FeedManyAsync(Next((int)Math.Min(left, AtOnce))); // joined at the start
+            await _group!.FeedManyAsync(Next((int)Math.Min(left, AtOnce))); // set by JoinAsync
         var group = _group!;
         await group.When.Committed().Reaches(group.LogPosition.Index);
         return new NodeMeasured((long)group.Committed.Value, Stopwatch.GetElapsedTime(start).TotalSeconds, meter.Stop(), null);

@@ -7,7 +7,9 @@ using Mosaik.Jobs;
 
 namespace Mosaik.Bench.Workloads.Jobs;
 
-/// <summary>The managed heap of a node with a million waiting jobs, without their content. It includes the retained log.</summary>
+/// <summary>
+/// Measures the managed heap per job on a node with a million waiting jobs, excluding their content and including the retained log.
+/// </summary>
 internal sealed class BacklogSide(string variant) : IWorkloadSide
 {
     private const int Jobs = 1_000_000, PayloadBytes = 256, HeaderBytes = 8;

@@ -5,7 +5,7 @@ using Mosaik.Bench.Workloads.Groups;
 
 namespace Mosaik.Bench.Workloads.Jobs;
 
-/// <summary>Work queues.</summary>
+/// <summary>Defines benchmarks J1 and J2: throughput and memory of work queues.</summary>
 internal static class JobWorkloads
 {
     public static IReadOnlyList<Workload> All { get; } =

@@ -7,7 +7,7 @@ using Mosaik.Jobs;
 
 namespace Mosaik.Bench.Workloads.Jobs;
 
-/// <summary>A replica of a work queue on a disk. The leader enqueues JSON jobs and has the worker.</summary>
+/// <summary>A replica of a persistent work queue. The leader enqueues JSON jobs and also runs the worker.</summary>
 internal sealed class QueueMember : QueueClient
 {
     public const string Role = "queue-member";

@@ -5,12 +5,12 @@ using Mosaik.Primitives;
 namespace Mosaik.Bench.Workloads.Micro;
 
 /// <summary>
-/// Entries of made-up peers as they are after verification: the signature is zeros, for what is measured behind it does not
-/// look at it. About 300 bytes each: an address, two tags, a stream.
+/// Generates synthetic peer entries of about 300 bytes: an address, two tags and a stream. Their signatures are all zeros, because the
+/// measured code runs after verification.
 /// </summary>
 internal sealed class CatalogEntries
 {
-    // Versions of one peer are all different and yet all from about now: the update time runs within the tolerated drift.
+    // Keeps the update time within the tolerated clock skew. After this many updates, the start time is incremented instead.
     private const long UpdatesPerStart = 5_000;
 
     private readonly PeerEntry[] _first;
@@ -38,10 +38,10 @@ internal sealed class CatalogEntries
 
     public PeerId IdOf(int index) => _first[index].Id;
 
-    /// <summary>The peer's next entry: nothing but a new version.</summary>
+    /// <summary>Returns the peer's next entry, in which only the version has changed.</summary>
     public SignedPeerEntry KeepAlive(int index) => Signed(_first[index].WithVersion(Next(index)));
 
-    /// <summary>The peer's next entry: every second one has one tag more.</summary>
+    /// <summary>Returns the peer's next entry, alternately with and without an extra tag.</summary>
     public SignedPeerEntry Changed(int index)
     {
         var version = Next(index);

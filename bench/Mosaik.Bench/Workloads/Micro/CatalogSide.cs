@@ -11,8 +11,8 @@ using Mosaik.Quic;
 namespace Mosaik.Bench.Workloads.Micro;
 
 /// <summary>
-/// A side of M1: a catalog of so many peers as its owner works on it, that is the whole <see cref="DiscoveryCore"/> with
-/// publishing. Every value is a time per entry; signatures are not part of it.
+/// Benchmark M1: measures operations on a peer catalog of the given size through <see cref="DiscoveryCore"/>, including the publication of
+/// each new state. Results are times per entry, excluding signature verification.
 /// </summary>
 internal sealed class CatalogSide(string name, int peers) : IWorkloadSide
 {
@@ -27,8 +27,8 @@ internal sealed class CatalogSide(string name, int peers) : IWorkloadSide
 
     private readonly ArrayBufferWriter<byte> _snapshot = new();
     private DiscoveryTime _now;
-    private CatalogEntries _entries = null!; // set by StartAsync, which comes first
-    private DiscoveryCore _core = null!; // likewise
+    private CatalogEntries _entries = null!; // set by StartAsync
+    private DiscoveryCore _core = null!; // set by StartAsync
     private SignedPeerEntry[] _offered = [];
     private int[] _order = [];
 
@@ -66,7 +66,7 @@ internal sealed class CatalogSide(string name, int peers) : IWorkloadSide
 
     public ValueTask StopAsync() => ValueTask.CompletedTask;
 
-    // What the driver does for one announced entry: offer, publish, count, arm the timer.
+    // Mirrors the discovery driver's work per announced entry: offer it, publish the state, count the peers and set the timer.
     private void Offer()
     {
         foreach (var entry in _offered)
@@ -124,7 +124,7 @@ internal sealed class CatalogSide(string name, int peers) : IWorkloadSide
         _core = Online();
     }
 
-    // A node that joins: everything is new to it, offered in one go.
+    // Models a joining node, which receives all entries in one batch.
     private void MergeAtOnce()
     {
         _core.Offer(_offered, EntrySource.OutboundSync(0), _now);
@@ -161,7 +161,7 @@ internal sealed class CatalogSide(string name, int peers) : IWorkloadSide
         return core;
     }
 
-    /// <summary>The median over batches; what prepares a batch is not measured.</summary>
+    /// <summary>Returns the median time per entry over all batches, excluding <paramref name="prepare"/>.</summary>
     private static Sample Time(RunPlan plan, int perBatch, Action prepare, Action run)
     {
         var begin = System.Diagnostics.Stopwatch.GetTimestamp();
@@ -196,7 +196,7 @@ internal sealed class CatalogSide(string name, int peers) : IWorkloadSide
         };
     }
 
-    // Keeps what was read alive, so that reading is not optimised away.
+    // Keeps the result alive, so that the JIT cannot eliminate the read.
     [MethodImpl(MethodImplOptions.NoInlining)]
     private static void Keep(object? value) => Kept = value;
 }

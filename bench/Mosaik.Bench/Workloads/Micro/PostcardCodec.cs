@@ -12,8 +12,10 @@ internal sealed partial record Order(ulong Id, uint Price, uint Amount, byte Sid
 internal sealed partial record Entry(
     byte[] Key, ulong Version, long Started, string Name, string[] Addresses, byte[][] Tags);
 
-/// <summary>Our side of X1: the converter tree from generated shapes, and a codec written by hand over the same reader and
-/// writer, as Mosaik's own messages have them.</summary>
+/// <summary>
+/// Measures postcard in benchmark X1, either with converters built from generated type shapes or with a handwritten codec like those of
+/// Mosaik's protocol messages.
+/// </summary>
 internal sealed class PostcardCodec() : CodecSide("mosaik")
 {
     protected override Action<int> Prepare(string variant) => variant switch

@@ -4,7 +4,7 @@ using Mosaik.Bench.Floors;
 namespace Mosaik.Bench.Workloads.Streams;
 
 /// <summary>
-/// The limit of S4 as a side: 1.6 × half the round trip of two asynchronous UDP sockets of the same round + 10 µs (B1).
+/// Computes the latency limit of benchmark S4: 1.6 times the one-way latency of asynchronous UDP, measured in the same round, plus 10 µs.
 /// </summary>
 internal sealed class LatencyLimit : IWorkloadSide
 {

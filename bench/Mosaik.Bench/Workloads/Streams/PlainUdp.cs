@@ -6,8 +6,8 @@ using Mosaik.Bench.Contracts.Messaging;
 namespace Mosaik.Bench.Workloads.Streams;
 
 /// <summary>
-/// Datagrams of the same schedule, without protocol and encryption, received by an asynchronous socket: what the timer of
-/// the sender and two wake-ups cost on this machine at this moment.
+/// The latency baseline for streams: receives plain UDP datagrams on an asynchronous socket, without protocol or encryption. It shows the
+/// current cost of the sender's timer and two thread wake-ups on this machine.
 /// </summary>
 internal sealed class PlainUdpConsumers : MessageConsumers
 {
@@ -53,7 +53,7 @@ internal sealed class PlainUdpConsumers : MessageConsumers
     }
 }
 
-/// <summary>Sends them.</summary>
+/// <summary>Sends the datagrams that <see cref="PlainUdpConsumers"/> receives.</summary>
 internal sealed class PlainUdpProducers : MessageProducers
 {
     private readonly Socket _socket = PlainUdpConsumers.NativeSocket();

@@ -7,17 +7,17 @@ using Mosaik.Streams;
 
 namespace Mosaik.Bench.Workloads.Streams;
 
-/// <summary>The receiving node of S1 to S7: one Mosaik node, every consumer with its own connections to all producers.</summary>
+/// <summary>The receiver of benchmarks S1 to S7: one Mosaik node, on which each consumer has separate connections to all producers.</summary>
 internal sealed class StreamConsumers : MessageConsumers
 {
     private readonly List<Task> _loops = [];
     private Network? _network;
     private RelayServer? _relay;
 
-    /// <summary>Longer than the time between two messages of the slowest schedule.</summary>
+    /// <summary>Must exceed the interval between messages at the lowest rate.</summary>
     private static readonly TimeSpan Awake = TimeSpan.FromMilliseconds(3);
 
-    /// <summary>A node on loopback, or one that can only be reached through a relay.</summary>
+    /// <summary>Starts a node on loopback or, if <paramref name="relay"/> is given, a node that is reachable only through that relay.</summary>
     public static ValueTask<Network> StartNodeAsync(bool staysAwake = false, string? relay = null) => Network.StartAsync("bench", new NetworkOptions
     {
         BusyPolling = staysAwake ? Awake : default,

@@ -7,7 +7,7 @@ using Mosaik.Streams;
 
 namespace Mosaik.Bench.Workloads.Streams;
 
-/// <summary>The sending nodes of S1 to S7: every producer is a node of its own, in one process.</summary>
+/// <summary>The senders of benchmarks S1 to S7. Each producer is a separate node, and all run in one process.</summary>
 internal sealed class StreamProducers : MessageProducers
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
@@ -47,8 +47,8 @@ internal sealed class StreamProducers : MessageProducers
     }
 
     /// <summary>
-    /// Throughput is closed by back-pressure, never by dropping (B5): the slowest consumer sets the pace. Where one stops
-    /// reading it must not: the default policy, with a buffer that forgives the others what the scheduler does to them.
+    /// Throughput runs must not drop messages, so the slowest consumer applies backpressure. The paused-consumer benchmark uses the default
+    /// lag policy instead, with a buffer large enough to absorb the other consumers' scheduling delays.
     /// </summary>
     private static ProducerOptions<byte[]> OptionsOf(MessagePlan plan) => plan.SparesOne
         ? new ProducerOptions<byte[]> { StreamId = "bench", BufferSize = PatientBuffer }
@@ -56,7 +56,7 @@ internal sealed class StreamProducers : MessageProducers
 
     protected override ValueTask SendAsync(int producer, byte[] message) => _producers[producer].WriteAsync(message);
 
-    /// <summary>The encoded datum has a length in front of the bytes: together they are the size that was asked for.</summary>
+    /// <summary>Subtracts the length prefix, so that the encoded message has the requested size.</summary>
     protected override byte[] NewMessage(int size) => new byte[size - (size <= 128 ? 1 : size <= 16_385 ? 2 : 3)];
 
     protected override async ValueTask CloseAsync()

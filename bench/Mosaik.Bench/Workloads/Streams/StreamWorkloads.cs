@@ -3,7 +3,7 @@ using Mosaik.Bench.Peers.Messaging;
 
 namespace Mosaik.Bench.Workloads.Streams;
 
-/// <summary>S1 to S7: typed data from producers to consumers.</summary>
+/// <summary>Defines benchmarks S1 to S7: throughput and latency of streams.</summary>
 internal static class StreamWorkloads
 {
     private const double MegaByte = 1e6;
@@ -69,7 +69,7 @@ internal static class StreamWorkloads
     };
 
     private static Workload S4() => new(
-        "S4", "streams, one-way latency of a fixed schedule", "p50", ["rate=10000", "rate=1000", "rate=1000,awake", "rate=50000"], 2, [Placement.Free])
+        "S4", "streams, one-way latency at a fixed rate", "p50", ["rate=10000", "rate=1000", "rate=1000,awake", "rate=50000"], 2, [Placement.Free])
     {
         QuickVariants = ["rate=10000"],
         IsOpenLoop = true,
@@ -79,7 +79,7 @@ internal static class StreamWorkloads
             static () => new LatencyLimit(), Peer("nats", variant, "us", 1, latency: true),
             Peer("netmq", variant, "us", 1, latency: true), Peer("udp", variant, "us", 1, latency: true),
         ],
-        // "≤ k × the peer's time" is stored as a ratio of at least 1/k (B1).
+        // "At most k times the peer's time" is stored as a ratio of at least 1/k.
         Targets = static (_, peer) => peer switch
         {
             "udp-limit" => new Target(1, null),
@@ -91,7 +91,7 @@ internal static class StreamWorkloads
     };
 
     private static Workload S5() => new(
-        "S5", "streams 1 to 8 by a schedule, one consumer stops reading for 10 s: rate of the others", "rate", ["1to8,rate=20000"], 2, [Placement.Free])
+        "S5", "streams 1 to 8 at a fixed rate, one consumer stops reading for 10 s: rate of the others", "rate", ["1to8,rate=20000"], 2, [Placement.Free])
     {
         Ours = static variant => Ours(variant + ",stop"),
         Peers = static variant => [() => Ours(variant + ",spare", name: "mosaik-without-stop")],
@@ -108,7 +108,7 @@ internal static class StreamWorkloads
     };
 
     private static Workload S7() => new(
-        "S7", "streams through a relay, one-way latency of a fixed schedule", "p50", ["rate=1000"], 2, [Placement.Free])
+        "S7", "streams through a relay, one-way latency at a fixed rate", "p50", ["rate=1000"], 2, [Placement.Free])
     {
         IsOpenLoop = true,
         Ours = static variant => Ours(variant + ",relay", "us", 1, latency: true),

@@ -7,7 +7,10 @@ using Mosaik.Groups;
 
 namespace Mosaik.Bench.Workloads.Tables;
 
-/// <summary>A member of a table on disk, with JSON values. The last member has the callers and is a follower, so that writes cross the network as etcd's do.</summary>
+/// <summary>
+/// A replica of a persistent table with JSON values. The last replica generates the load and is a follower, so that writes cross the
+/// network as etcd's do.
+/// </summary>
 internal sealed record BenchTable(DiskFolder Folder, Network Network, Table<string, string> Table, bool HasCallers) : IAsyncDisposable
 {
     public static string Value { get; } = new('v', 64);

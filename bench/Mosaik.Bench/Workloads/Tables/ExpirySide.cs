@@ -6,7 +6,9 @@ using Mosaik.Collections;
 
 namespace Mosaik.Bench.Workloads.Tables;
 
-/// <summary>Our side of T3. The first burst warms up the JIT compiler, and is reported as well.</summary>
+/// <summary>
+/// Benchmark T3: measures how late a burst of expired rows is removed. A first burst warms up the JIT, and is reported separately.
+/// </summary>
 internal sealed class ExpirySide : IWorkloadSide
 {
     private NodeProcess[] _nodes = [];
@@ -27,10 +29,10 @@ internal sealed class ExpirySide : IWorkloadSide
         var (cold, warm) = (await _nodes[^1].MeasureAsync(new NodeMeasure(0, 1, 0)), await _nodes[^1].MeasureAsync(new NodeMeasure(0, 1, 0)));
         return new Sample(warm.Seconds * 1000, "ms", IsHigherBetter: false, warm.Operations, warm.Seconds)
         {
-            Figures = new Dictionary<string, double>(warm.Figures!, StringComparer.Ordinal) // the member reports figures
+            Figures = new Dictionary<string, double>(warm.Figures!, StringComparer.Ordinal) // the role reports them
             {
                 ["coldLagMs"] = cold.Seconds * 1000,
-                ["coldSlowestWriteMs"] = cold.Figures!["slowestWriteMs"], // likewise
+                ["coldSlowestWriteMs"] = cold.Figures!["slowestWriteMs"], // the role reports them
             },
         };
     }

@@ -4,7 +4,7 @@ using Mosaik.Bench.Contracts.Consensus;
 
 namespace Mosaik.Bench.Workloads.Tables;
 
-/// <summary>A member in T1 and T2.</summary>
+/// <summary>A table replica that runs the transactions of benchmark T1 or the range reads of T2.</summary>
 internal sealed class TableMember : ConsensusMember
 {
     private readonly ConcurrentQueue<(string One, string Other)> _pairs = new(TableKeys.Pairs());

@@ -6,7 +6,7 @@ using Mosaik.Bench.Workloads.Groups;
 
 namespace Mosaik.Bench.Workloads.Tables;
 
-/// <summary>T1 to T3: a table with three members on a real disk.</summary>
+/// <summary>Defines benchmarks T1 to T3: a table with three members on a real disk.</summary>
 internal static class TableWorkloads
 {
     private const string Etcd = "etcd-disk";

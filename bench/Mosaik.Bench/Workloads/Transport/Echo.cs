@@ -2,12 +2,12 @@ using Mosaik.Quic;
 
 namespace Mosaik.Bench.Workloads.Transport;
 
-/// <summary>One message to and fro on a new connection, after which the client closes.</summary>
+/// <summary>Exchanges one echo request and response on a new connection, which the client then closes.</summary>
 internal static class Echo
 {
     public const int Length = 64;
 
-    /// <returns>False if the client ended before its message was complete.</returns>
+    /// <returns>False if the stream ended before the message was complete.</returns>
     public static async Task<bool> AnswerAsync(QuicConnection connection, CancellationToken stopping)
     {
         var stream = await connection.AcceptStreamAsync(QuicStreamDirection.Bidirectional, stopping);
@@ -25,7 +25,7 @@ internal static class Echo
         var stream = await connection.OpenStreamAsync(QuicStreamDirection.Bidirectional, stopping);
         await stream.WriteAsync(buffer, stopping);
         if (!await TryFillAsync(stream, buffer, stopping))
-            throw new InvalidDataException("The echo was cut off.");
+            throw new InvalidDataException("The echo was truncated.");
     }
 
     private static async Task<bool> TryFillAsync(QuicStream stream, byte[] buffer, CancellationToken stopping)

@@ -9,8 +9,8 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Bench.Workloads.Transport;
 
 /// <summary>
-/// First datagrams of handshakes: what a client of ours sends, sealed anew for one random connection id after another,
-/// which makes a connection of each at a hundredth of the work.
+/// Generates valid QUIC Initial datagrams by re-encrypting one captured client Initial for random connection ids. Each starts a new
+/// handshake at the server, for about 1 % of a real client's work.
 /// </summary>
 internal sealed class FirstDatagrams
 {
@@ -31,7 +31,7 @@ internal sealed class FirstDatagrams
             || !client.PollTransmit(TimeSpan.Zero, buffer, out var transmit) || transmit.Length != Size
             || !PacketHeader.TryParse(buffer.AsSpan(0, Size), 0, out _header) || _header.End != Size)
         {
-            throw new InvalidOperationException($"A client does not begin with one packet of {Size} bytes.");
+            throw new InvalidOperationException($"The client's first datagram is not a single packet of {Size} bytes.");
         }
 
         buffer.AsSpan(0, Size).CopyTo(_opened);
@@ -44,11 +44,11 @@ internal sealed class FirstDatagrams
             _number = PacketNumber.Decode(truncated, _numberLength, null);
             var headerLength = _header.PacketNumberOffset + _numberLength;
             if (!keys.TryOpen(_number, _opened.AsSpan(0, headerLength), _opened.AsSpan(headerLength)))
-                throw new InvalidOperationException("The first packet of a client does not open.");
+                throw new InvalidOperationException("The client's Initial packet failed to decrypt.");
         }
     }
 
-    /// <summary>Writes the next one.</summary>
+    /// <summary>Writes an Initial datagram with a new connection id.</summary>
     public void Write(Span<byte> datagram)
     {
         _opened.CopyTo(datagram);

@@ -4,10 +4,10 @@ using Mosaik.Quic.Paths;
 
 namespace Mosaik.Bench.Workloads.Transport;
 
-/// <summary>Counts the incoming handshakes that an endpoint holds at once.</summary>
+/// <summary>Tracks the peak number of concurrent incoming handshakes of an endpoint.</summary>
 internal sealed class HandshakeTally
 {
-    // Written by the endpoint's driver alone, which runs one turn at a time.
+    // Written only by the endpoint's driver, which never runs concurrently with itself.
     private int _held;
     private int _most;
 
@@ -22,7 +22,7 @@ internal sealed class HandshakeTally
         public override void Started(TimeSpan now, bool isClient, in PathAddress path) =>
             Volatile.Write(ref tally._most, Math.Max(tally._most, ++tally._held));
 
-        // The first change of state ends the handshake, for good or ill.
+        // The first state change means that the handshake has succeeded or failed.
         public override void StateChanged(TimeSpan now, ConnectionState state, QuicCloseInfo? close)
         {
             if (_isOver)

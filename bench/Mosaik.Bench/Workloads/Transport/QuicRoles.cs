@@ -6,7 +6,7 @@ using Mosaik.Quic;
 
 namespace Mosaik.Bench.Workloads.Transport;
 
-/// <summary>What the QUIC roles share: an endpoint on loopback with a fresh identity.</summary>
+/// <summary>The base class of the QUIC benchmark roles. It owns a loopback endpoint with a random identity.</summary>
 internal abstract class QuicRole : INodeRole
 {
     protected static readonly string[] Alpn = ["bench"];
@@ -36,7 +36,7 @@ internal abstract class QuicRole : INodeRole
     public async Task<NodeMeasured> MeasureAsync(NodeMeasure measure)
     {
         var measured = await MeasureWindowAsync(measure);
-        // A loop that failed makes the rate of the others meaningless.
+        // Rethrow any loop's failure, because it invalidates the measured rate.
         foreach (var loop in Loops.Where(static l => l.IsFaulted))
             await loop;
         return measured;
@@ -55,7 +55,7 @@ internal abstract class QuicRole : INodeRole
         }
         catch (Exception e) when (e is OperationCanceledException or QuicException or ObjectDisposedException)
         {
-            // The endpoint was closed under them on purpose.
+            // Expected: closing the endpoint fails the running loops.
         }
 
         stop.Dispose();
@@ -71,7 +71,7 @@ internal abstract class QuicRole : INodeRole
         Endpoint!.ConnectAsync(IPEndPoint.Parse(start.Address), Convert.FromHexString(start.Key), Alpn, Stopping);
 }
 
-/// <summary>Receives everything on one stream of the first connection and counts it (Q1).</summary>
+/// <summary>Counts the bytes received on one stream of the first connection (benchmark Q1).</summary>
 internal class QuicSink : QuicRole
 {
     protected override Task BeginAsync(NodeStart start)
@@ -90,7 +90,7 @@ internal class QuicSink : QuicRole
     }
 }
 
-/// <summary>The same on many connections (Q5).</summary>
+/// <summary>Counts the bytes received on many connections (Q5).</summary>
 internal sealed class QuicSinks : QuicSink
 {
     protected override Task BeginAsync(NodeStart start)
@@ -101,7 +101,7 @@ internal sealed class QuicSinks : QuicSink
     }
 }
 
-/// <summary>Sends without end on one stream (Q1).</summary>
+/// <summary>Sends continuously on one stream (Q1).</summary>
 internal class QuicSource : QuicRole
 {
     protected override async Task BeginAsync(NodeStart start) => Loops.Add(WriteAsync(await OpenAsync(start), start.WriteSize));
@@ -123,12 +123,12 @@ internal class QuicSource : QuicRole
     }
 }
 
-/// <summary>The same on many connections (Q5).</summary>
+/// <summary>Sends continuously on many connections (Q5).</summary>
 internal sealed class QuicSources : QuicSource
 {
     protected override async Task BeginAsync(NodeStart start)
     {
-        // All of them before the first writes, so that no handshake has to make its way among the bytes of others.
+        // Open all connections before writing, so that no handshake competes with bulk data.
         var streams = new List<QuicStream>();
         while (streams.Count < start.Concurrency)
             streams.Add(await OpenAsync(start));
@@ -159,7 +159,7 @@ internal sealed class QuicEchoServer : QuicRole
     }
 }
 
-/// <summary>Opens a connection, sends 64 bytes, waits for the echo, closes; many at once (Q2).</summary>
+/// <summary>Runs concurrent clients that each repeatedly connect, send 64 bytes, wait for the echo and disconnect (Q2).</summary>
 internal sealed class QuicEchoClients : QuicRole
 {
     private readonly Latencies _latencies = new();

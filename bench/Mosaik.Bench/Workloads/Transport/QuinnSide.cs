@@ -5,7 +5,9 @@ using Mosaik.Bench.Contracts.Consensus;
 
 namespace Mosaik.Bench.Workloads.Transport;
 
-/// <summary>quinn as a peer of Q1 and Q6: the program of <c>bench/quinn</c> as server and client. It has no code to warm up.</summary>
+/// <summary>
+/// Measures the Rust QUIC library quinn for benchmarks Q1 and Q6, by running <c>bench/quinn</c> as server and client. It needs no warm-up.
+/// </summary>
 internal sealed class QuinnSide(int mebibytes) : IWorkloadSide
 {
     private const string Variable = "MOSAIK_BENCH_QUINN";
@@ -22,11 +24,11 @@ internal sealed class QuinnSide(int mebibytes) : IWorkloadSide
 
     public bool IsEncrypted => true;
 
-    public string? Missing => File.Exists(Program) ? null : $"{Program} is not there; build bench/quinn, or name the program in {Variable}";
+    public string? Missing => File.Exists(Program) ? null : $"{Program} does not exist; build bench/quinn, or set its path in {Variable}";
 
     public async ValueTask StartAsync(RunPlan plan)
     {
-        // The server leaves its certificate there for the client.
+        // The server writes its certificate to this directory for the client.
         _folder = Directory.CreateTempSubdirectory("mosaik-bench-quinn");
         _address = ClusterSide.FreeAddresses(1)[0];
         Launch(plan, core: 1, "server", _address);
@@ -60,10 +62,10 @@ internal sealed class QuinnSide(int mebibytes) : IWorkloadSide
         var info = plan.Placement == Placement.Pinned && OperatingSystem.IsLinux()
             ? new ProcessStartInfo("taskset", ["-c", core.ToString(CultureInfo.InvariantCulture), Program, .. arguments])
             : new ProcessStartInfo(Program, arguments);
-        (info.WorkingDirectory, info.RedirectStandardOutput) = (_folder!.FullName, true); // it was started
+        (info.WorkingDirectory, info.RedirectStandardOutput) = (_folder!.FullName, true); // set by StartAsync
         _processes.Add(Process.Start(info) ?? throw new InvalidOperationException($"Cannot start {info.FileName}."));
     }
 
     private async Task<string> ReadLineAsync() =>
-        await _processes[0].StandardOutput.ReadLineAsync().WaitAsync(Patience) ?? throw new EndOfStreamException("quinn's server has ended.");
+        await _processes[0].StandardOutput.ReadLineAsync().WaitAsync(Patience) ?? throw new EndOfStreamException("The quinn server exited.");
 }

@@ -1,8 +1,8 @@
 namespace Mosaik.Bench.Workloads.Transport;
 
 /// <summary>
-/// Requests and answers of one fixed length on one stream of bytes, whatever carries it (Q4). What has arrived together is
-/// answered with one write, as a library for requests would do it, so that no transport pays for each of them.
+/// Pipelines fixed-length requests and responses over any byte stream (benchmark Q4). Requests that arrive together are answered in one
+/// write, as an RPC library would do, so no transport pays for a write per request.
 /// </summary>
 internal sealed class RequestPipe(Func<Memory<byte>, ValueTask<int>> read, Func<ReadOnlyMemory<byte>, ValueTask> write)
 {
@@ -10,7 +10,7 @@ internal sealed class RequestPipe(Func<Memory<byte>, ValueTask<int>> read, Func<
 
     private const int BufferLength = 64 * 1024;
 
-    /// <summary>Answers with what was asked, until the client ends.</summary>
+    /// <summary>Echoes requests until the client closes the stream.</summary>
     public async Task AnswerAsync()
     {
         var buffer = new byte[BufferLength];
@@ -18,9 +18,9 @@ internal sealed class RequestPipe(Func<Memory<byte>, ValueTask<int>> read, Func<
             await write(buffer.AsMemory(0, length));
     }
 
-    /// <summary>Keeps so many requests under way: each answer is followed by the next request.</summary>
-    /// <param name="count">At most what the buffer holds.</param>
-    /// <param name="onAnswered">Told how many answers have come.</param>
+    /// <summary>Keeps <paramref name="count"/> requests in flight, sending a new one for each response.</summary>
+    /// <param name="count">The number of requests, which must fit in the buffer.</param>
+    /// <param name="onAnswered">Called with the number of responses that each read completes.</param>
     public async Task AskAsync(int count, Action<int> onAnswered)
     {
         var answers = new byte[BufferLength];

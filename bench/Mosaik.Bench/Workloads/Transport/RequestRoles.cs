@@ -3,13 +3,13 @@ using Mosaik.Quic;
 
 namespace Mosaik.Bench.Workloads.Transport;
 
-/// <summary>The two ways to carry requests on one connection (Q4).</summary>
+/// <summary>The variants of benchmark Q4: two ways to send requests over one connection.</summary>
 internal static class RequestVariants
 {
-    /// <summary>All of them one behind the other on one stream.</summary>
+    /// <summary>All requests are pipelined on one stream.</summary>
     public const string OneStream = "one-stream";
 
-    /// <summary>Each on a bidirectional stream of its own.</summary>
+    /// <summary>Each request uses a separate bidirectional stream.</summary>
     public const string StreamEach = "stream-each";
 }
 
@@ -47,7 +47,7 @@ internal sealed class QuicRequestServer : QuicRole
     }
 }
 
-/// <summary>Keeps a number of requests under way on one connection and counts the answers (Q4).</summary>
+/// <summary>Keeps a fixed number of requests in flight on one connection, and counts the responses (Q4).</summary>
 internal sealed class QuicRequestClient : QuicRole
 {
     protected override async Task BeginAsync(NodeStart start)
@@ -81,20 +81,20 @@ internal sealed class QuicRequestClient : QuicRole
 /// <summary>A stream that carries one message in each direction.</summary>
 internal static class RequestStream
 {
-    /// <summary>Room for the message, and for the byte too many that must not come.</summary>
+    /// <summary>One byte more than a message, to detect excess data.</summary>
     public const int BufferLength = RequestPipe.Length + 1;
 
-    /// <summary>Sends the message and the end of this direction.</summary>
+    /// <summary>Sends the message and finishes the stream's sending side.</summary>
     public static ValueTask SendAsync(QuicStream stream, byte[] buffer, CancellationToken stopping) =>
         stream.WriteAsync(buffer.AsMemory(0, RequestPipe.Length), completeWrites: true, stopping);
 
-    /// <summary>Reads the message and the end behind it.</summary>
+    /// <summary>Reads the message, and checks that the stream ends after it.</summary>
     public static async ValueTask ReceiveAsync(QuicStream stream, byte[] buffer, CancellationToken stopping)
     {
         var length = 0;
         while (length < buffer.Length && await stream.ReadAsync(buffer.AsMemory(length), stopping) is > 0 and var read)
             length += read;
         if (length != RequestPipe.Length)
-            throw new InvalidDataException($"A message has {RequestPipe.Length} bytes; {length} have come.");
+            throw new InvalidDataException($"Expected a message of {RequestPipe.Length} bytes, but received {length}.");
     }
 }

@@ -3,7 +3,10 @@ using Mosaik.Quic;
 
 namespace Mosaik.Bench.Workloads.Transport;
 
-/// <summary>Receives on its first connection, and echoes one message on every later one (Q3).</summary>
+/// <summary>
+/// The server of benchmark Q3 (throughput during a flood). It receives bulk data on its first connection, and echoes one message on each
+/// later one.
+/// </summary>
 internal sealed class SinkAmongStrangers : QuicSink
 {
     private const double MegaByte = 1e6;
@@ -15,7 +18,7 @@ internal sealed class SinkAmongStrangers : QuicSink
 
     protected override async Task BeginAsync(NodeStart start)
     {
-        // Who waits first gets the first connection.
+        // Accepts complete in order, so the sink gets the first connection.
         await base.BeginAsync(start);
         Loops.Add(GreetAsync());
     }

@@ -6,7 +6,9 @@ using Mosaik.Bench.Peers;
 
 namespace Mosaik.Bench.Workloads.Transport;
 
-/// <summary>What the roles over <see cref="SslStream"/> share: a listener on loopback, and streams that end with the role.</summary>
+/// <summary>
+/// The base class of the <see cref="SslStream"/> benchmark roles. It owns a loopback listener and disposes the role's streams.
+/// </summary>
 internal abstract class SslRole : INodeRole
 {
     private readonly Socket _listener = SslPeer.Listen();
@@ -22,13 +24,13 @@ internal abstract class SslRole : INodeRole
     public async Task<NodeReady> StartAsync(NodeStart start)
     {
         await BeginAsync(start);
-        return new NodeReady(_listener.LocalEndPoint!.ToString()!, ""); // it is bound
+        return new NodeReady(_listener.LocalEndPoint!.ToString()!, ""); // the listener is bound
     }
 
     public async Task<NodeMeasured> MeasureAsync(NodeMeasure measure)
     {
         var measured = await Window.MeasureAsync(measure);
-        // A loop that failed makes the rate of the others meaningless.
+        // Rethrow any loop's failure, because it invalidates the measured rate.
         foreach (var loop in Loops.Where(static l => l.IsFaulted))
             await loop;
         return measured;
@@ -44,7 +46,7 @@ internal abstract class SslRole : INodeRole
         }
         catch (Exception e) when (e is OperationCanceledException or IOException or SocketException)
         {
-            // They were stopped in the middle, or the other side was first.
+            // Expected: the loops were cancelled, or the other side closed first.
         }
 
         foreach (var stream in _streams)
@@ -82,7 +84,7 @@ internal sealed class SslRequestServer : SslRole
     }
 }
 
-/// <summary>Keeps a number of requests under way on one connection and counts the answers (Q4).</summary>
+/// <summary>Keeps a fixed number of requests in flight on one connection, and counts the responses (Q4).</summary>
 internal sealed class SslRequestClient : SslRole
 {
     protected override async Task BeginAsync(NodeStart start)
@@ -93,7 +95,7 @@ internal sealed class SslRequestClient : SslRole
     }
 }
 
-/// <summary>Receives on many connections and counts the bytes of all (Q5).</summary>
+/// <summary>Counts the bytes received on many connections (Q5).</summary>
 internal sealed class SslSinks : SslRole
 {
     protected override Task BeginAsync(NodeStart start)
@@ -112,16 +114,16 @@ internal sealed class SslSinks : SslRole
     }
 }
 
-/// <summary>Sends without end on many connections (Q5).</summary>
+/// <summary>Sends continuously on many connections (Q5).</summary>
 internal sealed class SslSources : SslRole
 {
     protected override async Task BeginAsync(NodeStart start)
     {
-        // All of them before the first writes, as on our side.
+        // Open all connections before writing, as QuicSources does.
         var streams = new List<SslStream>();
         while (streams.Count < start.Concurrency)
             streams.Add(await ConnectAsync(start));
-        // A write that finds room ends at once, and so the first loop could keep the others from beginning.
+        // Writes can complete synchronously, so without Task.Run the first loop could keep the others from starting.
         Loops.AddRange(streams.Select(stream => Task.Run(() => WriteAsync(stream, start.WriteSize))));
     }
 

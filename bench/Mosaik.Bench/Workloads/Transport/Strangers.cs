@@ -6,32 +6,32 @@ using Mosaik.Bench.Floors;
 
 namespace Mosaik.Bench.Workloads.Transport;
 
-/// <summary>Where the datagrams of <see cref="Strangers"/> go.</summary>
+/// <summary>The destination of the datagrams that <see cref="Strangers"/> sends.</summary>
 internal enum StrangersTarget
 {
-    /// <summary>None are sent.</summary>
+    /// <summary>No datagrams are sent.</summary>
     None,
 
-    /// <summary>To a socket of this process that nobody reads: what it costs the machine to send them.</summary>
+    /// <summary>A local socket that is never read. This measures the cost of sending alone.</summary>
     Elsewhere,
 
-    /// <summary>To the endpoint.</summary>
+    /// <summary>The endpoint under test.</summary>
     Endpoint,
 }
 
 /// <summary>
-/// Sends a fixed count of first datagrams at a fixed rate, ten random ones to one that is well-formed, and connects
-/// when they are over (Q3).
+/// Generates the flood of benchmark Q3: sends a fixed number of datagrams at a fixed rate, ten random ones per valid QUIC Initial.
+/// Afterwards it measures how long a legitimate connection takes.
 /// </summary>
 internal sealed class Strangers : QuicRole
 {
-    /// <summary>What leaves at once, as one segmented send where the system has that.</summary>
+    /// <summary>The size of a batch, which is one segmented send if the system supports that.</summary>
     public const int BatchBytes = (RandomPerBatch + WellFormedPerBatch) * FirstDatagrams.Size;
 
     private const int RandomPerBatch = 40;
     private const int WellFormedPerBatch = 4;
 
-    // Another address than the newcomer's, as strangers have: limits count for each source.
+    // Limits apply per source address, so the flood must not share the legitimate client's address.
     private static readonly IPAddress Address = IPAddress.Parse("127.0.0.2");
 
     private readonly Socket _unread = NativeUdp.Bind(coalesce: false);
@@ -42,7 +42,7 @@ internal sealed class Strangers : QuicRole
 
     protected override async Task BeginAsync(NodeStart start)
     {
-        // Once before, so that the one afterwards does not wait for the compiler.
+        // Warm up the JIT for the connection that is timed after the flood.
         await ConnectOnceAsync(start);
         _start = start;
         var target = Enum.Parse<StrangersTarget>(start.Variant);
@@ -53,7 +53,7 @@ internal sealed class Strangers : QuicRole
         _socket.Connect(target == StrangersTarget.Endpoint ? server : _unread.LocalEndPoint!);
         NativeUdp.SendSegmented(_socket);
 
-        // Made before it is measured, because the others need the processor then.
+        // Generate the Initials in advance, to leave the CPU to the other nodes during the measurement.
         var first = new FirstDatagrams(server, Convert.FromHexString(start.Key), Alpn);
         _wellFormed = new byte[start.Concurrency * WellFormedPerBatch * FirstDatagrams.Size];
         for (var offset = 0; offset < _wellFormed.Length; offset += FirstDatagrams.Size)
@@ -74,7 +74,7 @@ internal sealed class Strangers : QuicRole
         var resources = meter.Stop();
 
         begin = Stopwatch.GetTimestamp();
-        // BeginAsync has set it.
+        // _start is set before any measurement.
         await ConnectOnceAsync(_start!);
         var sent = batches * (RandomPerBatch + WellFormedPerBatch);
         return new NodeMeasured(sent, seconds, resources, null)
@@ -113,7 +113,7 @@ internal sealed class Strangers : QuicRole
             while (Stopwatch.GetElapsedTime(begin) < window * ((double)batch / batches))
                 Thread.Sleep(1);
             Random.Shared.NextBytes(random);
-            // Each begins a handshake of its own, so none is sent twice.
+            // Each Initial must start a new handshake, so none is sent twice.
             _wellFormed.AsSpan(_used, wellFormed.Length).CopyTo(wellFormed);
             _used += wellFormed.Length;
             if (OperatingSystem.IsLinux())

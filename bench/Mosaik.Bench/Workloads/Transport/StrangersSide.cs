@@ -3,9 +3,7 @@ using Mosaik.Bench.Contracts;
 
 namespace Mosaik.Bench.Workloads.Transport;
 
-/// <summary>
-/// One connection that moves bytes, and <see cref="Strangers"/> who send first datagrams to its server, or do not.
-/// </summary>
+/// <summary>Benchmark Q3: measures one connection's throughput, with or without a flood of datagrams from <see cref="Strangers"/>.</summary>
 internal sealed class StrangersSide(string name, StrangersTarget target, Func<string, INodeRole> createRole) : IWorkloadSide
 {
     private const int FullCount = 1_100_000;
@@ -31,21 +29,21 @@ internal sealed class StrangersSide(string name, StrangersTarget target, Func<st
 
     public async ValueTask<Sample> RunAsync(RunPlan plan)
     {
-        // What the endpoint does with strangers has to be compiled too.
+        // Also warm up the code that handles the flood.
         await _nodes[^1].MeasureAsync(new NodeMeasure(0, WarmUpSeconds, Bytes(Rate(plan) * WarmUpSeconds)));
         await Task.WhenAll(_nodes.Select(n => n.MeasureAsync(new NodeMeasure(plan.WarmUp.TotalSeconds, 0, 0))));
-        // The nodes count bytes of their own: a limit for the strangers is none for the others.
+        // Only the flood sender gets a byte limit, because each node applies it to its own count.
         var window = new NodeMeasure(0, (double)Count(plan) / Rate(plan), 0);
         var measured = await Task.WhenAll(
             _nodes[0].MeasureAsync(window), _nodes[1].MeasureAsync(window),
             _nodes[2].MeasureAsync(window with { MaxBytes = Bytes(Count(plan)) }));
         var (sink, source, strangers) = (measured[0], measured[1], measured[2]);
         if (sink.Operations == 0)
-            throw new InvalidDataException("nothing arrived while it was measured");
+            throw new InvalidDataException("nothing arrived during the measurement");
         return new Sample(sink.Operations / sink.Seconds / MegaByte, "MB/s", IsHigherBetter: true, sink.Operations, sink.Seconds)
         {
             Resources = plan.Processes == 1 ? sink.Resources : sink.Resources.Plus(source.Resources),
-            // Both roles have some.
+            // Both roles report additional results.
             Figures = new Dictionary<string, double>([.. sink.Figures!, .. strangers.Figures!], StringComparer.Ordinal),
         };
     }
@@ -59,7 +57,7 @@ internal sealed class StrangersSide(string name, StrangersTarget target, Func<st
 
     private static int Rate(RunPlan plan) => int.Parse(plan.Variant["rate=".Length..], CultureInfo.InvariantCulture);
 
-    // A quick run sends as many as fit into its window.
+    // A quick run sends only as many datagrams as fit in its window.
     private static int Count(RunPlan plan) =>
         plan.IsQuick ? Math.Min(FullCount, (int)(Rate(plan) * plan.Window.TotalSeconds)) : FullCount;
 

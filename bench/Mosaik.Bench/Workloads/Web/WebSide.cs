@@ -4,11 +4,11 @@ using Mosaik.Bench.Peers.Messaging;
 
 namespace Mosaik.Bench.Workloads.Web;
 
-/// <summary>Three servers, and perhaps their clients, as processes of the program Mosaik.Bench.Web. What they count is added up.</summary>
+/// <summary>Runs three web servers, and optionally their clients, as Mosaik.Bench.Web processes, and sums their throughput.</summary>
 /// <param name="server">The role of the servers.</param>
-/// <param name="load">That of the clients; null = the servers make their own load.</param>
-/// <param name="count">Of clients, or of callers.</param>
-/// <param name="usesRedis">Whether this is the peer's side.</param>
+/// <param name="load">The role of the clients, or null if the servers generate the load.</param>
+/// <param name="count">The number of clients or callers.</param>
+/// <param name="usesRedis">Whether the servers use Redis instead of Mosaik.</param>
 internal sealed class WebSide(string server, string? load, int count, bool usesRedis) : IWorkloadSide
 {
     private const string Program = "Mosaik.Bench.Web";
@@ -38,7 +38,7 @@ internal sealed class WebSide(string server, string? load, int count, bool usesR
         var broker = new Resources(CpuSeconds: Brokers.CpuSeconds("redis-server") - before);
         var operations = measured.Sum(static m => m.Operations);
         return operations == 0
-            ? throw new InvalidDataException("nothing was done while it was measured")
+            ? throw new InvalidDataException("nothing was done during the measurement")
             : new Sample(measured.Sum(static m => m.Operations / m.Seconds), "1/s", IsHigherBetter: true, operations, measure.WindowSeconds)
             {
                 Resources = measured.Aggregate(broker, static (sum, m) => sum.Plus(m.Resources)),

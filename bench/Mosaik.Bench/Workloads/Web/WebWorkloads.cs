@@ -3,17 +3,17 @@ using Mosaik.Bench.Contracts;
 
 namespace Mosaik.Bench.Workloads.Web;
 
-/// <summary>W1 and W2: three web servers with nothing beside them, and the same three with Redis.</summary>
+/// <summary>Defines benchmarks W1 and W2, which compare three web servers that use Mosaik with three that use Redis.</summary>
 internal static class WebWorkloads
 {
     public static IReadOnlyList<Workload> All { get; } =
     [
         Row("W1", "SignalR on three servers: 100 bytes to all clients, deliveries", ["clients=30", "clients=3"], "hub-server", "hub-clients", must: 1.7),
-        Row("W2", "rate limits of three servers: decisions, so many callers on each", ["callers=20", "callers=200", "callers=1", "callers=20,first"],
+        Row("W2", "rate limits of three servers: decisions, with concurrent callers on each", ["callers=20", "callers=200", "callers=1", "callers=20,first"],
             "limit-server", null, must: 2),
     ];
 
-    /// <summary>The target is that of the first variant.</summary>
+    /// <summary>Creates a benchmark whose target applies only to the first variant.</summary>
     private static Workload Row(string id, string title, string[] variants, string server, string? load, double must) =>
         new(id, title, "rate", variants, 2, [Placement.Free])
         {

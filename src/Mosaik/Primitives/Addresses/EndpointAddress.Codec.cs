@@ -5,7 +5,7 @@ using Mosaik.Postcard.Converters;
 
 namespace Mosaik.Primitives;
 
-// Postcard form: id (32 raw) ‖ varint count ‖ addresses ascending.
+// Postcard encoding: the 32-byte id, a varint count, and the addresses in ascending order.
 public sealed partial class EndpointAddress
 {
     /// <summary>Encodes the address in the postcard binary format.</summary>
@@ -32,7 +32,7 @@ public sealed partial class EndpointAddress
     internal void Write(ref PostcardWriter writer)
     {
         Id.CopyTo(writer.Take(PeerId.Length));
-        // Addresses that differ only in what the wire cannot express (the scope) are neighbors in the order.
+        // The IPv6 scope id is not encoded, so skip addresses that differ only in it. They are adjacent in the sort order.
         var count = 0;
         for (var i = 0; i < Addresses.Length; i++)
             count += IsSameOnWireAsPrevious(i) ? 0 : 1;
@@ -60,8 +60,8 @@ public sealed partial class EndpointAddress
     }
 
     /// <summary>
-    /// Walks the set of addresses. A canonical reader also demands strict order and canonical relays; objects are made
-    /// only when somebody collects them.
+    /// Reads the address set, and allocates address objects only if <paramref name="collected"/> is not null. A canonical reader also
+    /// requires strictly ascending order and canonical relay URLs.
     /// </summary>
     internal static bool TryWalk(scoped ref PostcardReader reader, List<TransportAddress>? collected)
     {

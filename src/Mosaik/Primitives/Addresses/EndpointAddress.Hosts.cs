@@ -6,7 +6,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Primitives;
 
-/// <content>The text form with names of hosts in place of IP addresses: <c>ID@HOST:PORT,HOST:PORT</c>.</content>
+/// <content>Parses and resolves addresses that contain host names: <c>ID@HOST:PORT,HOST:PORT</c>.</content>
 public sealed partial class EndpointAddress
 {
     /// <summary>
@@ -54,7 +54,7 @@ public sealed partial class EndpointAddress
         return TrySplit(text, out _, out _, out _, out problem);
     }
 
-    /// <summary>The part of a resolvable text that needs no lookup, and the hosts that do.</summary>
+    /// <summary>Parses a string into the addresses that need no DNS lookup and the hosts that do.</summary>
     internal static (EndpointAddress Known, IReadOnlyList<DnsEndPoint> Hosts) Split(string text) =>
         TrySplit(text, out var id, out var addresses, out var hosts, out var problem)
             ? (new EndpointAddress(id, addresses), hosts)

@@ -2,20 +2,19 @@ using System.Net;
 
 namespace Mosaik.Primitives;
 
-// What may be signed or sent about oneself.
+// Selects the addresses that a node advertises to its peers.
 public sealed partial class EndpointAddress
 {
-    /// <summary>Largest number of UDP addresses a node publishes.</summary>
     internal const int MaxPublishedEndPoints = 16;
 
     /// <summary>
-    /// The address set a node may publish about itself: at most one relay (the first canonical one) and 16 UDP
-    /// addresses, public before private; without scoped, unspecified, duplicate and custom addresses, without port 0,
-    /// and without loopback unless <paramref name="keepLoopback"/> or nothing else remains.
+    /// Selects the first canonical relay and up to 16 UDP addresses, public ones first. It drops IPv6 link-local, unspecified, duplicate
+    /// and custom addresses, and those with port 0. Loopback addresses are kept only if <paramref name="keepLoopback"/> is set or no other
+    /// UDP address remains.
     /// </summary>
     /// <param name="id">The node.</param>
     /// <param name="candidates">Home relay and local addresses.</param>
-    /// <param name="keepLoopback">The node is bound to loopback only.</param>
+    /// <param name="keepLoopback">Whether the node is bound only to loopback.</param>
     /// <returns>The address to publish.</returns>
     internal static EndpointAddress Publishable(PeerId id, IEnumerable<TransportAddress> candidates, bool keepLoopback)
     {
@@ -35,8 +34,7 @@ public sealed partial class EndpointAddress
     }
 
     /// <summary>
-    /// Of too many addresses those that are of most use: half of the room is for public ones and half for others, for in
-    /// one network with the node a private one may be all that works.
+    /// Reserves half of the slots for public and half for private addresses, because a peer on the same LAN may reach only a private one.
     /// </summary>
     private static IEnumerable<TransportAddress> Choose(TransportAddress.Ip[] addresses)
     {
@@ -56,9 +54,7 @@ public sealed partial class EndpointAddress
         return new TransportAddress.Ip(new IPAddress(octets[..length]), ip.Port); // without the scope
     }
 
-    /// <summary>
-    /// Addresses that strangers cannot reach: RFC 1918, RFC 6598, link-local, unique local, loopback.
-    /// </summary>
+    /// <summary>Whether an address is unreachable from the internet: RFC 1918, RFC 6598, link-local, unique local or loopback.</summary>
     private static bool IsPrivate(IPAddress address)
     {
         if (IPAddress.IsLoopback(address))

@@ -3,7 +3,7 @@ using System.Net;
 
 namespace Mosaik.Primitives;
 
-/// <content>The text form that people pass around: <c>ID@IP:PORT,IP:PORT</c>, or a bare id.</content>
+/// <content>Formats and parses the string form: <c>ID@IP:PORT,IP:PORT</c>, or a bare id.</content>
 public sealed partial class EndpointAddress
 {
     /// <summary>
@@ -56,7 +56,7 @@ public sealed partial class EndpointAddress
         return true;
     }
 
-    /// <summary>The id, and the texts of the addresses as they are meant.</summary>
+    /// <summary>Parses the id, and splits the rest of the string into trimmed addresses.</summary>
     private static bool TryCut(string text, out PeerId id, out string[] parts, [NotNullWhen(false)] out string? problem)
     {
         var at = text.IndexOf('@', StringComparison.Ordinal);

@@ -5,8 +5,8 @@ using System.Text.Json.Serialization;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// <c>{"id":"…","addrs":[{"Relay":"https://…/"},{"Ip":"1.2.3.4:5"}]}</c>. Unknown members are
-/// skipped; custom addresses are written and read as <c>{"Custom":{"id":7,"data":"hex"}}</c>.
+/// Converts an <see cref="EndpointAddress"/> to and from <c>{"id":"…","addrs":[{"Relay":"https://…/"},{"Ip":"1.2.3.4:5"}]}</c>. Unknown
+/// properties are skipped. Custom addresses have the form <c>{"Custom":{"id":7,"data":"hex"}}</c>.
 /// </summary>
 internal sealed class EndpointAddressJsonConverter : JsonConverter<EndpointAddress>
 {

@@ -3,9 +3,7 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Primitives;
 
-/// <summary>
-/// Postcard form of an <see cref="EndpointAddress"/>: id ‖ ordered set of addresses.
-/// </summary>
+/// <summary>Encodes an <see cref="EndpointAddress"/> in postcard as its id followed by its sorted addresses.</summary>
 internal sealed class EndpointAddressPostcardConverter : PostcardConverter<EndpointAddress>
 {
     public override int MinimumSize => PeerId.Length + 1;

@@ -3,13 +3,13 @@ using System.Buffers;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// The relay URLs that other implementations write: whatever a WHATWG serializer prints, which is more than this one
-/// publishes. What such a serializer would write in another way is refused, for a Rust node decodes and encodes an entry
-/// before it checks the signature.
+/// Validates relay URLs from other implementations. It accepts any output of a WHATWG URL serializer, which is more than this library
+/// publishes. URLs that such a serializer would rewrite are rejected, because a Rust node re-encodes a peer entry before it verifies the
+/// signature.
 /// </summary>
 /// <remarks>
-/// A URL is reduced to the strict form of <see cref="RelayUrl"/>: user, query and fragment are checked and taken away, and
-/// characters that only the strict form refuses are replaced.
+/// The URL is reduced to the strict form of <see cref="RelayUrl"/>: user info, query and fragment are validated and removed, and characters
+/// that only the strict form rejects are replaced.
 /// </remarks>
 internal static class ForeignRelayUrl
 {
@@ -19,7 +19,7 @@ internal static class ForeignRelayUrl
     private static readonly SearchValues<char> UserCharacters = SearchValues.Create(
         "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~!$&'()*+,%");
 
-    /// <summary>Whether a serializer would leave the text alone.</summary>
+    /// <summary>Whether a WHATWG serializer would leave the URL unchanged.</summary>
     public static bool IsCanonical(string url)
     {
         if (RelayUrl.IsCanonical(url))
@@ -36,7 +36,9 @@ internal static class ForeignRelayUrl
         return RelayUrl.IsCanonical(url[..scheme] + host + Replace(url[path..], OnlyInPaths));
     }
 
-    /// <summary>Takes the part behind a mark away; false if it holds what a serializer would have escaped.</summary>
+    /// <summary>
+    /// Removes the query or fragment that starts at <paramref name="mark"/>. Returns false if it has characters that must be escaped.
+    /// </summary>
     private static bool TryCut(ref string url, char mark, string escaped, int from)
     {
         var start = url.IndexOf(mark, from);
@@ -47,7 +49,7 @@ internal static class ForeignRelayUrl
         return !part.ContainsAnyExceptInRange('!', '~') && !part.ContainsAny(escaped);
     }
 
-    /// <summary>A name, a password, or both; neither an empty password nor nothing at all is ever written.</summary>
+    /// <summary>Accepts a name, a password or both. A serializer never writes an empty password or empty user info.</summary>
     private static bool IsUser(ReadOnlySpan<char> user)
     {
         var colon = user.IndexOf(':');

@@ -2,19 +2,19 @@ using System.Net;
 
 namespace Mosaik.Primitives;
 
-/// <summary>A first contact as settings name it: <c>ID@HOST:PORT</c>, or <c>dns:HOST:PORT</c> for whoever listens at the addresses of a host.</summary>
+/// <summary>Parses a configured seed node: <c>ID@HOST:PORT</c>, or <c>dns:HOST:PORT</c> for any node at the host's addresses.</summary>
 internal static class PeerSetting
 {
     private const string Prefix = "dns:";
 
-    /// <summary>Whether a text is meant as one without an id. <c>dns:7001</c> is a host of that name.</summary>
+    /// <summary>Whether the string has the <c>dns:</c> prefix. <c>dns:7001</c> does not: it is a host named "dns" with a port.</summary>
     public static bool HasPrefix(string text) => SettingText.Trim(text) is var meant
         && meant.StartsWith(Prefix, StringComparison.OrdinalIgnoreCase) && meant.AsSpan(Prefix.Length).ContainsAnyExceptInRange('0', '9');
 
-    /// <summary>The host of <c>dns:HOST:PORT</c>, which may be an IP address; null for all other texts.</summary>
+    /// <summary>Parses <c>dns:HOST:PORT</c>, where the host may be an IP address. Returns null for any other string.</summary>
     public static DnsEndPoint? HostOf(string text) => HasPrefix(text) ? ParseHost(SettingText.Trim(text)[Prefix.Length..]) : null;
 
-    /// <summary>What is wrong with a text, in words for people; null = nothing.</summary>
+    /// <summary>Returns an error message, or null if the string is valid.</summary>
     public static string? ProblemOf(string text)
     {
         if (HasPrefix(text))

@@ -6,24 +6,24 @@ using Mosaik.Postcard;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// One address as it stands in the input, not yet an object: enough to compare it with its neighbor, to judge whether
-/// it is canonical, and to make the object if somebody wants it. Walking a signed entry allocates nothing this way.
+/// A view of one encoded <see cref="TransportAddress"/>. It lets a signed peer entry be checked for order and canonical form without
+/// allocating address objects.
 /// </summary>
 internal ref struct RawTransportAddress
 {
-    /// <summary>The fewest bytes an address takes: a relay with an empty text.</summary>
+    /// <summary>The minimum encoded size, which is that of a relay with an empty URL.</summary>
     public const int MinimumSize = 2;
 
     private const int Relay = 0, Ip = 1, Custom = 2, Kinds = 3;
     private const int Families = 2, Forms = 2;
 
     private uint _kind;
-    private uint _form; // the family of an ip, inline or heap of a custom address
+    private uint _form; // IP: the address family; custom: inline (0) or heap (1)
     private ulong _transport;
-    private int _number; // the port of an ip, the size of an inline custom address
+    private int _number; // IP: the port; inline custom: the data length
     private ReadOnlySpan<byte> _bytes;
 
-    /// <summary>Walks one address: lengths and variant tags only; texts are taken as they are.</summary>
+    /// <summary>Reads one address, validating only its lengths and variant tags.</summary>
     public static bool TryRead(scoped ref PostcardReader reader, out RawTransportAddress address)
     {
         address = default;
@@ -51,10 +51,7 @@ internal ref struct RawTransportAddress
         }
     }
 
-    /// <summary>
-    /// The order of the set: relay &lt; ip &lt; custom, then by what each consists of. Not the order of the
-    /// encodings.
-    /// </summary>
+    /// <summary>Compares by kind (relay &lt; IP &lt; custom), then by fields. This differs from the order of the encoded bytes.</summary>
     public readonly int Order(in RawTransportAddress other)
     {
         if (_kind != other._kind)
@@ -66,23 +63,23 @@ internal ref struct RawTransportAddress
             return order;
         var byBytes = _bytes.SequenceCompareTo(other._bytes);
         var byNumber = _number.CompareTo(other._number);
-        // A port decides after the address, the size of an inline custom address before its bytes.
+        // IP addresses sort by bytes and then port, inline custom addresses by length and then bytes.
         return _kind == Custom ? (byNumber != 0 ? byNumber : byBytes) : byBytes != 0 ? byBytes : byNumber;
     }
 
-    /// <summary>Whether the text of a relay is canonical; everything else already is by its encoding.</summary>
+    /// <summary>Whether the address is canonical. Only a relay URL can be non-canonical.</summary>
     public readonly bool IsCanonical
     {
         get
         {
             if (_kind != Relay)
                 return true;
-            // A canonical URL is ASCII, so its Latin-1 image is the text.
+            // A canonical URL is ASCII, so it can be decoded as Latin-1.
             return Ascii.IsValid(_bytes) && ForeignRelayUrl.IsCanonical(Encoding.Latin1.GetString(_bytes));
         }
     }
 
-    /// <summary>The address as an object; null when the text of a relay is not a URL.</summary>
+    /// <summary>Creates the address object. Returns null for an invalid relay URL.</summary>
     public readonly TransportAddress? ToAddress() => _kind switch
     {
         Relay => Utf8.IsValid(_bytes) && ToUrl(Encoding.UTF8.GetString(_bytes)) is { } url

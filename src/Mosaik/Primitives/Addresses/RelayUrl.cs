@@ -7,9 +7,8 @@ using System.Text;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// The canonical form of a relay URL (docs/protocol/links.md#addresses): exactly the texts that the WHATWG serializer
-/// would leave alone, restricted to a subset in which that is easy to decide. Everything outside the subset counts as
-/// non-canonical.
+/// Checks the canonical form of relay URLs (docs/protocol/links.md#addresses). It accepts an easily validated subset of the URLs that a
+/// WHATWG serializer leaves unchanged, and treats all others as non-canonical.
 /// </summary>
 internal static class RelayUrl
 {
@@ -35,7 +34,7 @@ internal static class RelayUrl
         return slash > 0 && IsAuthority(url[..slash], secure ? 443 : 80) && IsPath(url[slash..]);
     }
 
-    /// <summary>The canonical form of a URL as people write it, such as without its last slash; null if it has none.</summary>
+    /// <summary>Normalizes a URL, for example by adding its trailing slash. Returns null if it has no canonical form.</summary>
     public static string? Canonical(string url) =>
         IsCanonical(url) ? url
         : Uri.TryCreate(url, UriKind.Absolute, out var parsed) && IsCanonical(parsed.AbsoluteUri) ? parsed.AbsoluteUri
@@ -76,7 +75,7 @@ internal static class RelayUrl
         return !IsNumeric(last) || (!trailingDot && IsIPv4(host));
     }
 
-    /// <summary>Such a last label makes a URL parser read the whole host as an IPv4 address.</summary>
+    /// <summary>A numeric last label makes a URL parser read the whole host as an IPv4 address.</summary>
     private static bool IsNumeric(ReadOnlySpan<char> label) =>
         !label.ContainsAnyExceptInRange('0', '9')
         || (label.StartsWith("0x") && !label[2..].ContainsAnyExcept(HexDigits));
@@ -88,15 +87,15 @@ internal static class RelayUrl
 
     private static bool IsIPv6(ReadOnlySpan<char> host)
     {
-        // Embedded IPv4 notation and scopes are refused with the characters they need.
+        // The character check also rejects embedded IPv4 notation ('.') and scope ids ('%').
         if (host.IsEmpty || host.ContainsAnyExcept(IPv6Characters) || !IPAddress.TryParse(host, out var address))
             return false;
         return address.AddressFamily == AddressFamily.InterNetworkV6 && host.SequenceEqual(Rfc5952.Format(address));
     }
 
     /// <summary>
-    /// Decoded and encoded again it is the same, and the decoded form holds nothing that IDNA would map or refuse: only
-    /// lower-case or caseless letters, marks and digits. Stricter than UTS 46, whose tables the BCL does not carry.
+    /// Whether a Punycode label round-trips and decodes only to characters that IDNA neither maps nor rejects: lowercase or caseless
+    /// letters, marks, digits and hyphens. This is stricter than UTS 46, whose tables .NET does not include.
     /// </summary>
     private static bool SurvivesIdna(ReadOnlySpan<char> label)
     {
@@ -115,7 +114,7 @@ internal static class RelayUrl
         }
         catch (ArgumentException)
         {
-            return false; // the BCL's way to say that the label is not valid punycode
+            return false; // the label is not valid Punycode
         }
     }
 

@@ -5,8 +5,8 @@ using System.Text;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// The text of an IPv6 address as RFC 5952 has it, always in hexadecimal groups: <see cref="IPAddress.ToString()"/>
-/// writes some ranges with an embedded IPv4 address, which a URL serializer does not.
+/// Formats an IPv6 address according to RFC 5952, using only hexadecimal groups as URL serializers do. <see cref="IPAddress.ToString()"/>
+/// uses embedded IPv4 notation for some ranges.
 /// </summary>
 internal static class Rfc5952
 {
@@ -34,7 +34,7 @@ internal static class Rfc5952
         return text.ToString();
     }
 
-    /// <summary>The first of the longest runs of at least two zero groups; start −1 when there is none.</summary>
+    /// <summary>Finds the longest run of two or more zero groups, preferring the first. Start is −1 if there is none.</summary>
     private static (int Start, int Length) LongestZeroRun(ReadOnlySpan<int> groups)
     {
         (var bestStart, var bestLength) = (-1, 1);

@@ -19,10 +19,10 @@ public abstract record TransportAddress
     {
     }
 
-    /// <summary>The variant index on the wire, which is also the first criterion of the order.</summary>
+    /// <summary>The variant index on the wire, which is also the primary sort key.</summary>
     internal abstract int Kind { get; }
 
-    /// <summary>The order of the set on the wire.</summary>
+    /// <summary>The order in which addresses are serialized.</summary>
     internal static IComparer<TransportAddress> WireOrder { get; } = Comparer<TransportAddress>.Create(static (x, y) =>
         x.Kind != y.Kind ? x.Kind.CompareTo(y.Kind) : x.CompareToSameKind(y));
 
@@ -44,7 +44,7 @@ public abstract record TransportAddress
     {
         ArgumentNullException.ThrowIfNull(text);
 
-        // Without the colon check a bare IP address would become port 0.
+        // An IP address without a port parses as port 0, and is rejected.
         address = RelayUrl.IsCanonical(text) ? new Relay(text)
             : IPEndPoint.TryParse(text, out var endPoint) && endPoint.Port != 0 ? new Ip(endPoint)
             : null;
@@ -117,7 +117,7 @@ public abstract record TransportAddress
         /// <summary>Bytes that the inline form reserves on the wire.</summary>
         internal const int InlineCapacity = 30;
 
-        // The inline form travels with all its 30 bytes, used or not, and re-encodes to the same bytes.
+        // The inline form keeps all 30 bytes, including unused ones, so that it re-encodes identically.
         private readonly byte[] _raw;
         private readonly int _size;
 

@@ -5,7 +5,9 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace Mosaik.Primitives;
 
-/// <summary>The members that make up the value of a type: those that it serializes or shows publicly, unless they are ignored or computed.</summary>
+/// <summary>
+/// Selects the members of a type that <see cref="RoundTrip"/> compares: the serialized or public ones, unless they are ignored or computed.
+/// </summary>
 internal sealed class ComparedMembers
 {
     private const string Omit = "or exclude it with [JsonIgnore]";
@@ -36,7 +38,7 @@ internal sealed class ComparedMembers
             .Select(static field => Of(field, $"Expose the field as a property, mark it with [JsonInclude], {Omit}"))];
         if (contract is null)
         {
-            // A computed property of any other type could produce new objects without end.
+            // Only scalar computed properties are compared, because others could return new objects indefinitely.
             var scalars = shown.Where(static member => member is PropertyInfo property && Type.GetTypeCode(property.PropertyType) != TypeCode.Object && !MemberStorage.IsIgnored(member));
             Stored = [.. stored.Where(static member => member is PropertyInfo { CanWrite: true } || !MemberStorage.IsIgnored(MemberStorage.FieldOf(member) ?? member))
                 .Select(static member => Of(member, Include))];
@@ -53,11 +55,12 @@ internal sealed class ComparedMembers
             .. omitted.Select(static field => Of(field, $"Set IncludeFields in the JSON options, mark the field with [JsonInclude], {Omit}")),
         ];
 
-        // Native AOT does not reveal private fields, so any getter may show one, unless it may show an ignored member instead.
+        // Private fields are invisible under Native AOT, so any getter may expose one. Skip types with ignored members, which it may expose
+        // instead.
         if (Hidden.Length > 0 || (!RuntimeFeature.IsDynamicCodeSupported && !properties.Any(contract.Ignores)))
             Computed = [.. written[false].Where(property => !ShowsIgnored(property.AttributeProvider)).Select(static property => Of(property, isRead: false))];
 
-        // Such a property is expected to differ in the copy.
+        // A property that reads an ignored member is expected to differ in the copy.
         bool ShowsIgnored(ICustomAttributeProvider? member) => Array.Exists(all, other =>
             MemberStorage.IsIgnored(other) && MemberStorage.IsStored(other) && MemberStorage.Uses((member as PropertyInfo)?.GetMethod, other));
     }
@@ -116,7 +119,7 @@ internal sealed class ComparedMembers
         }
     }
 
-    /// <summary>A member, with the advice for the case that it is lost.</summary>
+    /// <summary>A compared member. <c>Fix</c> is the advice to show if its value is lost.</summary>
     internal sealed record Member(string Name, Func<object, object?> Get, JsonTypeInfo? Contract, string Fix)
     {
         public Func<object, object?, bool>? Filter { get; init; }

@@ -24,7 +24,7 @@ public static class DatumCodec
     public static IDatumCodec<T> Postcard<T>(params IEnumerable<PostcardConverter> converters) =>
         new PostcardDatumCodec<T>(new PostcardSerializer(converters));
 
-    /// <summary>The codec where none is named: the datum's own, else postcard.</summary>
+    /// <summary>Returns the type's own codec if it implements <see cref="IDatum{TSelf}"/>, and otherwise the postcard codec.</summary>
     internal static IDatumCodec<T> Default<T>() =>
         typeof(T).IsAssignableTo(typeof(IDatum<T>)) ? CreateOwn<T>() : new PostcardDatumCodec<T>();
 
@@ -37,7 +37,7 @@ public static class DatumCodec
             throw new NotSupportedException(
                 $"{typeof(T)} implements its own encoding. Set Codec = DatumCodec.Of<{typeof(T).Name}>() in the options.");
         var codec = Activator.CreateInstance(typeof(SelfCodec<>).MakeGenericType(typeof(T)));
-        return (IDatumCodec<T>)codec!; // a class with a constructor without parameters
+        return (IDatumCodec<T>)codec!; // never null for a class
     }
 
     private sealed class SelfCodec<T> : IDatumCodec<T>

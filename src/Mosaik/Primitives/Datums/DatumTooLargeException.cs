@@ -5,7 +5,7 @@ public sealed class DatumTooLargeException : MosaikException
 {
     /// <param name="size">Encoded size.</param>
     /// <param name="limit">Largest size allowed.</param>
-    /// <param name="setting">Which option says so; null = no message takes more.</param>
+    /// <param name="setting">The option that sets the limit, or null for the fixed message size limit.</param>
     /// <param name="qualifier">Precedes the size in the message.</param>
     internal DatumTooLargeException(int size, int limit, string? setting = "MaxDatumBytes", string qualifier = "")
         : base(setting is null
@@ -22,6 +22,6 @@ public sealed class DatumTooLargeException : MosaikException
     /// <summary>The maximum allowed size in bytes.</summary>
     public int Limit { get; }
 
-    /// <summary>For a value whose encoding was stopped at the limit.</summary>
+    /// <summary>Creates the exception for a value whose encoding was stopped at the limit.</summary>
     internal static DatumTooLargeException AtLeast(long size, int limit) => new((int)Math.Min(size, int.MaxValue), limit, qualifier: "at least ");
 }

@@ -1,10 +1,10 @@
 namespace Mosaik.Primitives;
 
-/// <summary>A codec that can use a part of the messages of a sender whose layout conflicts with its own.</summary>
-/// <typeparam name="T">The messages.</typeparam>
+/// <summary>A codec that can still partially decode the messages of a sender with an incompatible layout (schema).</summary>
+/// <typeparam name="T">The message type.</typeparam>
 internal interface ILayoutFallback<T> : ILayoutSource
 {
-    /// <summary>The codec for that sender; null if the sender has to be refused.</summary>
-    /// <param name="conflict">The type, the member and the fix.</param>
+    /// <summary>Returns the fallback codec for such a sender, or null if the sender must be rejected.</summary>
+    /// <param name="conflict">A description of the incompatibility, with the type, the member and the fix.</param>
     IDatumCodec<T>? CodecFor(string conflict);
 }

@@ -2,9 +2,9 @@ using Mosaik.Postcard.Layouts;
 
 namespace Mosaik.Primitives;
 
-/// <summary>A codec that can describe the types in its messages, so that a receiver can refuse a sender that it would misread.</summary>
+/// <summary>A codec that provides the layout (schema) of its messages, so that a receiver can reject an incompatible sender.</summary>
 internal interface ILayoutSource
 {
-    /// <summary>The layout; null if the codec wraps one whose bytes are unknown.</summary>
+    /// <summary>The layout, or null if the codec wraps another whose encoding is unknown.</summary>
     Layout? Layout { get; }
 }

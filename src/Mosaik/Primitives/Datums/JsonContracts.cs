@@ -5,7 +5,7 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace Mosaik.Primitives;
 
-/// <summary>Answers what System.Text.Json does with a type or a property.</summary>
+/// <summary>Inspects System.Text.Json contracts to determine how a type or property is serialized.</summary>
 internal static class JsonContracts
 {
     /// <summary>The contract of a type, or of the underlying type of a nullable; null if there is none.</summary>
@@ -21,7 +21,7 @@ internal static class JsonContracts
 
     public static bool HasCustomConverter(this JsonTypeInfo type) => type.Converter.GetType().Assembly != typeof(JsonSerializer).Assembly;
 
-    /// <summary>Whether the contract lists the JSON properties. That of an F# option claims to be an object, but only wraps one.</summary>
+    /// <summary>Whether the contract lists JSON properties. An F# option's contract has the kind Object, but only wraps another type.</summary>
     public static bool HasProperties(this JsonTypeInfo type) => type is { Kind: JsonTypeInfoKind.Object, ElementType: null };
 
     /// <summary>Whether deserialization uses the JSON value of a property.</summary>

@@ -5,7 +5,7 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace Mosaik.Primitives;
 
-/// <summary>One UTF-8 JSON value per datum.</summary>
+/// <summary>Encodes each message as one UTF-8 JSON value.</summary>
 /// <param name="type">The contract of the type, with the user's options.</param>
 /// <param name="reading">The options for reading. Writing always uses the user's options, so that every version writes the same bytes.</param>
 internal sealed class JsonDatumCodec<T>(JsonTypeInfo<T> type, JsonSerializerOptions reading) : IDatumCodec<T>
@@ -18,7 +18,7 @@ internal sealed class JsonDatumCodec<T>(JsonTypeInfo<T> type, JsonSerializerOpti
     /// <summary>The contract with which values are read.</summary>
     public JsonTypeInfo<T> Reader => field ??= (JsonTypeInfo<T>)reading.GetTypeInfo(typeof(T));
 
-    /// <summary>The same, or the contract of the underlying type of a nullable.</summary>
+    /// <summary>The reading contract, with a nullable value type unwrapped.</summary>
     public JsonTypeInfo? Contract => field ??= reading.ContractOf(typeof(T));
 
     /// <summary>A codec that does not use <see cref="JsonSetters"/>.</summary>
@@ -27,20 +27,19 @@ internal sealed class JsonDatumCodec<T>(JsonTypeInfo<T> type, JsonSerializerOpti
     /// <inheritdoc/>
     public void Encode(T datum, IBufferWriter<byte> writer)
     {
-        // The receiver of a message may have another type, and reports a message that it cannot read.
+        // A value that cannot be read back is still sent: the receiver may use another type, and reports its own decoding errors.
         var bytes = Encode(datum);
         if (_isReadable.Value && TryDecode(bytes, out var copy))
             RoundTrip.Require(datum, copy, Contract);
         writer.Write(bytes);
     }
 
-    /// <summary>Encodes a datum into a new array, without checking the result.</summary>
+    /// <summary>Encodes a value into a new array, without the round-trip check.</summary>
     public byte[] Encode(T datum) => JsonSerializer.SerializeToUtf8Bytes(datum, type);
 
     /// <inheritdoc/>
     public bool TryDecode(ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out T datum) => Decode(payload, out datum) is null;
 
-    /// <summary>Decodes a datum.</summary>
     /// <returns>Null on success; otherwise what the serializer, a converter or a constructor threw.</returns>
     public Exception? Decode(ReadOnlySpan<byte> payload, out T datum)
     {

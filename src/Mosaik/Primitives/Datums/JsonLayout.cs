@@ -11,20 +11,22 @@ using Mosaik.Postcard.Layouts;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// Describes a JSON type in a layout (docs/protocol/layouts.md#json-values). Members compare the numbers of its enums, and the CLI checks
-/// its writes against the schema.
+/// Describes a JSON type in a layout (docs/protocol/layouts.md#json-values). Replicas use it to compare the numeric values of enums, and
+/// the CLI uses it to validate writes.
 /// </summary>
 internal sealed class JsonLayout
 {
     public const string Role = "json";
 
-    /// <summary>The tags of a record's members.</summary>
+    /// <summary>Values of <see cref="LayoutMember.Tag"/> for a record's members.</summary>
     public const ulong Optional = 0, Required = 1, Computed = 2;
 
-    /// <summary>The sizes of a record, which say what it does with unknown properties.</summary>
+    /// <summary>Values of <see cref="LayoutNode.Size"/> for a record, which specify how it handles unknown properties.</summary>
     public const int SkipsUnknown = 0, KeepsUnknown = 1, RejectsUnknown = 2;
 
-    /// <summary>The size of an enum that is written as names, and of a number that may be a name such as NaN.</summary>
+    /// <summary>
+    /// The <see cref="LayoutNode.Size"/> of an enum that is written as names, or of a number that allows literals such as NaN.
+    /// </summary>
     public const int UsesNames = 1;
 
     private const int MaxPaths = 4096, MaxDepth = 64, Opaque = 1;
@@ -98,7 +100,7 @@ internal sealed class JsonLayout
         if (_indexes.TryGetValue((type.Type, isCase), out var index))
             return index;
 
-        // The index is taken first, because a recursive type refers to it while it is described.
+        // Reserve the index first, because a recursive type's description refers to it.
         _indexes[(type.Type, isCase)] = index = _nodes.Count;
         _nodes.Add(_nodes[Opaque]);
         if (Describe(type, isCase) is { } node)

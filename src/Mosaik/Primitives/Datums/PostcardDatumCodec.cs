@@ -5,24 +5,21 @@ using Mosaik.Postcard.Layouts;
 
 namespace Mosaik.Primitives;
 
-/// <summary>The default codec: postcard through the shape of the datum.</summary>
-/// <param name="serializer">Where the converter of the type comes from.</param>
+/// <summary>The default codec, which serializes messages with postcard.</summary>
+/// <param name="serializer">The serializer that supplies the type's converter.</param>
 internal sealed class PostcardDatumCodec<T>(PostcardSerializer serializer) : IDatumCodec<T>, ILayoutSource
 {
     private readonly PostcardConverter<T> _converter = serializer.GetConverter<T>();
 
-    /// <summary>
-    /// Finds the converter of the type. Throws when it has no shape, or a member that postcard cannot carry.
-    /// </summary>
+    /// <summary>Uses the default serializer. Throws if the type has no shape or has an unsupported member.</summary>
     public PostcardDatumCodec()
         : this(PostcardSerializer.Default)
     {
     }
 
-    /// <summary>The converter of the type.</summary>
     public PostcardConverter<T> Converter => _converter;
 
-    /// <summary>How strictly it decodes. The default accepts the appended members of other releases.</summary>
+    /// <summary>How strictly input is decoded. The default tolerates members that other releases have appended.</summary>
     public PostcardForm Form { get; init; } = PostcardForm.Delimited;
 
     /// <inheritdoc/>
@@ -35,7 +32,7 @@ internal sealed class PostcardDatumCodec<T>(PostcardSerializer serializer) : IDa
     public bool TryDecode(ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out T datum) =>
         _converter.TryDecode(payload, out datum, Form).IsSuccess;
 
-    /// <summary>Why a payload is not accepted.</summary>
+    /// <summary>Returns the reason why a payload failed to decode.</summary>
     internal string Explain(ReadOnlySpan<byte> payload)
     {
         try

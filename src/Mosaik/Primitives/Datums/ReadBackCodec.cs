@@ -4,13 +4,12 @@ using System.Diagnostics.CodeAnalysis;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// Decodes every datum that it encodes, and rejects the datum if that fails or changes it. Serializers such as System.Text.Json write values that they
-/// cannot read, and one such command in a log would stop every member of its group.
+/// Decodes every value that it encodes, and rejects the value if that fails or changes it. Serializers such as System.Text.Json write
+/// values that they cannot read, and one such command in a log would stop every member of its group.
 /// </summary>
-/// <param name="codec">The codec that does the work.</param>
+/// <param name="codec">The wrapped codec.</param>
 internal sealed class ReadBackCodec<T>(IDatumCodec<T> codec) : IDatumCodec<T>
 {
-    /// <summary>The codec that does the work.</summary>
     public IDatumCodec<T> Inner => codec;
 
     /// <inheritdoc/>

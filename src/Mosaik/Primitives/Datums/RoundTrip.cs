@@ -10,7 +10,7 @@ namespace Mosaik.Primitives;
 /// <summary>Compares a value with the copy that was read from its encoding, and refuses it if they differ (docs/codecs.md#what-is-preserved).</summary>
 internal sealed class RoundTrip
 {
-    // A serializer has walked everything that has a contract, so only the other members can be endless.
+    // The serializer has already traversed every member that has a contract, so only the others can recurse indefinitely.
     private const int MaxDepthWithoutContract = 64;
 
     private static readonly ConditionalWeakTable<object, ComparedMembers> Members = [];
@@ -27,8 +27,8 @@ internal sealed class RoundTrip
     }
 
     /// <summary>
-    /// Checks a value of any other serializer. Its output is the only evidence of its contract: what it never writes counts as ignored, and
-    /// what it writes differently for the copy was lost.
+    /// Checks a value for a non-JSON serializer, whose contract can only be inferred from its output. Members that it never writes count as
+    /// ignored, and a different encoding of the copy indicates a loss.
     /// </summary>
     /// <exception cref="InvalidDataException">The copy differs.</exception>
     public static void Require<T>(T value, T copy, ReadOnlySpan<byte> bytes, Func<T, byte[]> write)
@@ -85,7 +85,7 @@ internal sealed class RoundTrip
         var type = copy.GetType();
         if (value is IEnumerable items and not string && copy is IEnumerable copies && contract?.HasProperties() != true)
             return CompareItems(items, copies, contract, depth) ?? (value.GetType() == type ? Compare(value, copy, MembersOf(type, null).Stored, depth) : null);
-        if (value.GetType() != type && !(type.IsInstanceOfType(value) && (value.GetType().Assembly.IsDynamic || MemberStorage.IsFramework(value.GetType()) // they add no data
+        if (value.GetType() != type && !(type.IsInstanceOfType(value) && (value.GetType().Assembly.IsDynamic || MemberStorage.IsFramework(value.GetType()) // proxies and framework subclasses add no data
             || contract?.PolymorphismOptions?.UnknownDerivedTypeHandling > JsonUnknownDerivedTypeHandling.FailSerialization)))
         {
             var name = value.GetType().Name;
@@ -117,7 +117,7 @@ internal sealed class RoundTrip
     {
         foreach (var member in members)
         {
-            // A getter that depends on the time also differs from itself.
+            // Ignore a getter that also differs between two calls on the original, such as one that reads the clock.
             var written = member.Get(value);
             if (member.Filter?.Invoke(value, written) != false && Compare(written, member.Get(copy), member.Contract, depth + 1) is { } loss
                 && new RoundTrip().Compare(written, member.Get(value), member.Contract, depth + 1) is null)
@@ -167,6 +167,6 @@ internal sealed class RoundTrip
         }
     }
 
-    /// <summary>A difference. It contains no data of the value, because it reaches logs.</summary>
+    /// <summary>Describes a difference. It may be logged, so it contains none of the value's data.</summary>
     private sealed record Loss(string Path, string Effect, string? Fix);
 }

@@ -3,15 +3,14 @@ using Microsoft.Extensions.Logging;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// Wire names for one node, with a line in the log: once per type whose name is its CLR name,
-/// because renaming or moving such a type changes the ids derived from it.
+/// Resolves wire names for one node. It logs once for each type whose wire name comes from its CLR name, because renaming or moving such a
+/// type changes the ids derived from it.
 /// </summary>
 internal sealed partial class WireNameResolver(ILogger logger)
 {
     private readonly Lock _lock = new();
     private readonly HashSet<Type> _warned = [];
 
-    /// <summary>The wire name of a type.</summary>
     public string Resolve(Type type)
     {
         var derived = new List<Type>();

@@ -77,8 +77,8 @@ public static class WireNames
         [typeof(ImmutableSortedSet<>)] = "alloc::collections::btree::set::BTreeSet",
     }.ToFrozenDictionary();
 
-    // Rust has names for these too, but their wire names are their CLR names, from which ids of streams, groups and stores
-    // follow that are in use. Streams are found by either name.
+    // These types have Rust names, but keep their CLR-derived wire names because existing stream, group and store ids depend on them.
+    // Streams are discovered under either name.
     private static readonly FrozenDictionary<Type, string> RustSimple = new Dictionary<Type, string>
     {
         [typeof(DateTimeOffset)] = "chrono::datetime::DateTime<chrono::offset::utc::Utc>",
@@ -118,12 +118,10 @@ public static class WireNames
     /// </exception>
     public static string Of(Type type) => Of(type, default(Naming));
 
-    /// <summary>
-    /// The wire name; adds to <paramref name="derived"/> every type in it that was named by its CLR name (rule 3).
-    /// </summary>
+    /// <summary>Returns the wire name, and adds to <paramref name="derived"/> every type in it whose name comes from its CLR name.</summary>
     internal static string Of(Type type, ICollection<Type>? derived) => Of(type, new Naming(derived, IsRust: false));
 
-    /// <summary>The name that Rust gives a type, where it is not the wire name; else null.</summary>
+    /// <summary>Returns the type's Rust name if it differs from the wire name, and otherwise null.</summary>
     internal static string? InRust(Type type)
     {
         var name = Of(type, new Naming(null, IsRust: true));
@@ -248,9 +246,9 @@ public static class WireNames
         name.Append(arity < 0 ? type.Name : type.Name.AsSpan(0, arity));
     }
 
-    /// <summary>How to name what has a name in Rust, but is known by its CLR name.</summary>
-    /// <param name="Derived">Gets every type that is named by its CLR name; null = nobody wants to know.</param>
-    /// <param name="IsRust">Whether such types get the names that Rust gives them.</param>
+    /// <summary>Options for building a name.</summary>
+    /// <param name="Derived">If not null, collects every type whose name comes from its CLR name.</param>
+    /// <param name="IsRust">Whether to use such a type's Rust name, if it has one.</param>
     [StructLayout(LayoutKind.Auto)]
     private readonly record struct Naming(ICollection<Type>? Derived, bool IsRust);
 }

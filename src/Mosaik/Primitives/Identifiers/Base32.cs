@@ -3,12 +3,12 @@ namespace Mosaik.Primitives;
 /// <summary>RFC 4648 base32 without padding for 32-byte values: 52 characters. Reading ignores case.</summary>
 internal static class Base32
 {
-    /// <summary>Characters of a 32-byte value.</summary>
+    /// <summary>The encoded length of a 32-byte value.</summary>
     public const int TextLength = 52;
 
     private const string Alphabet = "abcdefghijklmnopqrstuvwxyz234567";
 
-    /// <summary>Exactly 52 characters, whose 4 unused bits must be zero, so that every value has one text.</summary>
+    /// <summary>Decodes exactly 52 characters. The 4 unused bits must be zero, so that each value has a unique encoding.</summary>
     public static bool TryDecode(ReadOnlySpan<char> text, Span<byte> destination)
     {
         if (text.Length != TextLength || destination.Length < Bytes32.Length)
@@ -36,10 +36,10 @@ internal static class Base32
         return (bits & ((1 << count) - 1)) == 0;
     }
 
-    /// <summary>52 lower-case characters.</summary>
+    /// <summary>Encodes bytes with the lowercase RFC 4648 alphabet.</summary>
     public static string Encode(ReadOnlySpan<byte> bytes) => Encode(bytes, Alphabet);
 
-    /// <summary>Bytes of any length in any alphabet: five bits a character, the highest first, zeros at the end.</summary>
+    /// <summary>Encodes five bits per character, most significant first, padding the last character with zero bits.</summary>
     public static string Encode(ReadOnlySpan<byte> bytes, string alphabet)
     {
         var text = new char[((8 * bytes.Length) + 4) / 5];

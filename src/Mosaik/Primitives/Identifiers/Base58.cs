@@ -2,13 +2,12 @@ using System.Numerics;
 
 namespace Mosaik.Primitives;
 
-/// <summary>Base58 with the alphabet of Bitcoin: a number without the letters that look alike; each leading zero byte is a 1.</summary>
+/// <summary>Base58 with the Bitcoin alphabet, which omits look-alike characters. Each leading zero byte is encoded as '1'.</summary>
 internal static class Base58
 {
     private const string Alphabet = "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz";
-    private const int MaxText = 64; // more than any id has
+    private const int MaxText = 64; // longer than any encoded id
 
-    /// <summary>The text of some bytes.</summary>
     public static string Encode(ReadOnlySpan<byte> bytes)
     {
         var number = new BigInteger(bytes, isUnsigned: true, isBigEndian: true);
@@ -20,7 +19,7 @@ internal static class Base58
         return string.Concat(digits);
     }
 
-    /// <summary>The bytes of a text; null if it has other characters or is too long for an id.</summary>
+    /// <summary>Returns null if the string has invalid characters or is too long for an id.</summary>
     public static byte[]? Decode(string text)
     {
         if (text.Length > MaxText)

@@ -44,7 +44,7 @@ public sealed class Blake3Hasher
     /// <param name="destination">Receives 32 bytes.</param>
     public void Finish(Span<byte> destination) => Finish(_digest, destination);
 
-    /// <summary>H(first ‖ second) with this thread's digest.</summary>
+    /// <summary>Hashes the concatenation of two inputs, using a per-thread digest.</summary>
     internal static void Hash(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second, Span<byte> destination)
     {
         // Never held across an await or a callback, so one per thread is enough and nothing is pooled.

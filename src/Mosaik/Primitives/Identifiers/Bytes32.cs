@@ -5,9 +5,7 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Primitives;
 
-/// <summary>
-/// 32 bytes inline: equality, unsigned lexicographic order and a view as a span. The body of every identifier.
-/// </summary>
+/// <summary>The storage of every identifier: 32 inline bytes with equality, unsigned lexicographic order and a span view.</summary>
 [StructLayout(LayoutKind.Sequential, Size = Length)]
 internal readonly struct Bytes32 : IEquatable<Bytes32>
 {
@@ -28,7 +26,7 @@ internal readonly struct Bytes32 : IEquatable<Bytes32>
 
     public override bool Equals(object? obj) => obj is Bytes32 other && Equals(other);
 
-    // Identifiers are hashes or keys: any 32 bits of them are spread well; mixing guards hand-made ones.
+    // Any 32 bits of a hash or key would do, but mixing all words also distributes manually constructed ids.
     public override int GetHashCode() => HashCode.Combine(_a, _b, _c, _d);
 
     public int Order(Bytes32 other)

@@ -1,15 +1,11 @@
 namespace Mosaik.Primitives;
 
-/// <summary>
-/// What every 32-byte identifier has in common, so that one converter of each kind serves all of them.
-/// </summary>
+/// <summary>The common interface of all 32-byte identifiers, which lets them share one JSON and one postcard converter.</summary>
 /// <typeparam name="TSelf">The identifier type itself.</typeparam>
 internal interface IIdentifier<TSelf> : IEquatable<TSelf>
     where TSelf : struct, IIdentifier<TSelf>
 {
-    /// <summary>
-    /// The identifier made of exactly these 32 bytes; false when they are not an identifier of this kind.
-    /// </summary>
+    /// <summary>Creates an identifier from 32 raw bytes. Returns false if they are not valid for this type.</summary>
     static abstract bool TryFromRaw(ReadOnlySpan<byte> bytes, out TSelf id);
 
     /// <summary>Copies the 32 bytes.</summary>

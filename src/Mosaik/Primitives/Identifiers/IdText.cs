@@ -2,10 +2,7 @@ using System.Buffers;
 
 namespace Mosaik.Primitives;
 
-/// <summary>
-/// The text forms of 32-byte values: full and short hexadecimal into chars or UTF-8, and strict
-/// parsing. One place, because seven types print and parse the same way.
-/// </summary>
+/// <summary>Hexadecimal formatting (full or short, UTF-16 or UTF-8) and strict parsing, shared by all 32-byte identifiers.</summary>
 internal static class IdText
 {
     /// <summary>Bytes shown by format <c>"S"</c>.</summary>
@@ -33,7 +30,7 @@ internal static class IdText
         return $"{Convert.ToHexStringLower(bytes[..half])}..{Convert.ToHexStringLower(bytes[^half..])}";
     }
 
-    /// <summary>Exactly 64 hexadecimal digits, in either case unless <paramref name="lowerOnly"/>.</summary>
+    /// <summary>Parses exactly 64 hexadecimal digits, in either case unless <paramref name="lowerOnly"/> is set.</summary>
     public static bool TryParseHex(ReadOnlySpan<char> text, Span<byte> destination, bool lowerOnly = false)
     {
         if (text.Length != UniqueId.Length * 2 || (lowerOnly && text.ContainsAnyExcept(LowerHex)))
@@ -42,7 +39,7 @@ internal static class IdText
             && written == UniqueId.Length;
     }
 
-    /// <summary>Exactly 64 hexadecimal digits in UTF-8, in either case.</summary>
+    /// <summary>Parses exactly 64 hexadecimal digits from UTF-8, in either case.</summary>
     public static bool TryParseHex(ReadOnlySpan<byte> utf8, Span<byte> destination) =>
         utf8.Length == UniqueId.Length * 2
         && Convert.FromHexString(utf8, destination, out _, out var written) == OperationStatus.Done

@@ -3,9 +3,7 @@ using System.Text.Json.Serialization;
 
 namespace Mosaik.Primitives;
 
-/// <summary>
-/// JSON form of every identifier: 64 hexadecimal characters; strict on reading, no hash fallback.
-/// </summary>
+/// <summary>Serializes an identifier in JSON as 64 hexadecimal characters. Any other string is rejected, not hashed.</summary>
 /// <typeparam name="T">The identifier type.</typeparam>
 internal sealed class IdentifierJsonConverter<T> : JsonConverter<T>
     where T : struct, IIdentifier<T>

@@ -3,9 +3,7 @@ using Mosaik.Postcard.Layouts;
 
 namespace Mosaik.Primitives;
 
-/// <summary>
-/// Postcard form of every identifier: 32 raw bytes, no length. A <see cref="PeerId"/> must be a point of the curve.
-/// </summary>
+/// <summary>Encodes an identifier as 32 raw bytes without a length prefix. A decoded <see cref="PeerId"/> must be a valid curve point.</summary>
 /// <typeparam name="T">The identifier type.</typeparam>
 internal sealed class IdentifierPostcardConverter<T> : PostcardConverter<T>
     where T : struct, IIdentifier<T>

@@ -1,13 +1,10 @@
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// Keys that were found to be points of the curve lately, for the whole process: messages about the same few peers come
-/// again and again, and each look at a key costs the decompression of a point.
+/// A process-wide cache of recently validated Ed25519 public keys. Messages mention the same few peers repeatedly, and each validation
+/// costs a point decompression.
 /// </summary>
-/// <remarks>
-/// A place per hash, the newest key in it; no lock. Who makes keys collide only has them looked at anew, as without
-/// this.
-/// </remarks>
+/// <remarks>The cache is direct-mapped and lock-free. An attacker who forces collisions only causes keys to be validated again.</remarks>
 internal static class KnownPoints
 {
     private const int Places = 4096;

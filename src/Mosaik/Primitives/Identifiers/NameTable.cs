@@ -5,7 +5,7 @@ namespace Mosaik.Primitives;
 /// <summary>A bounded table of the names of ids. Thread-safe.</summary>
 /// <remarks>
 /// The table has two generations, and drops the older one when the newer one is full. A name therefore survives until at least
-/// <paramref name="generationSize"/> other ids have been noted after it, and the table holds at most twice that many names.
+/// <paramref name="generationSize"/> other ids have been added after it, and the table holds at most twice that many names.
 /// </remarks>
 internal sealed class NameTable(int generationSize)
 {

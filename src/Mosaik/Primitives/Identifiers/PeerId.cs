@@ -56,17 +56,14 @@ public readonly partial record struct PeerId : IComparable<PeerId>, ISpanFormatt
         return true;
     }
 
-    /// <summary>
-    /// The bytes without the check, for keys that are proven elsewhere: by a handshake, by a signature verified under
-    /// them, or because they only serve to look something up.
-    /// </summary>
+    /// <summary>Skips the curve check. Use it for keys that a handshake or signature verifies, or that are used only for lookups.</summary>
     internal static PeerId FromRawUnchecked(ReadOnlySpan<byte> bytes) => new(bytes);
 
     /// <inheritdoc cref="UniqueId.AsSpan"/>
     [UnscopedRef]
     public ReadOnlySpan<byte> AsSpan() => _id.AsSpan();
 
-    /// <summary>The node is called so in the messages of this process from now on.</summary>
+    /// <summary>Sets the name under which this process shows the node in messages.</summary>
     internal void Call(string name) => RecentNames.Note(_id, name);
 
     /// <inheritdoc cref="Parse(string, IFormatProvider)"/>

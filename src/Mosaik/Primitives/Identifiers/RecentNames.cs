@@ -1,15 +1,17 @@
 namespace Mosaik.Primitives;
 
-/// <summary>What ids were called lately in this process, so that messages can name what an id only hashes. Thread-safe.</summary>
+/// <summary>
+/// Maps ids back to the names recently used for them in this process, so that messages can show a name with the hash. Thread-safe.
+/// </summary>
 /// <remarks>
 /// An id is only its 32 bytes, so the names are kept in a bounded table. Code that needs a name for a long time looks it up early and keeps it.
 /// </remarks>
 internal static class RecentNames
 {
-    /// <summary>The format of ids that shows a name.</summary>
+    /// <summary>The format specifier that includes an id's name.</summary>
     public const string Format = "N";
 
-    /// <summary>Most characters of a name that is given to a node or a group.</summary>
+    /// <summary>The maximum length of a node or group name.</summary>
     public const int MaxLength = 64;
 
     private static readonly NameTable Names = new(generationSize: 16 * 1024);
@@ -25,9 +27,9 @@ internal static class RecentNames
     /// <summary>Returns the name, escaped for a log, or null if none is known.</summary>
     public static string? Find(UniqueId id) => Names.Find(id);
 
-    /// <summary>For people: <c>prices (3d1d92230f)</c>, or the beginning of the id alone.</summary>
+    /// <summary>Formats an id as <c>prices (3d1d92230f)</c>, or as only the short id if its name is unknown.</summary>
     public static string Describe(UniqueId id) => Find(id) is { } name ? $"{name} ({id:S})" : id.ToString("S", null);
 
-    /// <summary>Whether a text can be the name of a node or a group.</summary>
+    /// <summary>Whether a string is a valid node or group name.</summary>
     public static bool IsName(string text) => text.Length <= MaxLength && !string.IsNullOrWhiteSpace(text) && SettingText.Visible(text) == text;
 }

@@ -25,13 +25,13 @@ public sealed class SecretKey : IEquatable<SecretKey>
         _seed = seed.ToArray();
         Span<byte> key = stackalloc byte[PeerId.Length];
         Ed25519Strict.GetPublicKey(_seed, key);
-        PeerId = PeerId.FromRawUnchecked(key); // derived from a seed, hence a point
+        PeerId = PeerId.FromRawUnchecked(key); // a key derived from a seed is always valid
     }
 
     /// <summary>The public key, which is the node's id.</summary>
     public PeerId PeerId { get; }
 
-    /// <summary>The seed itself, for the transport, which proves the identity in its handshakes.</summary>
+    /// <summary>The raw seed, which the transport needs to authenticate its handshakes.</summary>
     internal ReadOnlyMemory<byte> Seed => _seed;
 
     /// <summary>Creates a key from a 32-byte seed.</summary>
@@ -148,7 +148,7 @@ public sealed class SecretKey : IEquatable<SecretKey>
     /// <returns><c>&lt;redacted&gt;</c>.</returns>
     public override string ToString() => "<redacted>";
 
-    /// <summary>Plain RFC 8032 Ed25519 over the message.</summary>
+    /// <summary>Signs a message with pure Ed25519 (RFC 8032).</summary>
     internal Signature Sign(ReadOnlySpan<byte> message)
     {
         Span<byte> signature = stackalloc byte[Signature.Length];

@@ -17,10 +17,10 @@ namespace Mosaik.Primitives;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class SettingText
 {
-    /// <summary>How many digits are taken for a key of which some were lost or added.</summary>
+    /// <summary>The range of digit counts in which a string is assumed to be a mistyped key.</summary>
     private const int FewestDigits = 60, MostDigits = 68;
 
-    /// <summary>Characters that a message shows of a text.</summary>
+    /// <summary>The length at which <see cref="Visible"/> truncates a string.</summary>
     private const int MostShown = 120;
 
     private const string Quotes = "\"'`“”„‟‘’‚‛«»‹›";
@@ -105,8 +105,8 @@ public static class SettingText
         char.IsWhiteSpace(c) || CharUnicodeInfo.GetUnicodeCategory(c) is UnicodeCategory.Control or UnicodeCategory.Format;
 
     /// <summary>
-    /// The number of digits of what was a key before it was copied: with a prefix, with something between its digits, or with a few too
-    /// many or too few. Null for keys and for all other texts.
+    /// Returns the digit count of a string that looks like a mistyped key: it has a 0x prefix, separators, or a few digits too many or too
+    /// few. Returns null for a valid key and for any other string.
     /// </summary>
     private static int? DigitsOfNearlyAKey(ReadOnlySpan<char> text)
     {

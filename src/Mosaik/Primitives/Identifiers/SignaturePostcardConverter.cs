@@ -2,7 +2,7 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Primitives;
 
-/// <summary>Postcard form of a signature: 64 raw bytes, no length.</summary>
+/// <summary>Encodes a signature as 64 raw bytes without a length prefix.</summary>
 internal sealed class SignaturePostcardConverter : PostcardConverter<Signature>
 {
     public override int MinimumSize => Signature.Length;

@@ -14,7 +14,7 @@ public readonly partial record struct StreamId
     /// <returns>The id.</returns>
     public static StreamId Of<T>() => From(WireNames.Of<T>());
 
-    /// <summary>For people: <c>prices (3d1d92230f)</c>, or the beginning of the id alone if this process has not named it.</summary>
+    /// <summary>Formats the id as <c>prices (3d1d92230f)</c>, or as only the short id if its name is unknown.</summary>
     internal string Describe() => RecentNames.Describe(_id);
 
     static partial void OnNamed(UniqueId id, string text) => RecentNames.Note(id, text);

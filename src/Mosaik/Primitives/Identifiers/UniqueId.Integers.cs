@@ -2,8 +2,8 @@ using System.Buffers.Binary;
 
 namespace Mosaik.Primitives;
 
-// The integer constructors: little-endian image right-aligned in 32 zero bytes, not hashed, not sign-extended.
-// Nothing that crosses the wire uses them.
+// Creates ids from integers: the little-endian bytes, right-aligned in 32 zero bytes, without hashing or sign extension. The wire protocol
+// does not use them.
 public readonly partial record struct UniqueId
 {
     /// <summary>Creates an id whose last byte is the value. The value is not hashed.</summary>
