@@ -24,7 +24,7 @@ public abstract class CacheCallers : INodeRole
         return new NodeReady(start.Address, "");
     }
 
-    public async Task<NodeMeasured> MeasureAsync(NodeMeasure measure)
+    public async Task<MeasureResult> MeasureAsync(MeasureRequest measure)
     {
         ArgumentNullException.ThrowIfNull(measure);
         if (!_isFilled && _variant[0] == "get")
@@ -34,7 +34,7 @@ public abstract class CacheCallers : INodeRole
         var end = start + (long)(measure.WindowSeconds * Stopwatch.Frequency);
         var calls = await Task.WhenAll(Enumerable.Range(0, callers).Select(caller => Task.Run(() => CallAsync(caller * _keys.Length / callers, end))));
         RequireValid();
-        return new NodeMeasured(calls.Sum(), Stopwatch.GetElapsedTime(start).TotalSeconds, meter.Stop(), null);
+        return new MeasureResult(calls.Sum(), Stopwatch.GetElapsedTime(start).TotalSeconds, meter.Stop(), null);
     }
 
     public abstract ValueTask DisposeAsync();

@@ -9,7 +9,7 @@ public abstract class CodecSide(string name) : IWorkloadSide
     private static readonly TimeSpan QuickWindow = TimeSpan.FromSeconds(0.4);
     private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(0.25);
 
-    private static object? Kept;
+    private static object? LastResult;
     private Action<int>? _runMany;
 
     public string Name => name;
@@ -45,5 +45,5 @@ public abstract class CodecSide(string name) : IWorkloadSide
 
     // Keeps the result alive, so that the JIT cannot eliminate the read.
     [MethodImpl(MethodImplOptions.NoInlining)]
-    protected static void Keep(object? value) => Kept = value;
+    protected static void KeepAlive(object? value) => LastResult = value;
 }

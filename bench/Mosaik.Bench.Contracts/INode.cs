@@ -6,7 +6,7 @@ public interface INode : IAsyncDisposable
     Task<NodeReady> StartAsync(NodeStart start);
 
     /// <summary>Runs a warm-up or a measurement. Call it on both nodes before awaiting either result.</summary>
-    Task<NodeMeasured> MeasureAsync(NodeMeasure measure);
+    Task<MeasureResult> MeasureAsync(MeasureRequest measure);
 }
 
 /// <summary>A node in this process, for profiling.</summary>
@@ -18,19 +18,19 @@ public sealed class LocalNode(INodeRole role) : INode
         var channel = new NodeChannel(Console.In, Console.Out);
         await using var node = new LocalNode(role);
         await channel.SendAsync(await node.StartAsync(await channel.ReceiveAsync<NodeStart>()));
-        while (await channel.ReceiveAsync<NodeMeasure>() is { IsEnd: false } measure)
+        while (await channel.ReceiveAsync<MeasureRequest>() is { IsShutdown: false } measure)
             await channel.SendAsync(await node.MeasureAsync(measure));
     }
 
     public Task<NodeReady> StartAsync(NodeStart start) => role.StartAsync(start);
 
-    public async Task<NodeMeasured> MeasureAsync(NodeMeasure measure)
+    public async Task<MeasureResult> MeasureAsync(MeasureRequest measure)
     {
         ArgumentNullException.ThrowIfNull(measure);
         if (!measure.IsWarmUp)
             return await role.MeasureAsync(measure);
-        await CompilerRest.WaitAsync(TimeSpan.FromSeconds(measure.WarmUpSeconds));
-        return NodeMeasured.Nothing;
+        await JitWarmUp.WaitAsync(TimeSpan.FromSeconds(measure.WarmUpSeconds));
+        return MeasureResult.Empty;
     }
 
     public ValueTask DisposeAsync() => role.DisposeAsync();

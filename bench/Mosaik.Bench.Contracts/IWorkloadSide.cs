@@ -10,7 +10,7 @@ public interface IWorkloadSide
     bool IsEncrypted { get; }
 
     /// <summary>Why this side cannot run here; null if it can.</summary>
-    string? Missing => null;
+    string? UnavailableReason => null;
 
     ValueTask StartAsync(RunPlan plan);
 

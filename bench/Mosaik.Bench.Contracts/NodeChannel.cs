@@ -30,26 +30,26 @@ public sealed record NodeStart(string Address, string Key, int Concurrency, int 
 public sealed record NodeReady(string Address, string Key);
 
 /// <summary>Requests a warm-up or a measurement. If both durations are zero, the node shuts down.</summary>
-public sealed record NodeMeasure(double WarmUpSeconds, double WindowSeconds, long MaxBytes)
+public sealed record MeasureRequest(double WarmUpSeconds, double WindowSeconds, long MaxBytes)
 {
-    public static NodeMeasure End { get; } = new(0, 0, 0);
+    public static MeasureRequest Shutdown { get; } = new(0, 0, 0);
 
-    public bool IsEnd => WarmUpSeconds <= 0 && WindowSeconds <= 0;
+    public bool IsShutdown => WarmUpSeconds <= 0 && WindowSeconds <= 0;
 
     public bool IsWarmUp => WarmUpSeconds > 0;
 }
 
 /// <summary>The result of a node's measurement.</summary>
-public sealed record NodeMeasured(long Operations, double Seconds, Resources Resources, LatencySummary? Latency)
+public sealed record MeasureResult(long Operations, double Seconds, Resources Resources, LatencySummary? Latency)
 {
     /// <summary>The response to a warm-up request.</summary>
-    public static NodeMeasured Nothing { get; } = new(0, 0, new Resources(), null);
+    public static MeasureResult Empty { get; } = new(0, 0, new Resources(), null);
 
     /// <summary>The number of lost or reordered messages.</summary>
     public long Lost { get; init; }
 
-    /// <summary>See <see cref="Sample.Figures"/>.</summary>
-    public IReadOnlyDictionary<string, double>? Figures { get; init; }
+    /// <summary>See <see cref="Sample.Details"/>.</summary>
+    public IReadOnlyDictionary<string, double>? Details { get; init; }
 }
 
 /// <summary>The behavior of a benchmark node, such as a server or a load generator.</summary>
@@ -57,5 +57,5 @@ public interface INodeRole : IAsyncDisposable
 {
     Task<NodeReady> StartAsync(NodeStart start);
 
-    Task<NodeMeasured> MeasureAsync(NodeMeasure measure);
+    Task<MeasureResult> MeasureAsync(MeasureRequest measure);
 }

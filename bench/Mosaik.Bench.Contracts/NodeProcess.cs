@@ -7,7 +7,7 @@ namespace Mosaik.Bench.Contracts;
 /// <summary>A child process that runs one <see cref="INodeRole"/>, controlled through its standard input and output.</summary>
 public sealed partial class NodeProcess : INode
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
     private readonly Process _process;
     private readonly NodeChannel _channel;
     private readonly int? _core;
@@ -40,7 +40,7 @@ public sealed partial class NodeProcess : INode
     }
 
     /// <summary>Starts a role that is implemented in another assembly.</summary>
-    public static NodeProcess LaunchOther(string assembly, string role) => new(
+    public static NodeProcess LaunchAssembly(string assembly, string role) => new(
         Process.Start(new ProcessStartInfo("dotnet", [assembly, "node", role]) { RedirectStandardInput = true, RedirectStandardOutput = true })
             ?? throw new InvalidOperationException($"Cannot start {assembly}."),
         core: null);
@@ -48,16 +48,16 @@ public sealed partial class NodeProcess : INode
     public async Task<NodeReady> StartAsync(NodeStart start)
     {
         await _channel.SendAsync(start);
-        var ready = await Within(_channel.ReceiveAsync<NodeReady>());
+        var ready = await WithTimeout(_channel.ReceiveAsync<NodeReady>());
         if (_core is { } core && OperatingSystem.IsLinux())
-            Bind(core);
+            PinToCore(core);
         return ready;
     }
 
-    public async Task<NodeMeasured> MeasureAsync(NodeMeasure measure)
+    public async Task<MeasureResult> MeasureAsync(MeasureRequest measure)
     {
         await _channel.SendAsync(measure);
-        return await Within(_channel.ReceiveAsync<NodeMeasured>());
+        return await WithTimeout(_channel.ReceiveAsync<MeasureResult>());
     }
 
     /// <summary>Kills the process with SIGKILL.</summary>
@@ -69,7 +69,7 @@ public sealed partial class NodeProcess : INode
         {
             if (!_process.HasExited)
             {
-                await _channel.SendAsync(NodeMeasure.End);
+                await _channel.SendAsync(MeasureRequest.Shutdown);
                 using var deadline = new CancellationTokenSource(TimeSpan.FromSeconds(5));
                 await _process.WaitForExitAsync(deadline.Token);
             }
@@ -84,10 +84,10 @@ public sealed partial class NodeProcess : INode
         }
     }
 
-    private static Task<T> Within<T>(Task<T> task) => task.WaitAsync(Patience);
+    private static Task<T> WithTimeout<T>(Task<T> task) => task.WaitAsync(WaitTimeout);
 
     // New threads inherit their creator's affinity. The second pass catches threads that were created during the first.
-    private void Bind(int core)
+    private void PinToCore(int core)
     {
         var mask = 1UL << core;
         for (var pass = 0; pass < 2; pass++)

@@ -11,15 +11,15 @@ public sealed record RunPlan(
     string Variant, Placement Placement, int Processes, TimeSpan WarmUp, TimeSpan Window, bool IsQuick)
 {
     /// <summary>Whether the variant measures new processes, without any warm-up.</summary>
-    public bool IsFirstSeconds => Variant.EndsWith(",first", StringComparison.Ordinal);
+    public bool IsColdStart => Variant.EndsWith(",first", StringComparison.Ordinal);
 
     /// <summary>Warms the processes up unless their first seconds are measured, and returns the measurement to make.</summary>
-    public async Task<NodeMeasure> PrepareAsync(Func<NodeMeasure, Task<Resources>> workAsync)
+    public async Task<MeasureRequest> PrepareAsync(Func<MeasureRequest, Task<Resources>> workAsync)
     {
-        if (IsFirstSeconds)
-            return new NodeMeasure(0, WindowSeconds: 4, 0);
-        await CompilerRest.RehearseAsync(workAsync);
-        return new NodeMeasure(0, Window.TotalSeconds, 0);
+        if (IsColdStart)
+            return new MeasureRequest(0, WindowSeconds: 4, 0);
+        await JitWarmUp.RepeatUntilIdleAsync(workAsync);
+        return new MeasureRequest(0, Window.TotalSeconds, 0);
     }
 }
 

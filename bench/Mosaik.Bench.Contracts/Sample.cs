@@ -18,7 +18,7 @@ public sealed record Sample(double Value, string Unit, bool IsHigherBetter, long
     public double LossPercent { get; init; }
 
     /// <summary>Additional named results, which are reported but not compared. Null if there are none.</summary>
-    public IReadOnlyDictionary<string, double>? Figures { get; init; }
+    public IReadOnlyDictionary<string, double>? Details { get; init; }
 }
 
 /// <summary>Latencies in microseconds.</summary>

@@ -33,7 +33,7 @@ public static class TimedLoop
     private static int WarmUp(TimeSpan duration, Action<int> runMany)
     {
         var start = Stopwatch.GetTimestamp();
-        var rest = new CompilerRest();
+        var jitWarmUp = new JitWarmUp();
         var batch = 16;
         var last = 0.0;
         do
@@ -44,7 +44,7 @@ public static class TimedLoop
             if (last < BatchMilliseconds)
                 batch = (int)Math.Min(batch * 2L, 1 << 28);
         }
-        while (!rest.IsReached() || Stopwatch.GetElapsedTime(start) < duration || last < BatchMilliseconds);
+        while (!jitWarmUp.IsComplete() || Stopwatch.GetElapsedTime(start) < duration || last < BatchMilliseconds);
 
         return Math.Max(1, (int)(batch * (BatchMilliseconds / last)));
     }

@@ -5,7 +5,7 @@ public sealed class TwoNodeSide(
     string name, string serverRole, string loadRole, bool measureAtServer, string unit, double divisor, NodeStart start,
     long fullAmount, Func<string, INodeRole> createRole) : IWorkloadSide
 {
-    private const double LongestWindow = 30;
+    private const double MaxWindowSeconds = 30;
     private INode? _server;
     private INode? _load;
 
@@ -14,13 +14,13 @@ public sealed class TwoNodeSide(
     public bool IsEncrypted { get; init; } = true;
 
     /// <summary>Why this side cannot run here; null if it can.</summary>
-    public string? Missing { get; init; }
+    public string? UnavailableReason { get; init; }
 
     /// <summary>Whether the median latency is measured, and not the rate.</summary>
     public bool MeasuresLatency { get; init; }
 
     /// <summary>Whether each node's CPU time is also reported, which shows whether all cores are busy.</summary>
-    public bool ShowsProcessorTime { get; init; }
+    public bool ReportsCpuTime { get; init; }
 
     public async ValueTask StartAsync(RunPlan plan)
     {
@@ -34,9 +34,9 @@ public sealed class TwoNodeSide(
     public async ValueTask<Sample> RunAsync(RunPlan plan)
     {
         ArgumentNullException.ThrowIfNull(plan);
-        await BothAsync(new NodeMeasure(plan.WarmUp.TotalSeconds, 0, 0));
+        await MeasureBothAsync(new MeasureRequest(plan.WarmUp.TotalSeconds, 0, 0));
         var amount = plan.IsQuick ? 0 : fullAmount;
-        var (server, load) = await BothAsync(new NodeMeasure(0, amount > 0 ? LongestWindow : plan.Window.TotalSeconds, amount));
+        var (server, load) = await MeasureBothAsync(new MeasureRequest(0, amount > 0 ? MaxWindowSeconds : plan.Window.TotalSeconds, amount));
         var measured = measureAtServer ? server : load;
         if (measured.Operations == 0)
             throw new InvalidDataException("nothing arrived during the measurement");
@@ -47,7 +47,7 @@ public sealed class TwoNodeSide(
             // Nodes that share a process each report the whole process's usage.
             Resources = plan.Processes == 1 ? measured.Resources : server.Resources.Plus(load.Resources),
             Latency = measured.Latency,
-            Figures = ShowsProcessorTime ? ProcessorTime(plan, server, load) : null,
+            Details = ReportsCpuTime ? CpuTimes(plan, server, load) : null,
         };
     }
 
@@ -60,23 +60,23 @@ public sealed class TwoNodeSide(
         (_load, _server) = (null, null);
     }
 
-    private static Dictionary<string, double> ProcessorTime(RunPlan plan, NodeMeasured server, NodeMeasured load)
+    private static Dictionary<string, double> CpuTimes(RunPlan plan, MeasureResult server, MeasureResult load)
     {
-        var figures = new Dictionary<string, double>(StringComparer.Ordinal) { ["seconds"] = server.Seconds };
+        var details = new Dictionary<string, double>(StringComparer.Ordinal) { ["seconds"] = server.Seconds };
         if (plan.Processes > 1)
         {
-            figures["processor seconds of the receiver"] = server.Resources.CpuSeconds;
-            figures["of the sender"] = load.Resources.CpuSeconds;
+            details["processor seconds of the receiver"] = server.Resources.CpuSeconds;
+            details["of the sender"] = load.Resources.CpuSeconds;
         }
 
-        return figures;
+        return details;
     }
 
     private INode Node(RunPlan plan, string role, int core) => plan.Processes == 1
         ? new LocalNode(createRole(role))
         : NodeProcess.Launch(role, plan.Placement == Placement.Pinned ? core : null);
 
-    private async Task<(NodeMeasured Server, NodeMeasured Load)> BothAsync(NodeMeasure measure)
+    private async Task<(MeasureResult Server, MeasureResult Load)> MeasureBothAsync(MeasureRequest measure)
     {
         // Both are set by StartAsync.
         var server = _server!.MeasureAsync(measure);

@@ -29,7 +29,7 @@ public sealed record Workload(
     public Func<string, string, Target?>? TailTargets { get; init; }
 
     /// <summary>Whether every round has to meet the targets, not only the median of the rounds.</summary>
-    public bool JudgesWorstRound { get; init; }
+    public bool ChecksWorstRound { get; init; }
 
     /// <summary>The name of the baseline measurement (floor) that is printed with every ratio.</summary>
     public string? Floor { get; init; }

@@ -16,9 +16,9 @@ public sealed class MemoryPackCodec() : CodecSide("memorypack")
 {
     protected override Action<int> Prepare(string variant) => variant switch
     {
-        "order" or "order-hand" => Make(Order()),
-        "entry" => Make(Entry()),
-        _ => Make(Numbers(variant)),
+        "order" or "order-hand" => CreateLoop(Order()),
+        "entry" => CreateLoop(Entry()),
+        _ => CreateLoop(Numbers(variant)),
     };
 
     private static MemoryPackOrder Order()
@@ -33,7 +33,7 @@ public sealed class MemoryPackCodec() : CodecSide("memorypack")
         return new(e.Key, e.Version, e.Started, e.Name, e.Addresses, e.Tags);
     }
 
-    private static Action<int> Make<T>(T value)
+    private static Action<int> CreateLoop<T>(T value)
     {
         var output = new ArrayBufferWriter<byte>(16_384);
         return times =>
@@ -42,7 +42,7 @@ public sealed class MemoryPackCodec() : CodecSide("memorypack")
             {
                 output.ResetWrittenCount();
                 MemoryPackSerializer.Serialize(output, value);
-                Keep(MemoryPackSerializer.Deserialize<T>(output.WrittenSpan));
+                KeepAlive(MemoryPackSerializer.Deserialize<T>(output.WrittenSpan));
             }
         };
     }

@@ -19,9 +19,9 @@ public sealed class MessagePackCodec() : CodecSide("messagepack")
 {
     protected override Action<int> Prepare(string variant) => variant switch
     {
-        "order" or "order-hand" => Make(Order()),
-        "entry" => Make(Entry()),
-        _ => Make(Numbers(variant)),
+        "order" or "order-hand" => CreateLoop(Order()),
+        "entry" => CreateLoop(Entry()),
+        _ => CreateLoop(Numbers(variant)),
     };
 
     private static MessagePackOrder Order()
@@ -36,7 +36,7 @@ public sealed class MessagePackCodec() : CodecSide("messagepack")
         return new(e.Key, e.Version, e.Started, e.Name, e.Addresses, e.Tags);
     }
 
-    private static Action<int> Make<T>(T value)
+    private static Action<int> CreateLoop<T>(T value)
     {
         var output = new ArrayBufferWriter<byte>(16_384);
         return times =>
@@ -45,7 +45,7 @@ public sealed class MessagePackCodec() : CodecSide("messagepack")
             {
                 output.ResetWrittenCount();
                 MessagePackSerializer.Serialize(output, value);
-                Keep(MessagePackSerializer.Deserialize<T>(output.WrittenMemory));
+                KeepAlive(MessagePackSerializer.Deserialize<T>(output.WrittenMemory));
             }
         };
     }

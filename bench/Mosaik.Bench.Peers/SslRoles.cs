@@ -19,7 +19,7 @@ public sealed class SslSink : INodeRole
         return Task.FromResult(new NodeReady(_listener.LocalEndPoint!.ToString()!, ""));
     }
 
-    public Task<NodeMeasured> MeasureAsync(NodeMeasure measure) => _window.MeasureAsync(measure);
+    public Task<MeasureResult> MeasureAsync(MeasureRequest measure) => _window.MeasureAsync(measure);
 
     public ValueTask DisposeAsync()
     {
@@ -51,7 +51,7 @@ public sealed class SslSource : INodeRole
         return new NodeReady("", "");
     }
 
-    public Task<NodeMeasured> MeasureAsync(NodeMeasure measure) => _window.MeasureAsync(measure);
+    public Task<MeasureResult> MeasureAsync(MeasureRequest measure) => _window.MeasureAsync(measure);
 
     public async ValueTask DisposeAsync()
     {
@@ -94,7 +94,7 @@ public sealed class SslEchoServer : INodeRole
         return Task.FromResult(new NodeReady(_listener.LocalEndPoint!.ToString()!, ""));
     }
 
-    public Task<NodeMeasured> MeasureAsync(NodeMeasure measure) => _window.MeasureAsync(measure);
+    public Task<MeasureResult> MeasureAsync(MeasureRequest measure) => _window.MeasureAsync(measure);
 
     public ValueTask DisposeAsync()
     {
@@ -141,7 +141,7 @@ public sealed class SslEchoClients : INodeRole
         return Task.FromResult(new NodeReady("", ""));
     }
 
-    public Task<NodeMeasured> MeasureAsync(NodeMeasure measure) =>
+    public Task<MeasureResult> MeasureAsync(MeasureRequest measure) =>
         _window.MeasureAsync(measure, _latencies.Summary, _latencies.Reset);
 
     public async ValueTask DisposeAsync()

@@ -19,9 +19,9 @@ public sealed class SystemTextJsonCodec() : CodecSide("system.text.json")
 {
     protected override Action<int> Prepare(string variant) => variant switch
     {
-        "order" or "order-hand" => Make(Order(), JsonShapes.Default.JsonOrder),
-        "entry" => Make(Entry(), JsonShapes.Default.JsonEntry),
-        _ => Make(Numbers(variant), JsonShapes.Default.ListInt32),
+        "order" or "order-hand" => CreateLoop(Order(), JsonShapes.Default.JsonOrder),
+        "entry" => CreateLoop(Entry(), JsonShapes.Default.JsonEntry),
+        _ => CreateLoop(Numbers(variant), JsonShapes.Default.ListInt32),
     };
 
     private static JsonOrder Order()
@@ -36,7 +36,7 @@ public sealed class SystemTextJsonCodec() : CodecSide("system.text.json")
         return new(e.Key, e.Version, e.Started, e.Name, e.Addresses, e.Tags);
     }
 
-    private static Action<int> Make<T>(T value, System.Text.Json.Serialization.Metadata.JsonTypeInfo<T> info)
+    private static Action<int> CreateLoop<T>(T value, System.Text.Json.Serialization.Metadata.JsonTypeInfo<T> info)
     {
         var output = new ArrayBufferWriter<byte>(65_536);
         var writer = new Utf8JsonWriter(output);
@@ -48,7 +48,7 @@ public sealed class SystemTextJsonCodec() : CodecSide("system.text.json")
                 writer.Reset(output);
                 JsonSerializer.Serialize(writer, value, info);
                 writer.Flush();
-                Keep(JsonSerializer.Deserialize(output.WrittenSpan, info));
+                KeepAlive(JsonSerializer.Deserialize(output.WrittenSpan, info));
             }
         };
     }

@@ -11,39 +11,39 @@ namespace Mosaik.Bench.Web;
 /// </summary>
 internal sealed class HubClients : INodeRole
 {
-    private const int UnderWay = 96;
+    private const int MaxInFlight = 96;
 
-    private static readonly byte[] Say = Encoding.UTF8.GetBytes($$"""{"type":1,"target":"Say","arguments":["{{new string('x', 100)}}"]}""" + '\u001e');
+    private static readonly byte[] SayInvocation = Encoding.UTF8.GetBytes($$"""{"type":1,"target":"Say","arguments":["{{new string('x', 100)}}"]}""" + '\u001e');
 
-    private readonly CancellationTokenSource _end = new();
-    private readonly SemaphoreSlim _room = new(UnderWay);
+    private readonly CancellationTokenSource _stop = new();
+    private readonly SemaphoreSlim _sendPermits = new(MaxInFlight);
     private readonly RateWindow _deliveries = new();
     private readonly List<ClientWebSocket> _sockets = [];
     private readonly List<Task> _loops = [];
     private readonly Lock _lock = new();
-    private long[] _heard = [];
-    private long _heardByAll;
+    private long[] _received = [];
+    private long _receivedByAll;
 
     public async Task<NodeReady> StartAsync(NodeStart start)
     {
         var servers = start.Key.Split(' ');
-        _heard = new long[start.Concurrency];
+        _received = new long[start.Concurrency];
         for (var i = 0; i < start.Concurrency; i++)
         {
             var socket = new ClientWebSocket { Options = { Proxy = null } };
             _sockets.Add(socket);
-            await socket.ConnectAsync(new Uri($"ws://{servers[i % servers.Length]}/chat"), _end.Token);
-            await socket.SendAsync("{\"protocol\":\"json\",\"version\":1}\u001e"u8.ToArray(), WebSocketMessageType.Text, true, _end.Token);
-            await socket.ReceiveAsync(new byte[64], _end.Token);
+            await socket.ConnectAsync(new Uri($"ws://{servers[i % servers.Length]}/chat"), _stop.Token);
+            await socket.SendAsync("{\"protocol\":\"json\",\"version\":1}\u001e"u8.ToArray(), WebSocketMessageType.Text, true, _stop.Token);
+            await socket.ReceiveAsync(new byte[64], _stop.Token);
         }
 
         await Task.Delay(TimeSpan.FromSeconds(1)); // a server answers the handshake before it has subscribed for the client
-        _loops.AddRange(_sockets.Select(HearAsync));
-        _loops.AddRange(_sockets.Take(servers.Length).Select(SpeakAsync));
+        _loops.AddRange(_sockets.Select(ReceiveLoopAsync));
+        _loops.AddRange(_sockets.Take(servers.Length).Select(SendLoopAsync));
         return new NodeReady("", "");
     }
 
-    public async Task<NodeMeasured> MeasureAsync(NodeMeasure measure)
+    public async Task<MeasureResult> MeasureAsync(MeasureRequest measure)
     {
         var measured = await _deliveries.MeasureAsync(measure);
         if (_loops.Find(static loop => loop.IsCompleted) is { } ended)
@@ -53,39 +53,39 @@ internal sealed class HubClients : INodeRole
 
     public async ValueTask DisposeAsync()
     {
-        await _end.CancelAsync();
+        await _stop.CancelAsync();
         await Task.WhenAll(_loops).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _sockets.ForEach(static socket => socket.Dispose());
-        _room.Dispose();
-        _end.Dispose();
+        _sendPermits.Dispose();
+        _stop.Dispose();
     }
 
-    private async Task SpeakAsync(ClientWebSocket socket)
+    private async Task SendLoopAsync(ClientWebSocket socket)
     {
         while (true)
         {
-            await _room.WaitAsync(_end.Token);
-            await socket.SendAsync(Say, WebSocketMessageType.Text, true, _end.Token);
+            await _sendPermits.WaitAsync(_stop.Token);
+            await socket.SendAsync(SayInvocation, WebSocketMessageType.Text, true, _stop.Token);
         }
     }
 
-    private async Task HearAsync(ClientWebSocket socket, int index)
+    private async Task ReceiveLoopAsync(ClientWebSocket socket, int index)
     {
         var buffer = new byte[64 * 1024];
-        while (await socket.ReceiveAsync(buffer.AsMemory(), _end.Token) is { MessageType: not WebSocketMessageType.Close } read)
+        while (await socket.ReceiveAsync(buffer.AsMemory(), _stop.Token) is { MessageType: not WebSocketMessageType.Close } read)
         {
             long done;
             lock (_lock)
             {
-                _heard[index] += buffer.AsSpan(0, read.Count).Count((byte)']'); // each message contains one ']', and a ping none
-                done = _heard.Min() - _heardByAll;
-                _heardByAll += done;
+                _received[index] += buffer.AsSpan(0, read.Count).Count((byte)']'); // each message contains one ']', and a ping none
+                done = _received.Min() - _receivedByAll;
+                _receivedByAll += done;
             }
 
             if (done == 0)
                 continue;
-            _deliveries.Add(done * _heard.Length);
-            _room.Release((int)done);
+            _deliveries.Add(done * _received.Length);
+            _sendPermits.Release((int)done);
         }
     }
 }

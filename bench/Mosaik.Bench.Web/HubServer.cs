@@ -13,7 +13,7 @@ internal sealed class HubServer : INodeRole
     public async Task<NodeReady> StartAsync(NodeStart start)
     {
         var builder = WebNode.Builder(start);
-        if (WebNode.RedisOf(start) is { } redis)
+        if (WebNode.GetRedisAddress(start) is { } redis)
             builder.Services.AddSignalR().AddStackExchangeRedis(redis);
         else
             WebNode.AddNode(builder.Services.AddSignalR().AddMosaik().Services, start);
@@ -23,7 +23,7 @@ internal sealed class HubServer : INodeRole
         return new NodeReady(start.Address, "");
     }
 
-    public Task<NodeMeasured> MeasureAsync(NodeMeasure measure) => new RateWindow().MeasureAsync(measure);
+    public Task<MeasureResult> MeasureAsync(MeasureRequest measure) => new RateWindow().MeasureAsync(measure);
 
     public ValueTask DisposeAsync() => _app?.DisposeAsync() ?? default;
 

@@ -5,7 +5,7 @@ INodeRole? role = args switch
 {
     ["node", "hub-server"] => new HubServer(),
     ["node", "hub-clients"] => new HubClients(),
-    ["node", "limit-server"] => new LimitServer(),
+    ["node", "limit-server"] => new RateLimitServer(),
     _ => null,
 };
 if (role is null)

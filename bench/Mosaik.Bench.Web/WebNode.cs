@@ -12,7 +12,7 @@ namespace Mosaik.Bench.Web;
 internal static class WebNode
 {
     /// <summary>Returns the Redis address, or null when Mosaik is measured.</summary>
-    public static string? RedisOf(NodeStart start) => start.Variant.Length > 0 ? start.Variant : null;
+    public static string? GetRedisAddress(NodeStart start) => start.Variant.Length > 0 ? start.Variant : null;
 
     public static WebApplicationBuilder Builder(NodeStart start)
     {

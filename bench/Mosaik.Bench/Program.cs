@@ -1,6 +1,6 @@
 using System.Globalization;
 using Mosaik.Bench.Contracts;
-using Mosaik.Bench.LongLines;
+using Mosaik.Bench.LossyLinks;
 using Mosaik.Bench.Peers;
 using Mosaik.Bench.Results;
 using Mosaik.Bench.Running;
@@ -15,7 +15,7 @@ return args switch
     ["compare", "--baseline", var baseline, .. var rest] => Comparison.Compare(
         baseline, [.. rest.TakeWhile(static a => !a.StartsWith('-'))], rest is [.., "--require", "must"], Console.Out),
     ["table", .. var paths] when paths.Length > 0 => Table(paths),
-    ["lines", .. var rest] when LongLineBench.Parse(rest) is { } lines => await lines.RunAsync(),
+    ["lines", .. var rest] when LossyLinkBench.Parse(rest) is { } lines => await lines.RunAsync(),
     ["soak", var time] when int.TryParse(time, CultureInfo.InvariantCulture, out var seconds) && seconds > 0 => await ThrottledSoak.RunAsync(seconds),
     ["node", var role] => await NodeAsync(role),
     _ => Usage(),
@@ -70,12 +70,12 @@ static async Task<int> RunAsync(string[] ids, string[] arguments)
         return Usage();
     var summary = new Summary(Console.Error);
     var runner = new Runner(new ResultWriter(options.Output), summary, options);
-    runner.Begin();
+    runner.WriteEnvironment();
     if (options.HasFloors)
         await runner.MeasureFloorsAsync();
     foreach (var workload in workloads)
         await runner.RunAsync(workload);
-    return summary.End();
+    return summary.Finish();
 }
 
 static async Task<int> MicroAsync(string[] names, string[] arguments)
@@ -84,10 +84,10 @@ static async Task<int> MicroAsync(string[] names, string[] arguments)
         return Usage();
     var summary = new Summary(Console.Error);
     var runner = new Runner(new ResultWriter(options.Output), summary, options);
-    runner.Begin();
+    runner.WriteEnvironment();
     foreach (var workload in Catalog.Micro.Where(m => names.Length == 0 || names.Contains(m.Key, StringComparer.OrdinalIgnoreCase)))
         await runner.RunAsync(workload.Value);
-    return summary.End();
+    return summary.Finish();
 }
 
 static RunOptions? Parse(string[] arguments)

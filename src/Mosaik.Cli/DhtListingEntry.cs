@@ -1,4 +1,5 @@
 using Mosaik.Discovery.Protocol.Bootstrap;
+using Mosaik.Discovery.Protocol.Rust;
 using Mosaik.Mainline.Driver;
 using Mosaik.Mainline.Protocol;
 using Mosaik.Primitives;

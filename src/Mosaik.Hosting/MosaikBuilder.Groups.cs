@@ -96,7 +96,7 @@ public sealed partial class MosaikBuilder
         var (section, options) = (SectionOf(starter, name), new GroupOptions());
         options = options with
         {
-            Name = RecentNames.IsName(name) ? name : null,
+            Name = RecentNames.IsValidName(name) ? name : null,
             IsHosted = true,
             Safety = section.Value("Safety", SafetyText.Parse, starter.DefaultSafety),
             Format = FormatOf(starter, section),

@@ -8,8 +8,8 @@ internal interface ILimitedOutput
 }
 
 /// <summary>Encoding was stopped at <see cref="ILimitedOutput.MaxValueBytes"/>.</summary>
-internal sealed class OutputLimitException(long leastBytes) : Exception
+internal sealed class OutputLimitException(long minimumBytes) : Exception
 {
     /// <summary>The encoded value has at least this many bytes.</summary>
-    public long LeastBytes => leastBytes;
+    public long MinimumBytes => minimumBytes;
 }

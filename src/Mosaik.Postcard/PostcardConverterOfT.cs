@@ -74,13 +74,13 @@ public abstract class PostcardConverter<T> : PostcardConverter
         {
             Write(ref writer, in value);
             var written = writer.Written;
-            if (writer.HasMoved)
+            if (writer.UsesPooledBuffer)
                 written.CopyTo(output.GetSpan(written.Length));
             output.Advance(written.Length);
         }
         catch (PostcardEncodeException)
         {
-            Explain(in value);
+            RethrowWithPath(in value);
             throw;
         }
         finally
@@ -104,7 +104,7 @@ public abstract class PostcardConverter<T> : PostcardConverter
         }
         catch (PostcardEncodeException)
         {
-            Explain(in value);
+            RethrowWithPath(in value);
             throw;
         }
         finally
@@ -140,9 +140,9 @@ public abstract class PostcardConverter<T> : PostcardConverter
     }
 
     // Encodes a rejected value again, to throw the same error with its member path. Always tracking the path would slow down every write.
-    private void Explain(in T value)
+    private void RethrowWithPath(in T value)
     {
-        var writer = new PostcardWriter([]) { IsExplaining = true };
+        var writer = new PostcardWriter([]) { TracksErrorPath = true };
         try
         {
             Write(ref writer, in value);

@@ -12,19 +12,19 @@ public sealed class PostcardEncodeException(string message, Exception? inner = n
 {
     private const int MaxShown = 8;
 
-    private string? _way;
-    private int _length;
+    private string? _path;
+    private int _depth;
 
     /// <summary>A description of the problem, including the member path to the invalid value.</summary>
-    public override string Message => _way is null ? base.Message : $"{base.Message} (reached through {_way})";
+    public override string Message => _path is null ? base.Message : $"{base.Message} (reached through {_path})";
 
     /// <summary>Adds a member to the front of the path, as the exception propagates outward.</summary>
-    internal void NoteWay(Type owner, string member)
+    internal void PrependToPath(Type owner, string member)
     {
-        if (_length < MaxShown)
-            _way = _length == 0 ? $"{owner.Name}.{member}" : $"{owner.Name}.{member} → {_way}";
-        else if (_length == MaxShown)
-            _way = $"… → {_way}";
-        _length++;
+        if (_depth < MaxShown)
+            _path = _depth == 0 ? $"{owner.Name}.{member}" : $"{owner.Name}.{member} → {_path}";
+        else if (_depth == MaxShown)
+            _path = $"… → {_path}";
+        _depth++;
     }
 }

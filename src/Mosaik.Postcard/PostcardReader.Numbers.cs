@@ -14,7 +14,7 @@ public ref partial struct PostcardReader
     /// <returns>False if the value is truncated or out of range.</returns>
     public bool TryReadUInt16(out ushort value)
     {
-        if (TryReadShort(out var small))
+        if (TryReadOneByteVarint(out var small))
         {
             value = (ushort)small;
             return true;
@@ -31,7 +31,7 @@ public ref partial struct PostcardReader
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool TryReadUInt32(out uint value)
     {
-        if (TryReadShort(out value))
+        if (TryReadOneByteVarint(out value))
             return true;
         var read = TryReadVarint(5, 0x0F, out var wide);
         value = (uint)wide;
@@ -44,7 +44,7 @@ public ref partial struct PostcardReader
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool TryReadUInt64(out ulong value)
     {
-        if (TryReadShort(out var small))
+        if (TryReadOneByteVarint(out var small))
         {
             value = small;
             return true;
@@ -153,7 +153,7 @@ public ref partial struct PostcardReader
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private bool TryReadShort(out uint value)
+    private bool TryReadOneByteVarint(out uint value)
     {
         var position = _position;
         var input = _input;
@@ -186,7 +186,7 @@ public ref partial struct PostcardReader
                 var last = (byte)(word >> (stopBit - 7));
                 if (length < maxBytes || (length == maxBytes && last <= lastByteMax))
                 {
-                    value = Squeeze(word & (ulong.MaxValue >> (63 - stopBit)));
+                    value = PackGroups(word & (ulong.MaxValue >> (63 - stopBit)));
                     _position += length;
                     return !(_canonical && last == 0 && length > 1)
                         || Fail(PostcardError.NotCanonical, _position - length);
@@ -223,7 +223,7 @@ public ref partial struct PostcardReader
 
     // Removes bit 7 of every byte: eight groups of seven bits become one number.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private static ulong Squeeze(ulong word)
+    private static ulong PackGroups(ulong word)
     {
         if (Bmi2.X64.IsSupported)
             return Bmi2.X64.ParallelBitExtract(word, ~ContinuationBits);

@@ -15,11 +15,11 @@ public ref partial struct PostcardWriter
         if (value.Length <= 42)
         {
             Reserve(1 + (3 * value.Length));
-            var room = _buffer[_position..];
-            if (Utf8.FromUtf16(value, room[1..], out _, out var written, replaceInvalidSequences: false)
+            var destination = _buffer[_position..];
+            if (Utf8.FromUtf16(value, destination[1..], out _, out var written, replaceInvalidSequences: false)
                 != OperationStatus.Done)
-                RefuseText();
-            room[0] = (byte)written;
+                ThrowUnpairedSurrogate();
+            destination[0] = (byte)written;
             _position += 1 + written;
             return;
         }
@@ -30,7 +30,7 @@ public ref partial struct PostcardWriter
             Grow(length, isExact: true);
         if (Utf8.FromUtf16(value, _buffer.Slice(_position, length), out _, out _, replaceInvalidSequences: false)
             != OperationStatus.Done)
-            RefuseText();
+            ThrowUnpairedSurrogate();
         _position += length;
     }
 
@@ -40,7 +40,7 @@ public ref partial struct PostcardWriter
     public void WriteUtf8(scoped ReadOnlySpan<byte> utf8)
     {
         if (!Utf8.IsValid(utf8))
-            Refuse("The string is not valid UTF-8.");
+            ThrowEncodeError("The string is not valid UTF-8.");
         WriteBytes(utf8);
     }
 
@@ -52,6 +52,6 @@ public ref partial struct PostcardWriter
         WriteBytes(utf8[..value.EncodeToUtf8(utf8)]);
     }
 
-    private static void RefuseText() => Refuse(
+    private static void ThrowUnpairedSurrogate() => ThrowEncodeError(
         "The string contains an unpaired surrogate, which cannot be encoded as UTF-8.");
 }

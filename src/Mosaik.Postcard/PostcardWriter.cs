@@ -34,12 +34,12 @@ public ref partial struct PostcardWriter
     public readonly int Position => _position;
 
     /// <summary>Whether a rejected value is being written again to find the member that caused the error.</summary>
-    internal bool IsExplaining { get; init; }
+    internal bool TracksErrorPath { get; init; }
 
     /// <summary>The destination. If it is an <see cref="ILimitedOutput"/>, its limit is checked whenever the buffer grows.</summary>
     internal object? Output { get; init; }
 
-    internal readonly bool HasMoved => _rented is not null;
+    internal readonly bool UsesPooledBuffer => _rented is not null;
 
     internal readonly Span<byte> WrittenMutable => _buffer[.._position];
 
@@ -76,7 +76,7 @@ public ref partial struct PostcardWriter
     public void Enter()
     {
         if (++_depth > PostcardReader.MaxDepth)
-            Refuse("Values are nested more than 64 levels deep.");
+            ThrowEncodeError("Values are nested more than 64 levels deep.");
     }
 
     /// <summary>Leaves a nested value that was entered with <see cref="Enter"/>.</summary>
@@ -225,7 +225,7 @@ public ref partial struct PostcardWriter
     internal void Advance(int length) => _position += length;
 
     [DoesNotReturn]
-    internal static void Refuse(string message) => throw new PostcardEncodeException(message);
+    internal static void ThrowEncodeError(string message) => throw new PostcardEncodeException(message);
 
     // Eight groups of seven bits are spread over the bytes of one word and stored together; only numbers of 57 bits and
     // more need a second store.
@@ -280,11 +280,11 @@ public ref partial struct PostcardWriter
     private void Grow(int length, bool isExact = false)
     {
         // A reservation may be larger than what is then written.
-        var least = (long)_position + (isExact ? length : 0);
-        if (Output is ILimitedOutput limited && least > limited.MaxValueBytes)
-            throw new OutputLimitException(least);
+        var minimumLength = (long)_position + (isExact ? length : 0);
+        if (Output is ILimitedOutput limited && minimumLength > limited.MaxValueBytes)
+            throw new OutputLimitException(minimumLength);
         if (length > Array.MaxLength - _position)
-            Refuse("The encoded value does not fit into memory.");
+            ThrowEncodeError("The encoded value does not fit into memory.");
         var size = Math.Max(Math.Max(_position + length, 256), (int)Math.Min(2L * _buffer.Length, Array.MaxLength));
         var larger = ArrayPool<byte>.Shared.Rent(size);
         _buffer[.._position].CopyTo(larger);

@@ -59,7 +59,7 @@ public static class LayoutAssert
         }
 
         // Compare the text form, which omits type numbering: renumbering alone should not rewrite a committed file.
-        if (current.Remember(recorded) is var updated && (recordedName is null || updated.ToString() != recorded.ToString()))
+        if (current.Merge(recorded) is var updated && (recordedName is null || updated.ToString() != recorded.ToString()))
             Write(path, updated, name);
     }
 

@@ -16,7 +16,7 @@ public sealed class Completion<T>
 {
     private readonly Lock _lock = new();
     private readonly TaskScheduler _scheduler;
-    private Chain<Waiter> _waiters;
+    private IntrusiveList<Waiter> _waiters;
     private T? _result;
     private Exception? _error;
     private Task<T>? _failure;
@@ -41,7 +41,7 @@ public sealed class Completion<T>
     /// <summary>Tries to set the result.</summary>
     /// <param name="result">The value.</param>
     /// <returns>False if it was already completed.</returns>
-    public bool TrySetResult(T result) => TryEnd(result, null);
+    public bool TrySetResult(T result) => TryComplete(result, null);
 
     /// <summary>Tries to fail the completion with an exception.</summary>
     /// <param name="error">The exception that every wait throws.</param>
@@ -49,23 +49,23 @@ public sealed class Completion<T>
     public bool TrySetException(Exception error)
     {
         ArgumentNullException.ThrowIfNull(error);
-        return TryEnd(default, error);
+        return TryComplete(default, error);
     }
 
     /// <summary>Tries to cancel the completion.</summary>
     /// <param name="cancellationToken">The token to store in the exception.</param>
     /// <returns>False if it was already completed.</returns>
     public bool TrySetCanceled(CancellationToken cancellationToken = default) =>
-        TryEnd(default, new OperationCanceledException(cancellationToken));
+        TryComplete(default, new OperationCanceledException(cancellationToken));
 
     /// <summary>Gets the result without waiting.</summary>
     /// <param name="result">The value.</param>
     /// <returns>False if the completion is pending, has failed or was canceled.</returns>
     public bool TryGetResult(out T? result)
     {
-        var there = IsCompletedSuccessfully;
-        result = there ? _result : default;
-        return there;
+        var hasResult = IsCompletedSuccessfully;
+        result = hasResult ? _result : default;
+        return hasResult;
     }
 
     /// <summary>Waits for the result.</summary>
@@ -75,10 +75,10 @@ public sealed class Completion<T>
     {
         if (!_completed && cancellationToken.IsCancellationRequested)
             return ValueTask.FromCanceled<T>(cancellationToken);
-        var waiter = Enlist(cancellationToken);
+        var waiter = TryAddWaiter(cancellationToken);
         if (waiter is not null)
             return waiter.Task;
-        return _error is null ? new ValueTask<T>(_result!) : new ValueTask<T>(Failure(_error)); // set, because there is no error
+        return _error is null ? new ValueTask<T>(_result!) : new ValueTask<T>(GetFaultedTask(_error)); // set, because there is no error
     }
 
     /// <summary>Like <see cref="WaitAsync"/>, but discards the result.</summary>
@@ -86,18 +86,18 @@ public sealed class Completion<T>
     {
         if (!_completed && cancellationToken.IsCancellationRequested)
             return ValueTask.FromCanceled(cancellationToken);
-        var waiter = Enlist(cancellationToken);
+        var waiter = TryAddWaiter(cancellationToken);
         if (waiter is not null)
             return waiter.UntypedTask;
-        return _error is null ? ValueTask.CompletedTask : new ValueTask(Failure(_error));
+        return _error is null ? ValueTask.CompletedTask : new ValueTask(GetFaultedTask(_error));
     }
 
     /// <summary>
     /// Waits that start after the failure share one task. With a task each, the exception would accumulate every waiter's stack trace.
     /// </summary>
-    private Task<T> Failure(Exception error) => _failure ??= Task.FromException<T>(error);
+    private Task<T> GetFaultedTask(Exception error) => _failure ??= Task.FromException<T>(error);
 
-    private Waiter? Enlist(CancellationToken cancellationToken)
+    private Waiter? TryAddWaiter(CancellationToken cancellationToken)
     {
         if (_completed)
             return null;
@@ -110,11 +110,11 @@ public sealed class Completion<T>
             _waiters.Add(waiter);
         }
 
-        waiter.WatchToken();
+        waiter.RegisterCancellation();
         return waiter;
     }
 
-    private bool TryEnd(T? result, Exception? error)
+    private bool TryComplete(T? result, Exception? error)
     {
         Waiter? waiter;
         lock (_lock)

@@ -4,14 +4,14 @@ namespace Mosaik.Waiting;
 public sealed partial class Mailbox<T>
 {
     /// <summary>An estimate of the free capacity, which is read without the lock.</summary>
-    internal int Room => Capacity - Volatile.Read(ref _count);
+    internal int FreeCapacity => Capacity - Volatile.Read(ref _count);
 
     /// <summary>Posts items in order while there is free capacity, and returns their number.</summary>
     /// <param name="items">The items.</param>
     /// <param name="isLast">Whether the caller is about to await, as in <see cref="TryPostLast"/>.</param>
     internal int PostMany(ReadOnlySpan<T> items, bool isLast)
     {
-        Reading woken;
+        PendingRead woken;
         var posted = 1;
         lock (_lock)
         {
@@ -24,9 +24,9 @@ public sealed partial class Mailbox<T>
 
         if (!isLast)
             Wake(woken, items[0]);
-        else if (woken == Reading.ForItem)
+        else if (woken == PendingRead.ForItem)
             _item.SucceedNext(items[0]);
-        else if (woken == Reading.ForReadiness)
+        else if (woken == PendingRead.ForReadiness)
             _readiness.SucceedNext(true);
         return posted;
     }

@@ -26,7 +26,7 @@ namespace Mosaik.Waiting;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class Mailbox<T>
 {
-    private const int SmallestBuffer = 8;
+    private const int MinBufferSize = 8;
     private const int MaxPooledWriters = 64;
 
     private readonly Lock _lock = new();
@@ -36,10 +36,10 @@ public sealed partial class Mailbox<T>
     private T[] _buffer = [];
     private int _head;
     private int _count;
-    private Chain<Writer> _writers;
+    private IntrusiveList<Writer> _writers;
     private Writer? _pooledWriters;
     private int _pooledCount;
-    private Reading _reading;
+    private PendingRead _pendingRead;
     private bool _closed;
     private Exception? _error;
 
@@ -51,13 +51,13 @@ public sealed partial class Mailbox<T>
         ArgumentOutOfRangeException.ThrowIfLessThan(capacity, 1);
         Capacity = capacity;
         _scheduler = scheduler ?? TaskScheduler.Default;
-        _readiness = new ReaderWait<bool>(this, Reading.ForReadiness);
-        _item = new ReaderWait<T>(this, Reading.ForItem);
+        _readiness = new ReaderWait<bool>(this, PendingRead.ForReadiness);
+        _item = new ReaderWait<T>(this, PendingRead.ForItem);
     }
 
-    private enum Reading
+    private enum PendingRead
     {
-        Nobody,
+        None,
         ForReadiness,
         ForItem,
     }
@@ -111,7 +111,7 @@ public sealed partial class Mailbox<T>
     /// <returns>False if the mailbox was completed.</returns>
     public bool TryPostBeyond(T item)
     {
-        Reading woken;
+        PendingRead woken;
         lock (_lock)
         {
             if (_closed)
@@ -132,7 +132,7 @@ public sealed partial class Mailbox<T>
         if (cancellationToken.IsCancellationRequested)
             return ValueTask.FromCanceled<bool>(cancellationToken);
         Writer? writer = null;
-        var woken = Reading.Nobody;
+        var woken = PendingRead.None;
         lock (_lock)
         {
             if (_closed)
@@ -149,7 +149,7 @@ public sealed partial class Mailbox<T>
             return new ValueTask<bool>(true);
         }
 
-        writer.WatchToken();
+        writer.RegisterCancellation();
         return writer.Task;
     }
 
@@ -200,11 +200,11 @@ public sealed partial class Mailbox<T>
                 return new ValueTask<bool>(true);
             if (_closed)
                 return _error is null ? new ValueTask<bool>(false) : ValueTask.FromException<bool>(_error);
-            StartReading(Reading.ForReadiness);
+            StartReading(PendingRead.ForReadiness);
             _readiness.Token = cancellationToken;
         }
 
-        _readiness.WatchToken();
+        _readiness.RegisterCancellation();
         return _readiness.Task;
     }
 
@@ -226,7 +226,7 @@ public sealed partial class Mailbox<T>
             {
                 if (_closed)
                     return ValueTask.FromException<T>(_error ?? new MailboxCompletedException());
-                StartReading(Reading.ForItem);
+                StartReading(PendingRead.ForItem);
                 _item.Token = cancellationToken;
                 item = default!; // not used: the wait below yields it
                 admitted = null;
@@ -244,7 +244,7 @@ public sealed partial class Mailbox<T>
             return new ValueTask<T>(item);
         }
 
-        _item.WatchToken();
+        _item.RegisterCancellation();
         return _item.Task;
     }
 
@@ -267,7 +267,7 @@ public sealed partial class Mailbox<T>
     public bool Complete(Exception? error = null)
     {
         Writer? writers;
-        Reading reading;
+        PendingRead reading;
         lock (_lock)
         {
             if (_closed)
@@ -275,8 +275,8 @@ public sealed partial class Mailbox<T>
             _closed = true;
             _error = error;
             writers = _writers.TakeAll();
-            reading = _reading; // a pending read wait means that the mailbox is empty
-            _reading = Reading.Nobody;
+            reading = _pendingRead; // a pending read wait means that the mailbox is empty
+            _pendingRead = PendingRead.None;
         }
 
         while (writers is not null)
@@ -286,11 +286,11 @@ public sealed partial class Mailbox<T>
             writers = next;
         }
 
-        if (reading == Reading.ForItem)
+        if (reading == PendingRead.ForItem)
             _item.Fail(error ?? new MailboxCompletedException());
-        else if (reading == Reading.ForReadiness && error is null)
+        else if (reading == PendingRead.ForReadiness && error is null)
             _readiness.Succeed(false);
-        else if (reading == Reading.ForReadiness)
+        else if (reading == PendingRead.ForReadiness)
             _readiness.Fail(error!); // the previous branch handles null
         return true;
     }
@@ -298,30 +298,30 @@ public sealed partial class Mailbox<T>
     /// <summary>
     /// Stores an item, unless it can be handed directly to a waiting reader, and returns the read to wake. The caller holds the lock.
     /// </summary>
-    private Reading Accept(T item)
+    private PendingRead Accept(T item)
     {
-        var reading = _reading;
-        _reading = Reading.Nobody;
-        if (reading != Reading.ForItem)
+        var reading = _pendingRead;
+        _pendingRead = PendingRead.None;
+        if (reading != PendingRead.ForItem)
             Store(item);
         return reading;
     }
 
-    private void Wake(Reading reading, T item)
+    private void Wake(PendingRead reading, T item)
     {
-        if (reading == Reading.ForItem)
+        if (reading == PendingRead.ForItem)
             _item.Succeed(item);
-        else if (reading == Reading.ForReadiness)
+        else if (reading == PendingRead.ForReadiness)
             _readiness.Succeed(true);
     }
 
-    private void StartReading(Reading reading)
+    private void StartReading(PendingRead reading)
     {
-        if (_reading != Reading.Nobody || _readiness.Busy || _item.Busy)
+        if (_pendingRead != PendingRead.None || _readiness.Busy || _item.Busy)
             throw new InvalidOperationException(
                 "Another read is already pending. Await it before you start the next read.");
-        _reading = reading;
-        if (reading == Reading.ForItem)
+        _pendingRead = reading;
+        if (reading == PendingRead.ForItem)
             _item.Busy = true;
         else
             _readiness.Busy = true;
@@ -341,7 +341,7 @@ public sealed partial class Mailbox<T>
     private void Grow()
     {
         var limit = _count < Capacity ? Capacity : Array.MaxLength; // only TryPostBeyond exceeds Capacity
-        var larger = new T[(int)Math.Min(limit, Math.Max(SmallestBuffer, 2L * _buffer.Length))];
+        var larger = new T[(int)Math.Min(limit, Math.Max(MinBufferSize, 2L * _buffer.Length))];
         var first = Math.Min(_count, _buffer.Length - _head);
         Array.Copy(_buffer, _head, larger, 0, first);
         Array.Copy(_buffer, 0, larger, first, _count - first);
@@ -387,7 +387,7 @@ public sealed partial class Mailbox<T>
     }
 
     /// <summary>The reader's pending wait, either for readiness or for an item. An awaited item bypasses the ring buffer.</summary>
-    private sealed class ReaderWait<TResult>(Mailbox<T> owner, Reading reading) : WaitSource<TResult>(owner._scheduler)
+    private sealed class ReaderWait<TResult>(Mailbox<T> owner, PendingRead reading) : WaitSource<TResult>(owner._scheduler)
     {
         /// <summary>True from the start of the wait until its result is consumed. Guarded by the owner's lock.</summary>
         internal bool Busy { get; set; }
@@ -396,9 +396,9 @@ public sealed partial class Mailbox<T>
         {
             lock (owner._lock)
             {
-                if (owner._reading != reading || token != Token)
+                if (owner._pendingRead != reading || token != Token)
                     return;
-                owner._reading = Reading.Nobody;
+                owner._pendingRead = PendingRead.None;
             }
 
             Fail(new OperationCanceledException(token));

@@ -81,21 +81,21 @@ public static class NodeWork
     }
 
     /// <summary>Collects the continuation registrations on this thread, and performs them when it is disposed.</summary>
-    private readonly struct Deferral(List<Action>? outer, List<Action> own) : IDisposable
+    private readonly struct Deferral(List<Action>? outer, List<Action> registrations) : IDisposable
     {
         public static Deferral Begin()
         {
-            var (outer, own) = (DeferredRegistrations, SpareRegistrations ?? []);
-            (DeferredRegistrations, SpareRegistrations) = (own, null);
-            return new Deferral(outer, own);
+            var (outer, registrations) = (DeferredRegistrations, SpareRegistrations ?? []);
+            (DeferredRegistrations, SpareRegistrations) = (registrations, null);
+            return new Deferral(outer, registrations);
         }
 
         public void Dispose()
         {
             DeferredRegistrations = outer;
-            own.ForEach(static register => register());
-            own.Clear();
-            SpareRegistrations = own;
+            registrations.ForEach(static register => register());
+            registrations.Clear();
+            SpareRegistrations = registrations;
         }
     }
 }

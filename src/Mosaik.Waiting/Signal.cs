@@ -12,8 +12,8 @@ namespace Mosaik.Waiting;
 public sealed class Signal
 {
     // System timers have millisecond resolution and a limit of about 49 days. OnTimer restarts the timer for any remaining time.
-    private static readonly TimeSpan ShortestSystemTimer = TimeSpan.FromMilliseconds(1);
-    private static readonly TimeSpan LongestTimer = TimeSpan.FromDays(40);
+    private static readonly TimeSpan MinSystemTimerDelay = TimeSpan.FromMilliseconds(1);
+    private static readonly TimeSpan MaxTimerDelay = TimeSpan.FromDays(40);
 
     private readonly Lock _lock = new();
     private readonly TimeProvider _timeProvider;
@@ -23,7 +23,7 @@ public sealed class Signal
     private bool _waiting;
     private bool _busy;
     private bool _hasDeadline;
-    private long _waits;
+    private long _waitId;
     private long _startedAt;
     private TimeSpan _timeout;
 
@@ -39,28 +39,28 @@ public sealed class Signal
     /// <summary>Completes the pending wait or, if there is none, makes the next wait complete immediately.</summary>
     public void Set()
     {
-        if (TryEndWait())
+        if (TryCompleteWait())
             _waiter.Succeed(true);
     }
 
     /// <summary>Sets the signal, and queues the waiter after all other work, so that it can batch what that work adds.</summary>
-    internal void SetBehind()
+    internal void SetDeferred()
     {
-        if (TryEndWait())
-            _waiter.SucceedBehind(true);
+        if (TryCompleteWait())
+            _waiter.SucceedDeferred(true);
     }
 
-    /// <summary>Sets the signal for a caller that is about to await. The waiter then continues on this thread (<see cref="PoolTurn"/>).</summary>
+    /// <summary>Sets the signal for a caller that is about to await. The waiter then continues on this thread (<see cref="ContinuationChain"/>).</summary>
     internal void SetNext()
     {
-        if (TryEndWait())
+        if (TryCompleteWait())
             _waiter.SucceedNext(true);
     }
 
     /// <summary>Sets the signal and runs the waiter inside this call. The caller must hold no lock, and the waiter must not block.</summary>
     internal void SetInline()
     {
-        if (TryEndWait())
+        if (TryCompleteWait())
             _waiter.SucceedInline(true);
     }
 
@@ -98,7 +98,7 @@ public sealed class Signal
             if (!infinite && timeout <= TimeSpan.Zero)
                 return new ValueTask<bool>(false);
             _waiting = _busy = true;
-            _waits++;
+            _waitId++;
             _waiter.Token = cancellationToken;
             _hasDeadline = !infinite;
             if (_hasDeadline)
@@ -110,11 +110,11 @@ public sealed class Signal
 
         if (!infinite)
             StartTimer(timeout);
-        _waiter.WatchToken();
+        _waiter.RegisterCancellation();
         return _waiter.Task;
     }
 
-    private bool TryEndWait()
+    private bool TryCompleteWait()
     {
         lock (_lock)
         {
@@ -126,10 +126,10 @@ public sealed class Signal
 
     private void StartTimer(TimeSpan due)
     {
-        if (due < ShortestSystemTimer && ReferenceEquals(_timeProvider, TimeProvider.System))
-            due = ShortestSystemTimer;
-        else if (due > LongestTimer)
-            due = LongestTimer;
+        if (due < MinSystemTimerDelay && ReferenceEquals(_timeProvider, TimeProvider.System))
+            due = MinSystemTimerDelay;
+        else if (due > MaxTimerDelay)
+            due = MaxTimerDelay;
         if (_timer is null)
             _timer = _timeProvider.StartTimer(
                 static self => ((Signal)self!).OnTimer(), this, due, Timeout.InfiniteTimeSpan);
@@ -141,13 +141,13 @@ public sealed class Signal
     {
         while (true)
         {
-            long wait;
+            long waitId;
             TimeSpan left;
             lock (_lock)
             {
                 if (!_waiting || !_hasDeadline)
                     return;
-                wait = _waits;
+                waitId = _waitId;
                 left = _timeout - _timeProvider.GetElapsedTime(_startedAt);
                 if (left <= TimeSpan.Zero)
                 {
@@ -161,7 +161,7 @@ public sealed class Signal
             StartTimer(left);
             lock (_lock)
             {
-                if (wait == _waits)
+                if (waitId == _waitId)
                     return;
             }
         }

@@ -30,7 +30,7 @@ public static class TaskSchedulerExtensions
     public static Task Start(this TaskScheduler scheduler, Func<Task> body)
     {
         ArgumentNullException.ThrowIfNull(scheduler);
-        return Launch(ForNodeWork(scheduler), IsForApplication(scheduler) ? () => EndOffStandbyAsync(body) : body).Unwrap();
+        return Launch(ForNodeWork(scheduler), IsForApplication(scheduler) ? () => RunThenLeaveStandbyAsync(body) : body).Unwrap();
     }
 
     /// <summary>Starts an async method that returns a result on a scheduler, like the non-generic overload.</summary>
@@ -41,7 +41,7 @@ public static class TaskSchedulerExtensions
     public static Task<T> Start<T>(this TaskScheduler scheduler, Func<Task<T>> body)
     {
         ArgumentNullException.ThrowIfNull(scheduler);
-        return Launch(ForNodeWork(scheduler), IsForApplication(scheduler) ? () => EndOffStandbyAsync(body) : body).Unwrap();
+        return Launch(ForNodeWork(scheduler), IsForApplication(scheduler) ? () => RunThenLeaveStandbyAsync(body) : body).Unwrap();
     }
 
     /// <summary>
@@ -63,7 +63,7 @@ public static class TaskSchedulerExtensions
     /// <summary>Whether the application may await the task. A task runs its continuation on the thread that completes it.</summary>
     private static bool IsForApplication(TaskScheduler scheduler) => scheduler == TaskScheduler.Default && !NodeWork.IsCurrent;
 
-    private static async Task EndOffStandbyAsync(Func<Task> body)
+    private static async Task RunThenLeaveStandbyAsync(Func<Task> body)
     {
         try
         {
@@ -75,7 +75,7 @@ public static class TaskSchedulerExtensions
         }
     }
 
-    private static async Task<T> EndOffStandbyAsync<T>(Func<Task<T>> body)
+    private static async Task<T> RunThenLeaveStandbyAsync<T>(Func<Task<T>> body)
     {
         try
         {

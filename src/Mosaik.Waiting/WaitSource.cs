@@ -16,7 +16,7 @@ namespace Mosaik.Waiting;
 /// </remarks>
 internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, IPoolWork
 {
-    private static readonly Action<object?> Ended = static _ => throw new InvalidOperationException();
+    private static readonly Action<object?> CompletedSentinel = static _ => throw new InvalidOperationException();
     private static readonly Action<object?> Resume = static self => ((WaitSource<T>)self!).Execute();
     private static readonly Action<object?, CancellationToken> OnCancelled =
         static (self, token) => ((WaitSource<T>)self!).TryCancel(token);
@@ -36,7 +36,7 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
     private NodeWorkItem? _nodeItem;
     private short _version;
     private bool _isNodeWork;
-    private volatile bool _ended;
+    private volatile bool _completed;
 
     protected WaitSource(TaskScheduler scheduler) => _scheduler = scheduler;
 
@@ -48,10 +48,10 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
 
     internal ValueTask UntypedTask => new(this, _version);
 
-    private bool IsForPool => ReferenceEquals(_scheduler, TaskScheduler.Default);
+    private bool UsesThreadPool => ReferenceEquals(_scheduler, TaskScheduler.Default);
 
     /// <summary>Registers for cancellation. Call it outside the owner's lock, before returning the task.</summary>
-    internal void WatchToken()
+    internal void RegisterCancellation()
     {
         if (Token.CanBeCanceled)
             _registration = Token.UnsafeRegister(OnCancelled, this);
@@ -60,7 +60,7 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
     /// <summary>Completes the wait with a result. The owner must complete or <see cref="Fail"/> each wait exactly once.</summary>
     internal void Succeed(T result)
     {
-        if (HasAwaiter(result))
+        if (SetResult(result))
             Post();
     }
 
@@ -69,7 +69,7 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
     /// </summary>
     internal void SucceedNext(T result)
     {
-        if (HasAwaiter(result) && !(IsForPool && PoolTurn.TryRunNext(this)))
+        if (SetResult(result) && !(UsesThreadPool && ContinuationChain.TryRunNext(this)))
             Post();
     }
 
@@ -78,23 +78,23 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
     /// </summary>
     internal void SucceedCollected(T result)
     {
-        if (HasAwaiter(result) && !(IsForPool && PoolTurn.TryCollect(this)))
+        if (SetResult(result) && !(UsesThreadPool && ContinuationChain.TryCollect(this)))
             Post();
     }
 
     /// <summary>Completes the wait, and queues the awaiter after all pending work instead of in this thread's local queue.</summary>
-    internal void SucceedBehind(T result)
+    internal void SucceedDeferred(T result)
     {
-        if (HasAwaiter(result))
+        if (SetResult(result))
             Post(preferLocal: false);
     }
 
     /// <summary>Completes the wait and runs the awaiter inline, unless it belongs to a custom scheduler.</summary>
     internal void SucceedInline(T result)
     {
-        if (!HasAwaiter(result))
+        if (!SetResult(result))
             return;
-        if (IsForPool)
+        if (UsesThreadPool)
             Execute();
         else
             Post();
@@ -103,7 +103,7 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
     internal void Fail(Exception error)
     {
         _error = error;
-        if (End())
+        if (MarkCompleted())
             Post();
     }
 
@@ -131,7 +131,7 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
         if ((flags & Flow) == Flow)
             _context = ExecutionContext.Capture();
         _state = state;
-        _isNodeWork = IsForPool && NodeWork.IsCurrent;
+        _isNodeWork = UsesThreadPool && NodeWork.IsCurrent;
         if (_isNodeWork && NodeWork.Deferred is { } deferred)
             Defer(continuation, deferred);
         else
@@ -145,34 +145,34 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
         var previous = Interlocked.CompareExchange(ref _continuation, continuation, null);
         if (previous is null)
             return;
-        if (!ReferenceEquals(previous, Ended))
+        if (!ReferenceEquals(previous, CompletedSentinel))
             throw new InvalidOperationException("The ValueTask can be awaited only once.");
         Volatile.Write(ref _continuation, continuation);
         Post();
     }
 
-    void IThreadPoolWorkItem.Execute() => PoolTurn.Run(this);
+    void IThreadPoolWorkItem.Execute() => ContinuationChain.Run(this);
 
     void IPoolWork.Run() => Execute();
 
     void IPoolWork.Queue() => Post();
 
-    private bool HasAwaiter(T result)
+    private bool SetResult(T result)
     {
         _result = result;
-        return End();
+        return MarkCompleted();
     }
 
     /// <summary>Returns true if a continuation is already registered, which the caller must then schedule.</summary>
-    private bool End()
+    private bool MarkCompleted()
     {
-        _ended = true;
-        return Interlocked.CompareExchange(ref _continuation, Ended, null) is not null;
+        _completed = true;
+        return Interlocked.CompareExchange(ref _continuation, CompletedSentinel, null) is not null;
     }
 
     private void Post(bool preferLocal = true)
     {
-        if (IsForPool)
+        if (UsesThreadPool)
         {
             if (_isNodeWork)
                 (_nodeItem ??= new NodeWorkItem()).Post(this, preferLocal);
@@ -210,7 +210,7 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
     {
         CheckVersion(token);
         // Check both fields: if the source were released between the two writes of MarkCompleted, the sentinel would land in the next wait.
-        if (Volatile.Read(ref _continuation) is null || !_ended)
+        if (Volatile.Read(ref _continuation) is null || !_completed)
             return ValueTaskSourceStatus.Pending;
         return _error switch
         {
@@ -223,7 +223,7 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
     private T GetResult(short token)
     {
         CheckVersion(token);
-        if (Volatile.Read(ref _continuation) is null || !_ended)
+        if (Volatile.Read(ref _continuation) is null || !_completed)
             throw new InvalidOperationException("The ValueTask has not completed. Await it instead of blocking on it.");
         var result = _result!; // set by Succeed, unused when _error is set
         var error = _error;
@@ -236,7 +236,7 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
         _context = null;
         _error = null;
         _result = default;
-        _ended = false;
+        _completed = false;
         _version++;
         OnReleased();
         if (error is not null)

@@ -6,6 +6,7 @@ using Mosaik.Collections;
 using Mosaik.Diagnostics;
 using Mosaik.Discovery;
 using Mosaik.Discovery.Driver;
+using Mosaik.Discovery.Driver.Rust;
 using Mosaik.Discovery.Gossip;
 using Mosaik.Discovery.Gossip.Driver;
 using Mosaik.Groups;

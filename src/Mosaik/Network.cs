@@ -76,7 +76,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
             Name = options.Name ?? options.DefaultName ?? Environment.MachineName,
         };
         if (options.Name is { } name)
-            Local.Id.Call(name);
+            Local.Id.SetDisplayName(name);
     }
 
     /// <summary>The network's id.</summary>

@@ -318,7 +318,7 @@ public sealed record NetworkOptions
         foreach (var peer in Peers)
         {
             NotNull(peer, nameof(Peers));
-            if (PeerSetting.ProblemOf(peer) is { } problem)
+            if (PeerSetting.Validate(peer) is { } problem)
                 throw Invalid(nameof(Peers), $"must contain only ID@HOST:PORT or dns:HOST:PORT: {problem}");
             if (RelayOnly && PeerSetting.HostOf(peer) is not null)
                 throw Invalid(nameof(RelayOnly),
@@ -332,7 +332,7 @@ public sealed record NetworkOptions
         NotNull(Format, nameof(Format));
         if (Replicas < 1)
             throw Invalid(nameof(Replicas), "must be at least 1");
-        if (Zone is not null && !RecentNames.IsName(Zone))
+        if (Zone is not null && !RecentNames.IsValidName(Zone))
             throw Invalid(nameof(Zone), $"must have 1 to {RecentNames.MaxLength} characters, none of them invisible");
         if (ClusterId is not null && !Guid.TryParse(ClusterId, out _))
             throw Invalid(nameof(ClusterId), "must be the UUID that 'mosaik status' shows, or null for the first deployment");

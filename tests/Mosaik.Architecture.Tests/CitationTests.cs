@@ -52,14 +52,14 @@ public sealed partial class CitationTests
     }
 
     [Fact]
-    public void Nothing_else_is_cited()
+    public void Only_standards_and_repository_pages_are_cited()
     {
         var found =
             from file in SourceText.Files
             let text = SourceText.Lines(file).ToList()
             let standard = text.Find(static line => Standard().IsMatch(line.Line)).Number // 0 if the file names no standard
             from line in text
-            where Elsewhere().IsMatch(line.Line)
+            where DisallowedCitation().IsMatch(line.Line)
                 || (line.Line.Contains('\u00a7', StringComparison.Ordinal) && (standard == 0 || line.Number < standard))
             select $"{file}:{line.Number}: {line.Line.Trim()}";
         SourceText.AssertNone(found);
@@ -70,11 +70,11 @@ public sealed partial class CitationTests
     [InlineData("What `Join` does, and when", "what-join-does-and-when")]
     [InlineData("Limits & [timers](x.md)", "limits--timers")]
     [InlineData("Close codes (0–99)", "close-codes-099")]
-    public void Anchors_are_made_as_on_GitHub(string heading, string anchor) => Assert.Equal(anchor, MarkdownPage.Anchor(heading));
+    public void Anchors_match_those_of_GitHub(string heading, string anchor) => Assert.Equal(anchor, MarkdownPage.Anchor(heading));
 
     [Theory]
     [InlineData("spec/", "groups.md"), InlineData("(groups.md", " \u00a74.6)"), InlineData("(groups.md", " 4.6)"), InlineData("the design", " \u00a71")]
-    public void A_citation_from_elsewhere_is_found(string start, string end) => Assert.Matches(Elsewhere(), start + end);
+    public void A_disallowed_citation_is_detected(string start, string end) => Assert.Matches(DisallowedCitation(), start + end);
 
     private static string Resolve(string file, string target) =>
         Path.GetRelativePath(Repository.Root, Path.GetFullPath(Path.Combine(Repository.Root, Path.GetDirectoryName(file)!, target))) // a file has a folder
@@ -92,7 +92,7 @@ public sealed partial class CitationTests
     private static partial Regex Page();
 
     [GeneratedRegex("(?<![\\w/])spec/\\w|\\.md\\s*(?:\u00a7|section\\b|\\d)|\\bdesign \u00a7")]
-    private static partial Regex Elsewhere();
+    private static partial Regex DisallowedCitation();
 
     [GeneratedRegex(@"\b(?:RFC|FIPS) \d+")]
     private static partial Regex Standard();

@@ -3,7 +3,7 @@ using System.Text.RegularExpressions;
 
 namespace Mosaik.Architecture.Tests;
 
-/// <summary>Namespace = folder, file name = type name for public types, no file without an end.</summary>
+/// <summary>Namespaces follow the folders, and public types have files with their names.</summary>
 public sealed class NamingTests
 {
     private static readonly string Root = Repository.Root;
@@ -11,17 +11,16 @@ public sealed class NamingTests
     public static TheoryData<string> Projects => [.. Directory.GetDirectories(Path.Combine(Root, "src"))
         .Select(Path.GetFileName).OfType<string>()];
 
-    /// <summary>More files side by side than this, and nobody finds the one that matters.</summary>
     private const int MaxFilesInFolder = 40;
 
     [Theory, MemberData(nameof(Projects))]
-    public void No_folder_is_a_heap(string project)
+    public void No_folder_has_too_many_files(string project)
     {
-        var heaps = Directory.EnumerateFiles(Path.Combine(Root, "src", project), "*.cs", SearchOption.AllDirectories)
+        var crowded = Directory.EnumerateFiles(Path.Combine(Root, "src", project), "*.cs", SearchOption.AllDirectories)
             .GroupBy(file => Path.GetRelativePath(Root, Path.GetDirectoryName(file)!)) // a file has a directory
             .Where(folder => folder.Count() > MaxFilesInFolder)
             .Select(folder => $"{folder.Key}: {folder.Count()} files");
-        Assert.Empty(heaps);
+        Assert.Empty(crowded);
     }
 
     /// <summary>The one rule of <c>dotnet format</c> that neither its quick run for white space nor the build checks.</summary>
@@ -43,11 +42,11 @@ public sealed class NamingTests
             from file in Directory.EnumerateFiles(directory, "*.cs", SearchOption.AllDirectories)
             let folder = Path.GetRelativePath(Path.Combine(Root, "src"), Path.GetDirectoryName(file)!) // a file has a directory
                 .Replace(Path.DirectorySeparatorChar, '/')
-            let room = Rooms.Shelves.Contains(folder) ? folder[..folder.LastIndexOf('/')] : folder
-            let expected = room.Replace('/', '.')
+            let module = Modules.GroupingFolders.Contains(folder) ? folder[..folder.LastIndexOf('/')] : folder
+            let expected = Modules.InCollectionsNamespace.Any(name => module == "Mosaik/" + name) ? "Mosaik.Collections" : module.Replace('/', '.')
             let declared = File.ReadLines(file)
                 .FirstOrDefault(line => line.StartsWith("namespace ", StringComparison.Ordinal))
-            where declared is not null && declared != $"namespace {expected};" && !Rooms.IsExtensionOfHosts(declared)
+            where declared is not null && declared != $"namespace {expected};" && !Modules.IsHostExtension(declared)
             select $"{Path.GetRelativePath(Root, file)}: {declared}";
         Assert.Empty(wrong);
     }

@@ -14,18 +14,18 @@ internal static class PublicSurface
 
     /// <summary>Returns the sorted API lines of an assembly.</summary>
     /// <param name="assembly">The assembly.</param>
-    /// <param name="isInherited">Whether to include inherited members, so that moving a member to a base type is not a breaking change.</param>
-    public static SortedSet<string> Of(Assembly assembly, bool isInherited)
+    /// <param name="includeInherited">Whether to include inherited members, so that moving a member to a base type is not a breaking change.</param>
+    public static SortedSet<string> Of(Assembly assembly, bool includeInherited)
     {
         var lines = new SortedSet<string>(StringComparer.Ordinal);
         foreach (var type in assembly.GetExportedTypes())
         {
             var declaration = Declaration(type);
             lines.Add(declaration);
-            if (isInherited && declaration.StartsWith("class ", StringComparison.Ordinal))
+            if (includeInherited && declaration.StartsWith("class ", StringComparison.Ordinal))
                 lines.Add("sealed " + declaration); // unsealing a class is not a breaking change
             lines.UnionWith(type.GetInterfaces().Where(static i => i.IsPublic).Select(i => $"{Name(type)} is {Name(i)}"));
-            for (var from = type; from is not null && (from == type || isInherited); from = from.BaseType)
+            for (var from = type; from is not null && (from == type || includeInherited); from = from.BaseType)
             {
                 foreach (var member in from.GetMembers(All | BindingFlags.DeclaredOnly))
                 {
@@ -79,8 +79,8 @@ internal static class PublicSurface
 
     private static string Parameter(ParameterInfo parameter)
     {
-        var way = parameter.IsOut ? "out " : parameter.IsIn ? "in " : parameter.IsDefined(typeof(ParamArrayAttribute)) ? "params " : "";
-        return $"{way}{Name(parameter.ParameterType)} {parameter.Name}{(parameter.HasDefaultValue ? $" = {Text(parameter.DefaultValue)}" : "")}";
+        var modifier = parameter.IsOut ? "out " : parameter.IsIn ? "in " : parameter.IsDefined(typeof(ParamArrayAttribute)) ? "params " : "";
+        return $"{modifier}{Name(parameter.ParameterType)} {parameter.Name}{(parameter.HasDefaultValue ? $" = {Text(parameter.DefaultValue)}" : "")}";
     }
 
     private static string Text(object? value) => Convert.ToString(value, CultureInfo.InvariantCulture) is { Length: > 0 } text ? text : "default";
@@ -88,11 +88,11 @@ internal static class PublicSurface
     private static string Constraints(Type[] arguments) => string.Concat(
         from argument in arguments
         where argument.IsGenericParameter
-        let wanted = argument.GetGenericParameterConstraints().Select(Name)
+        let constraints = argument.GetGenericParameterConstraints().Select(Name)
             .Append((argument.GenericParameterAttributes & GenericParameterAttributes.SpecialConstraintMask).ToString())
             .Where(static c => c is not "None")
-        where wanted.Any()
-        select $" where {Name(argument)} : {string.Join(", ", wanted)}");
+        where constraints.Any()
+        select $" where {Name(argument)} : {string.Join(", ", constraints)}");
 
     private static string Name(Type type)
     {

@@ -7,7 +7,7 @@ public sealed class ReferenceCompatibilityTests
 
     /// <summary><c>MOSAIK_RECORD_API=1</c> regenerates the page. Descriptions are not compared, so they may be outdated until then.</summary>
     [Fact]
-    public void The_reference_is_that_of_the_code()
+    public void The_reference_page_matches_the_code()
     {
         var lines = ReferencePage.Lines().ToList();
         Assert.True(lines.Count > 100, "the options are not found");

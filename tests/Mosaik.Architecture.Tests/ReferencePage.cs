@@ -9,7 +9,7 @@ namespace Mosaik.Architecture.Tests;
 /// <summary>Generates docs/reference.md from the code: every option with its default, and every exception.</summary>
 internal static class ReferencePage
 {
-    private const string Beginning = """
+    private const string Introduction = """
         # Reference
 
         This page lists the options of the core library with their defaults, and its exceptions. Relays and integrations list their options on
@@ -28,7 +28,7 @@ internal static class ReferencePage
 
     public static IEnumerable<string> Lines()
     {
-        foreach (var line in Beginning.Split('\n'))
+        foreach (var line in Introduction.Split('\n'))
             yield return line.TrimEnd('\r');
         foreach (var type in Options())
         {

@@ -6,12 +6,12 @@ namespace Mosaik.Architecture.Tests;
 public sealed partial class SelfContainedTests
 {
     [Fact]
-    public void Nothing_reads_from_beside_the_checkout()
+    public void No_file_refers_to_a_path_outside_the_checkout()
     {
         var found =
             from file in SourceText.Files
             from line in SourceText.Lines(file)
-            where Beside().IsMatch(line.Line)
+            where ExternalPath().IsMatch(line.Line)
             select $"{file}:{line.Number}: {line.Line.Trim()}";
         SourceText.AssertNone(found);
     }
@@ -19,8 +19,8 @@ public sealed partial class SelfContainedTests
     [Theory]
     [InlineData("cat ../sha", "red/x.json"), InlineData("Path.Combine(root, \"..\", \"sha", "red\", name)")]
     [InlineData("/work/", "main")]
-    public void Such_a_path_is_found(string start, string end) => Assert.Matches(Beside(), start + end);
+    public void An_external_path_is_detected(string start, string end) => Assert.Matches(ExternalPath(), start + end);
 
     [GeneratedRegex("""\.\.[/\\"][/\\", ]*shared\b|(?<![\w.])/work/\w""")]
-    private static partial Regex Beside();
+    private static partial Regex ExternalPath();
 }

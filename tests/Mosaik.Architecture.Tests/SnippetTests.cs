@@ -53,7 +53,7 @@ public sealed partial class SnippetTests
     }
 
     [Fact]
-    public void A_wrong_snippet_is_refused() => Assert.NotEmpty(Compile("Mosaik.Network.NoSuchMember();"));
+    public void An_invalid_snippet_fails_to_compile() => Assert.NotEmpty(Compile("Mosaik.Network.NoSuchMember();"));
 
     private static string[] Compile(params string[] code)
     {

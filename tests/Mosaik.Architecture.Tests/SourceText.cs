@@ -11,7 +11,7 @@ internal static class SourceText
 
     /// <summary>The sorted paths, relative to the repository root and with forward slashes.</summary>
     public static IReadOnlyList<string> Files { get; } =
-        [.. Below(new DirectoryInfo(Repository.Root), Ignored()).Order(StringComparer.Ordinal)];
+        [.. EnumerateFiles(new DirectoryInfo(Repository.Root), Ignored()).Order(StringComparer.Ordinal)];
 
     /// <summary>Returns a file's lines with their one-based numbers.</summary>
     public static IEnumerable<(int Number, string Line)> Lines(string file) =>
@@ -24,12 +24,12 @@ internal static class SourceText
         Assert.True(all.Count == 0, $"{all.Count} found:\n{string.Join('\n', all)}");
     }
 
-    private static IEnumerable<string> Below(DirectoryInfo folder, HashSet<string> ignored)
+    private static IEnumerable<string> EnumerateFiles(DirectoryInfo folder, HashSet<string> ignored)
     {
         foreach (var file in folder.EnumerateFiles().Where(static f => Extensions.Contains(f.Extension)))
             yield return Path.GetRelativePath(Repository.Root, file.FullName).Replace('\\', '/');
         foreach (var child in folder.EnumerateDirectories().Where(child => !ignored.Contains(child.Name)))
-            foreach (var file in Below(child, ignored))
+            foreach (var file in EnumerateFiles(child, ignored))
                 yield return file;
     }
 

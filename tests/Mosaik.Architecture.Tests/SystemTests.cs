@@ -8,44 +8,44 @@ namespace Mosaik.Architecture.Tests;
 /// </summary>
 public sealed partial class SystemTests
 {
-    private const string SocketSystems = @"^Mosaik\.Quic\.Driver\.Sockets\.(Linux|Apple|Windows)(\.|$)";
+    private const string PlatformSocketNamespaces = @"^Mosaik\.Quic\.Driver\.Sockets\.(Linux|Apple|Windows)(\.|$)";
 
     /// <summary>The directories that contain one platform's constants, struct layouts and native calls.</summary>
-    private static readonly string[] Systems = ["Linux", "Apple", "Windows"];
+    private static readonly string[] Platforms = ["Linux", "Apple", "Windows"];
 
     /// <summary>The files that may check the operating system, each with its reason.</summary>
-    private static readonly Dictionary<string, string> Choosers = new(StringComparer.Ordinal)
+    private static readonly Dictionary<string, string> PlatformAwareFiles = new(StringComparer.Ordinal)
     {
         ["src/Mosaik.Quic/Driver/Sockets/SystemSockets.cs"] = "selects the socket implementation",
         ["src/Mosaik.Quic/Driver/Files/KeyLogFile.cs"] = "opens a file that several processes write to",
         ["src/Mosaik/Networking/Transport/LocalInterfaces.cs"] = "detects bridge interfaces through sysfs",
         ["src/Mosaik/FileSystem/Driver/SystemFiles.cs"] = "chooses how files are flushed, renamed and locked",
         ["src/Mosaik.Relay/Driver/RelayCertificate.cs"] = "persists the private key on systems whose TLS stack requires it",
-        ["src/Mosaik.Relay/Driver/RelayServerCheck.cs"] = "explains why binding a port is denied",
+        ["src/Mosaik.Relay/Driver/RelayServerValidator.cs"] = "explains why binding a port is denied",
         ["src/Mosaik.Quic/Driver/Timers/TimerResolutionRequest.cs"] = "requests high-resolution timers",
         ["src/Mosaik.Cli/Consoles/SystemConsole.cs"] = "chooses how the standard streams and signals are used",
         ["src/Mosaik.Templates/templates/mosaik-node/Program.cs"] = "delays process termination on Windows, to allow a graceful shutdown",
     };
 
     [Fact]
-    public void Few_files_ask_which_system_they_run_on()
+    public void Only_listed_files_check_the_operating_system()
     {
-        var asking =
+        var checking =
             from file in SourceText.Files
             where file.StartsWith("src/", StringComparison.Ordinal) && file.EndsWith(".cs", StringComparison.Ordinal)
-            where SourceText.Lines(file).Any(static line => Question().IsMatch(line.Line))
+            where SourceText.Lines(file).Any(static line => PlatformCheck().IsMatch(line.Line))
             select file;
         // Requires equality, so that a file that no longer checks the platform is removed from the list.
-        Assert.Equal(Choosers.Keys.Order(StringComparer.Ordinal), asking);
+        Assert.Equal(PlatformAwareFiles.Keys.Order(StringComparer.Ordinal), checking);
     }
 
     [Fact]
-    public void Calls_of_a_system_are_in_a_folder_of_its_name()
+    public void Native_imports_are_in_platform_directories()
     {
         var found =
             from file in SourceText.Files
             where file.StartsWith("src/", StringComparison.Ordinal) && file.EndsWith(".cs", StringComparison.Ordinal)
-            where !file.Split('/').Intersect(Systems).Any()
+            where !file.Split('/').Intersect(Platforms).Any()
             from line in SourceText.Lines(file)
             where Import().IsMatch(line.Line)
             select $"{file}:{line.Number}: {line.Line.Trim()}";
@@ -53,14 +53,14 @@ public sealed partial class SystemTests
     }
 
     [Fact]
-    public void Only_the_factory_knows_the_sockets_of_the_systems()
+    public void Only_the_factory_depends_on_platform_sockets()
     {
-        var knowing =
-            from type in Rooms.Types
-            where !Regex.IsMatch(type.Namespace.FullName, SocketSystems)
-            where type.Dependencies.Any(static d => Regex.IsMatch(Rooms.NamespaceOf(d.Target), SocketSystems))
+        var dependents =
+            from type in Modules.Types
+            where !Regex.IsMatch(type.Namespace.FullName, PlatformSocketNamespaces)
+            where type.Dependencies.Any(static d => Regex.IsMatch(Modules.NamespaceOf(d.Target), PlatformSocketNamespaces))
             select type.Name;
-        Assert.Equal(["SystemSockets"], knowing.Distinct());
+        Assert.Equal(["SystemSockets"], dependents.Distinct());
     }
 
     /// <summary>A larger type has too many responsibilities: changing one method requires knowing every writer of every field.</summary>
@@ -79,7 +79,7 @@ public sealed partial class SystemTests
     }
 
     [GeneratedRegex(@"\b(OperatingSystem\.Is|OSPlatform\b|RuntimeInformation\.(Is)?OS)")]
-    private static partial Regex Question();
+    private static partial Regex PlatformCheck();
 
     [GeneratedRegex(@"\[(LibraryImport|DllImport)\b")]
     private static partial Regex Import();

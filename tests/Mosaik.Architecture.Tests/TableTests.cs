@@ -6,7 +6,7 @@ namespace Mosaik.Architecture.Tests;
 public sealed class TableTests
 {
     [Fact]
-    public void Tables_begin_with_their_heads() => SourceText.AssertNone(
+    public void Tables_start_with_a_header_row() => SourceText.AssertNone(
         from file in SourceText.Files
         where file.EndsWith(".md", StringComparison.Ordinal)
         let lines = SourceText.Lines(file).Select(static line => line.Line).Append("").ToList()

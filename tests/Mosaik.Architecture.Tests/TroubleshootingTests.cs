@@ -11,7 +11,7 @@ public sealed partial class TroubleshootingTests
     private const string ReleasedTwice = "4206";
 
     [Fact]
-    public void Every_symptom_has_a_cause_a_cure_and_events_that_exist()
+    public void Every_symptom_has_a_cause_a_fix_and_existing_log_events()
     {
         var events = Declarations().Select(static declaration => declaration.Id).ToHashSet(StringComparer.Ordinal);
         var rows = SourceText.Lines(Page).Where(static line => line.Line.StartsWith("| ", StringComparison.Ordinal)).ToList();

@@ -6,7 +6,7 @@ using Microsoft.CodeAnalysis.CSharp.Syntax;
 namespace Mosaik.Architecture.Tests;
 
 /// <summary>
-/// Pages, messages and the XML comments of the public API use the field's standard terms (docs/glossary.md), so that a search for them finds
+/// Pages, messages and comments use the field's standard terms (docs/glossary.md), so that a search for them finds
 /// the answer. Code spans and text in quotation marks are exempt, because they cite API names and values.
 /// </summary>
 public sealed partial class WordingTests
@@ -61,7 +61,7 @@ public sealed partial class WordingTests
     }
 
     [Fact]
-    public void Messages_and_public_comments_use_standard_terms()
+    public void Messages_and_comments_use_standard_terms()
     {
         List<string> sources = [.. SourceText.Files.Where(static file => ProductSource().IsMatch(file))];
         Assert.Contains("src/Mosaik/Network.cs", sources);
@@ -80,9 +80,9 @@ public sealed partial class WordingTests
     [InlineData("class C { void M() => Invariant.Holds(true, \"a call is under way\"); }", 0)]
     [InlineData("/// <summary>Leaves in good\n/// order, with <c>figures</c>.</summary>\npublic class C { }", 1)]
     [InlineData("public enum E {\n/// <summary>A stranger.</summary>\nA }", 1)]
-    [InlineData("public class C {\n/// <summary>A stranger.</summary>\ninternal int A; }", 0)]
-    [InlineData("internal class C {\n/// <summary>A stranger.</summary>\npublic int A; }", 0)]
-    public void Coinages_are_found_in_the_source_text_that_users_see(string source, int count) =>
+    [InlineData("public class C {\n/// <summary>A stranger.</summary>\ninternal int A; }", 1)]
+    [InlineData("internal class C {\n// A stranger.\npublic int A; }", 1)]
+    public void Coinages_are_found_in_messages_and_comments(string source, int count) =>
         Assert.Equal(count, TextsIn(source).Sum(static text => Problems(text.Text).Count()));
 
     [Theory]
@@ -100,7 +100,7 @@ public sealed partial class WordingTests
                select $"\"{match.Value}\": write {rule.Instead}";
     }
 
-    /// <summary>The messages of a source file, and the comments of its public API. A string without a space is an identifier.</summary>
+    /// <summary>The messages and comments of a source file. A string without a space is an identifier.</summary>
     private static IEnumerable<(int Line, string Text)> TextsIn(string source)
     {
         var root = CSharpSyntaxTree.ParseText(source).GetRoot();
@@ -111,13 +111,16 @@ public sealed partial class WordingTests
             where token.ValueText.Contains(' ', StringComparison.Ordinal)
             select (Location: token.GetLocation(), Text: Placeholder().Replace(token.ValueText, "_"));
         var comments =
-            from member in root.DescendantNodes().OfType<MemberDeclarationSyntax>()
-            where member.AncestorsAndSelf().OfType<MemberDeclarationSyntax>().All(IsVisible)
-            from comment in member.GetLeadingTrivia().Select(static trivia => trivia.GetStructure()).OfType<DocumentationCommentTriviaSyntax>()
+            from comment in root.DescendantTrivia().Select(static trivia => trivia.GetStructure()).OfType<DocumentationCommentTriviaSyntax>()
             let parts = comment.DescendantNodes(static node => node is not XmlElementSyntax { StartTag.Name.LocalName.Text: "c" or "code" })
                 .OfType<XmlTextSyntax>().Select(static text => string.Concat(text.TextTokens.Select(static token => token.ValueText)))
             select (Location: comment.GetLocation(), Text: string.Join(" _ ", parts));
-        return messages.Concat(comments).Select(static text => (text.Location.GetLineSpan().StartLinePosition.Line + 1, Space().Replace(text.Text, " ")));
+        var lineComments =
+            from trivia in root.DescendantTrivia()
+            where trivia.IsKind(SyntaxKind.SingleLineCommentTrivia)
+            select (Location: trivia.GetLocation(), Text: trivia.ToString());
+        return messages.Concat(comments).Concat(lineComments)
+            .Select(static text => (text.Location.GetLineSpan().StartLinePosition.Line + 1, Space().Replace(text.Text, " ")));
     }
 
     private static bool IsForMaintainers(SyntaxNode node) => node switch
@@ -126,11 +129,6 @@ public sealed partial class WordingTests
         InvocationExpressionSyntax call => call.Expression is MemberAccessExpressionSyntax { Expression: IdentifierNameSyntax { Identifier.Text: "Invariant" } },
         _ => false,
     };
-
-    private static bool IsVisible(MemberDeclarationSyntax member) =>
-        member is BaseNamespaceDeclarationSyntax or EnumMemberDeclarationSyntax || member.Parent is InterfaceDeclarationSyntax
-        || member.Modifiers.Any(SyntaxKind.PublicKeyword)
-        || (member.Modifiers.Any(SyntaxKind.ProtectedKeyword) && !member.Modifiers.Any(SyntaxKind.PrivateKeyword));
 
     [GeneratedRegex(@"^(?:src|samples)/.+\.(?:cs|template)$")]
     private static partial Regex ProductSource();
@@ -144,6 +142,6 @@ public sealed partial class WordingTests
     [GeneratedRegex(@"^(?:[A-Z]+|docs/.+|(?:bench|tests|(?:src|samples)/[^/]+)/README)\.md$")]
     private static partial Regex UserFacing();
 
-    [GeneratedRegex("""`[^`]*`|"[^"]*"|\]\([^)]*\)|<a id[^>]*>""")]
+    [GeneratedRegex("""`[^`]*`|"[^"]*"|\]\([^)]*\)|<a id[^>]*>|docs/\S+""")]
     private static partial Regex Exempt();
 }

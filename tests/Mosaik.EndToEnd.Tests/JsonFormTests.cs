@@ -96,7 +96,7 @@ public sealed class JsonFormTests
         Assert.Equal("""{"A":1,"B":3}""", FormOf<Longer>().ToJson(old));
         Assert.Null(FormOf<Short>().ToJson(next));
 
-        var remembering = JsonForm.Of("", "value", LayoutOf<Short>().Remember(LayoutOf<Longer>()));
+        var remembering = JsonForm.Of("", "value", LayoutOf<Short>().Merge(LayoutOf<Longer>()));
         Assert.Equal(("""{"A":1}""", """{"A":1,"B":9}"""), (remembering.ToJson(old), remembering.ToJson(next)));
     }
 

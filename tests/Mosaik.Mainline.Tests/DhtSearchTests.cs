@@ -2,6 +2,7 @@ using System.Net;
 using System.Text;
 using Mosaik.Discovery;
 using Mosaik.Discovery.Protocol.Bootstrap;
+using Mosaik.Discovery.Protocol.Rust;
 using Mosaik.Mainline.Protocol;
 using Mosaik.Primitives;
 

@@ -1,4 +1,4 @@
-using Mosaik.Discovery.Protocol.Bootstrap;
+using Mosaik.Discovery.Protocol.Rust;
 using Mosaik.Mainline.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Testing;

@@ -94,7 +94,7 @@ public sealed class LayoutTests
     {
         var once = History(Of<Command>(), Of<LaterCommand>(), Of<Command>());
         Assert.Equal(once, History(once, Of<LaterCommand>(), Of<Command>(), Of<LaterCommand>(), Of<Command>()));
-        Assert.Equal(once, once.Remember(Of<LaterCommand>()));
+        Assert.Equal(once, once.Merge(Of<LaterCommand>()));
     }
 
     [Fact]
@@ -139,7 +139,7 @@ public sealed class LayoutTests
             _ = layout.ToString();
             _ = layout.FindConflict(seed);
             if (seed.FindConflict(layout) is null)
-                Assert.NotNull(Layout.Decode(seed.Remember(layout).Encoded.Span));
+                Assert.NotNull(Layout.Decode(seed.Merge(layout).Encoded.Span));
         }
 
         Assert.InRange(decoded, 5_000, 19_000);
@@ -165,7 +165,7 @@ public sealed class LayoutTests
     private static Layout History(params Layout[] releases) => releases.Aggregate(static (recorded, next) =>
     {
         Assert.Null(next.FindConflict(recorded));
-        return next.Remember(recorded);
+        return next.Merge(recorded);
     });
 
     private static void Compatible<TOne, TOther>() => History(Of<TOne>(), Of<TOther>(), Of<TOne>(), Of<TOther>());

@@ -7,10 +7,10 @@ public sealed class UnstoppableWorkTests
     {
         var work = new TaskCompletionSource<int>();
         using var stop = new CancellationTokenSource();
-        var waiting = work.Task.OrLeaveAsync(stop.Token);
+        var waiting = work.Task.WaitOrAbandonAsync(stop.Token);
         stop.Cancel();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting);
         work.SetResult(1);
-        Assert.Equal(1, await work.Task.OrLeaveAsync(CancellationToken.None));
+        Assert.Equal(1, await work.Task.WaitOrAbandonAsync(CancellationToken.None));
     }
 }

@@ -13,7 +13,7 @@ public sealed class ClusterSide(
 
     public bool IsEncrypted { get; init; }
 
-    public string? Missing { get; init; }
+    public string? UnavailableReason { get; init; }
 
     /// <summary>Whether the warm-up lasts until the JIT compiler has finished in all processes, for which a few seconds may not be enough.</summary>
     public bool HasLongWarmUp { get; init; }
@@ -37,10 +37,10 @@ public sealed class ClusterSide(
     public async ValueTask<Sample> RunAsync(RunPlan plan)
     {
         ArgumentNullException.ThrowIfNull(plan);
-        await AllAsync(new NodeMeasure(plan.WarmUp.TotalSeconds, 0, 0));
+        await MeasureAllAsync(new MeasureRequest(plan.WarmUp.TotalSeconds, 0, 0));
         if (HasLongWarmUp)
-            await CompilerRest.RehearseAsync(async work => (await AllAsync(work)).Select(static m => m.Resources).Aggregate(static (a, b) => a.Plus(b)));
-        var measured = await AllAsync(new NodeMeasure(0, plan.Window.TotalSeconds, 0));
+            await JitWarmUp.RepeatUntilIdleAsync(async work => (await MeasureAllAsync(work)).Select(static m => m.Resources).Aggregate(static (a, b) => a.Plus(b)));
+        var measured = await MeasureAllAsync(new MeasureRequest(0, plan.Window.TotalSeconds, 0));
         var leader = measured.MaxBy(static m => m.Operations)!; // there is at least one node
         if (leader.Operations == 0)
             throw new InvalidDataException("nothing was committed during the measurement");
@@ -90,6 +90,6 @@ public sealed class ClusterSide(
         }
     }
 
-    private Task<NodeMeasured[]> AllAsync(NodeMeasure measure) =>
+    private Task<MeasureResult[]> MeasureAllAsync(MeasureRequest measure) =>
         Task.WhenAll(_nodes.Select(n => n.MeasureAsync(measure)));
 }

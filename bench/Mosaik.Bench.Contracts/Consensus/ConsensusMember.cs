@@ -12,15 +12,15 @@ public abstract class ConsensusMember : INodeRole
     private readonly Latencies _latencies = new();
     private readonly CancellationTokenSource _stop = new();
     private Task _load = Task.CompletedTask;
-    private long _done;
+    private long _completed;
 
     protected ConsensusPlan Plan { get; private set; } = ConsensusPlan.Parse("");
 
     /// <summary>The number of commands completed so far.</summary>
-    protected virtual long Done => Interlocked.Read(ref _done);
+    protected virtual long CompletedCount => Interlocked.Read(ref _completed);
 
     /// <summary>Further results that the member reports with each measurement.</summary>
-    protected virtual IReadOnlyDictionary<string, double>? Figures => null;
+    protected virtual IReadOnlyDictionary<string, double>? Details => null;
 
     /// <summary>Starts the member. It generates load once it is the leader.</summary>
     /// <param name="start">Address: its own endpoint; Key: the endpoints of all members, in the same order for all.</param>
@@ -29,25 +29,25 @@ public abstract class ConsensusMember : INodeRole
         ArgumentNullException.ThrowIfNull(start);
         Plan = ConsensusPlan.Parse(start.Variant);
         await OpenAsync(IPEndPoint.Parse(start.Address), [.. start.Key.Split(' ').Select(IPEndPoint.Parse)]);
-        _load = Task.Run(() => LoadAsync(_stop.Token));
+        _load = Task.Run(() => GenerateLoadAsync(_stop.Token));
         return new NodeReady(start.Address, "");
     }
 
-    public async Task<NodeMeasured> MeasureAsync(NodeMeasure measure)
+    public async Task<MeasureResult> MeasureAsync(MeasureRequest measure)
     {
         ArgumentNullException.ThrowIfNull(measure);
         if (_load.IsFaulted)
             await _load;
         _latencies.Reset();
         var meter = new ResourceMeter();
-        var cpu = OtherCpuSeconds();
-        var before = Done;
+        var cpu = ExternalCpuSeconds();
+        var before = CompletedCount;
         var start = Stopwatch.GetTimestamp();
         await Task.Delay(TimeSpan.FromSeconds(measure.WindowSeconds));
-        var done = Done - before;
+        var done = CompletedCount - before;
         var seconds = Stopwatch.GetElapsedTime(start).TotalSeconds;
-        var resources = meter.Stop().Plus(new Resources(CpuSeconds: OtherCpuSeconds() - cpu));
-        return new NodeMeasured(done, seconds, resources, Plan.InFlight == 1 ? _latencies.Summary() : null) { Figures = Figures };
+        var resources = meter.Stop().Plus(new Resources(CpuSeconds: ExternalCpuSeconds() - cpu));
+        return new MeasureResult(done, seconds, resources, Plan.InFlight == 1 ? _latencies.Summary() : null) { Details = Details };
     }
 
     public async ValueTask DisposeAsync()
@@ -68,7 +68,7 @@ public abstract class ConsensusMember : INodeRole
     }
 
     /// <summary>Starts the member; completes when a leader is known.</summary>
-    protected abstract Task OpenAsync(IPEndPoint own, IPEndPoint[] all);
+    protected abstract Task OpenAsync(IPEndPoint localEndPoint, IPEndPoint[] all);
 
     /// <summary>Completes when this member is the leader.</summary>
     protected abstract Task WaitForLeadershipAsync(CancellationToken cancellationToken);
@@ -82,9 +82,9 @@ public abstract class ConsensusMember : INodeRole
     protected abstract ValueTask CloseAsync();
 
     /// <summary>Returns the CPU time used so far by external servers, such as etcd.</summary>
-    protected virtual double OtherCpuSeconds() => 0;
+    protected virtual double ExternalCpuSeconds() => 0;
 
-    private async Task LoadAsync(CancellationToken stop)
+    private async Task GenerateLoadAsync(CancellationToken stop)
     {
         while (!stop.IsCancellationRequested)
         {
@@ -110,7 +110,7 @@ public abstract class ConsensusMember : INodeRole
             await ExecuteAsync(command);
             if (Plan.InFlight == 1)
                 _latencies.Record(start);
-            Interlocked.Increment(ref _done);
+            Interlocked.Increment(ref _completed);
         }
     }
 
@@ -118,11 +118,11 @@ public abstract class ConsensusMember : INodeRole
     private async Task FeedAsync(CancellationToken stop)
     {
         var command = NewCommand();
-        var underWay = new ValueTask[Plan.InFlight];
-        for (var i = 0; !stop.IsCancellationRequested; i = (i + 1) % underWay.Length)
+        var inFlight = new ValueTask[Plan.InFlight];
+        for (var i = 0; !stop.IsCancellationRequested; i = (i + 1) % inFlight.Length)
         {
-            await underWay[i];
-            underWay[i] = ExecuteAsync(command);
+            await inFlight[i];
+            inFlight[i] = ExecuteAsync(command);
         }
     }
 

@@ -5,9 +5,9 @@ namespace Mosaik.Bench.Contracts.Consensus;
 /// </summary>
 public static class ElectionTimes
 {
-    public static readonly TimeSpan Shortest = TimeSpan.FromMilliseconds(300);
+    public static readonly TimeSpan MinTimeout = TimeSpan.FromMilliseconds(300);
 
-    public static readonly TimeSpan Longest = TimeSpan.FromMilliseconds(600);
+    public static readonly TimeSpan MaxTimeout = TimeSpan.FromMilliseconds(600);
 
     public static readonly TimeSpan Heartbeat = TimeSpan.FromMilliseconds(50);
 }

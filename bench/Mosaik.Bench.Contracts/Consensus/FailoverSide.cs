@@ -9,16 +9,16 @@ public abstract class FailoverSide(string name) : IWorkloadSide
     private const int QuickKills = 2;
 
     // A random delay before each kill prevents the kills from synchronizing with the heartbeats.
-    private static readonly TimeSpan LongestRest = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan MaxKillDelay = TimeSpan.FromMilliseconds(200);
 
     public string Name => name;
 
     public bool IsEncrypted { get; init; }
 
-    public string? Missing { get; init; }
+    public string? UnavailableReason { get; init; }
 
     /// <summary>Whether the leader is frozen instead of killed, like a host that loses power.</summary>
-    public bool IsSilent { get; init; }
+    public bool FreezesLeader { get; init; }
 
     /// <summary>Whether the result is the median pause instead of the longest.</summary>
     public bool ReportsMedian { get; init; }
@@ -32,7 +32,7 @@ public abstract class FailoverSide(string name) : IWorkloadSide
         var start = Stopwatch.GetTimestamp();
         for (var kills = plan.IsQuick ? QuickKills : Kills; gaps.Count < kills;)
         {
-            await Task.Delay(LongestRest * Random.Shared.NextDouble());
+            await Task.Delay(MaxKillDelay * Random.Shared.NextDouble());
             gaps.Add((await KillLeaderAsync()).TotalMilliseconds);
             await RestoreAsync();
         }
@@ -52,7 +52,7 @@ public abstract class FailoverSide(string name) : IWorkloadSide
     protected void Fail(Process leader)
     {
         ArgumentNullException.ThrowIfNull(leader);
-        if (IsSilent)
+        if (FreezesLeader)
             Signals.Freeze(leader);
         else
             leader.Kill();

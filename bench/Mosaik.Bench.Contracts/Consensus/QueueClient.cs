@@ -12,7 +12,7 @@ public abstract class QueueClient : ConsensusMember
     private long _handled;
 
     /// <inheritdoc/>
-    protected override long Done => Interlocked.Read(ref _handled);
+    protected override long CompletedCount => Interlocked.Read(ref _handled);
 
     /// <inheritdoc/>
     protected override Task WaitForLeadershipAsync(CancellationToken cancellationToken) => Task.CompletedTask;

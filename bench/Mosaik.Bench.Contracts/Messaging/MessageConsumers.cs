@@ -14,11 +14,11 @@ public abstract class MessageConsumers : INodeRole
     private readonly Latencies _latencies = new();
     private long[][] _next = [];
     private long[] _pending = [];
-    private long[] _stopUntil = [];
+    private long[] _pausedUntil = [];
     private long _lost;
 
     /// <summary>Whether message loss leaves the round valid, because the transport is unreliable and only its latency is of interest.</summary>
-    protected virtual bool MayLose => false;
+    protected virtual bool AllowsLoss => false;
 
     protected MessagePlan Plan { get; private set; } = MessagePlan.Parse("");
 
@@ -28,15 +28,15 @@ public abstract class MessageConsumers : INodeRole
         Plan = MessagePlan.Parse(start.Variant);
         _next = [.. Enumerable.Range(0, Plan.Consumers).Select(_ => new long[Plan.Producers])];
         _pending = new long[Plan.Consumers];
-        _stopUntil = new long[Plan.Consumers];
+        _pausedUntil = new long[Plan.Consumers];
         return await OpenAsync(start);
     }
 
-    public async Task<NodeMeasured> MeasureAsync(NodeMeasure measure)
+    public async Task<MeasureResult> MeasureAsync(MeasureRequest measure)
     {
         ArgumentNullException.ThrowIfNull(measure);
-        if (Plan.StopsOne)
-            Volatile.Write(ref _stopUntil[0], Stopwatch.GetTimestamp() + (long)(MessagePlan.StopTime.TotalSeconds * Stopwatch.Frequency));
+        if (Plan.PausesFirstConsumer)
+            Volatile.Write(ref _pausedUntil[0], Stopwatch.GetTimestamp() + (long)(MessagePlan.PauseDuration.TotalSeconds * Stopwatch.Frequency));
         var broker = BrokerCpuSeconds();
         var lost = Interlocked.Read(ref _lost);
         var measured = await _window.MeasureAsync(measure, Plan.Rate > 0 ? _latencies.Summary : null, _latencies.Reset);
@@ -58,9 +58,9 @@ public abstract class MessageConsumers : INodeRole
     /// <summary>Records a received message. Calls for the same consumer must not overlap.</summary>
     protected void OnMessage(int consumer, ReadOnlySpan<byte> message)
     {
-        var (producer, number, scheduled) = MessageStamp.Read(message);
+        var (producer, number, scheduled) = BenchMessageHeader.Read(message);
         var next = _next[consumer][producer];
-        if (number != next && next != 0 && !MayLose && !(consumer == 0 && Plan.SparesOne))
+        if (number != next && next != 0 && !AllowsLoss && !(consumer == 0 && Plan.ExcludesFirstConsumer))
             Interlocked.Add(ref _lost, Math.Abs(number - next));
         _next[consumer][producer] = number + 1;
         if (Plan.Rate > 0)
@@ -75,14 +75,14 @@ public abstract class MessageConsumers : INodeRole
     {
         var pending = _pending[consumer];
         _pending[consumer] = 0;
-        if (pending > 0 && !(consumer == 0 && Plan.SparesOne))
+        if (pending > 0 && !(consumer == 0 && Plan.ExcludesFirstConsumer))
             _window.Add(pending);
     }
 
     /// <summary>Returns how much longer the consumer must pause reading.</summary>
-    protected TimeSpan StopOf(int consumer)
+    protected TimeSpan RemainingPause(int consumer)
     {
-        var until = Volatile.Read(ref _stopUntil[consumer]);
+        var until = Volatile.Read(ref _pausedUntil[consumer]);
         return until == 0 ? TimeSpan.Zero : TimeSpan.FromSeconds((double)(until - Stopwatch.GetTimestamp()) / Stopwatch.Frequency);
     }
 }

@@ -24,14 +24,14 @@ public abstract class MessageProducers : INodeRole
         {
             var producer = i;
             _loops.Add(Task.Factory.StartNew(
-                () => Plan.Rate > 0 ? KeepSchedule(producer) : SendAllAsync(producer),
+                () => Plan.Rate > 0 ? SendAtFixedRate(producer) : SendAllAsync(producer),
                 CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default).Unwrap());
         }
 
         return ready;
     }
 
-    public virtual async Task<NodeMeasured> MeasureAsync(NodeMeasure measure)
+    public virtual async Task<MeasureResult> MeasureAsync(MeasureRequest measure)
     {
         var measured = await _window.MeasureAsync(measure);
         // Rethrow any producer's failure, because it invalidates the measured rate.
@@ -73,12 +73,12 @@ public abstract class MessageProducers : INodeRole
         var message = NewMessage(Plan.Size);
         for (long number = 0; !_stopped; number++)
         {
-            MessageStamp.Write(message, producer, number, 0);
+            BenchMessageHeader.Write(message, producer, number, 0);
             await SendAsync(producer, message);
         }
     }
 
-    private Task KeepSchedule(int producer)
+    private Task SendAtFixedRate(int producer)
     {
         PreciseSleep.Prepare();
         var message = NewMessage(Plan.Size);
@@ -93,7 +93,7 @@ public abstract class MessageProducers : INodeRole
                 continue;
             }
 
-            MessageStamp.Write(message, producer, number++, due);
+            BenchMessageHeader.Write(message, producer, number++, due);
             var sending = SendAsync(producer, message);
             if (!sending.IsCompletedSuccessfully)
                 sending.AsTask().GetAwaiter().GetResult();

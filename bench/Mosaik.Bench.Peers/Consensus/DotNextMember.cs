@@ -28,14 +28,14 @@ public sealed class DotNextMember : ConsensusMember
     private WriteAheadLog? _log;
     private DirectoryInfo? _folder;
 
-    protected override async Task OpenAsync(IPEndPoint own, IPEndPoint[] all)
+    protected override async Task OpenAsync(IPEndPoint localEndPoint, IPEndPoint[] all)
     {
         IPersistentState state = Plan.HasLog ? _log = CreateLog() : new ConsensusOnlyState();
-        _cluster = new RaftCluster(new RaftCluster.TcpConfiguration(own)
+        _cluster = new RaftCluster(new RaftCluster.TcpConfiguration(localEndPoint)
         {
             ConfigurationStorage = new FixedMembers(all),
-            LowerElectionTimeout = (int)ElectionTimes.Shortest.TotalMilliseconds,
-            UpperElectionTimeout = (int)ElectionTimes.Longest.TotalMilliseconds,
+            LowerElectionTimeout = (int)ElectionTimes.MinTimeout.TotalMilliseconds,
+            UpperElectionTimeout = (int)ElectionTimes.MaxTimeout.TotalMilliseconds,
             TransmissionBlockSize = Block,
             ColdStart = false,
         })

@@ -13,8 +13,8 @@ namespace Mosaik.Bench.Peers.Consensus;
 public sealed class EtcdClientRole : ConsensusMember
 {
     private const int Keys = 256;
-    private static readonly TimeSpan AnswerTime = TimeSpan.FromSeconds(2);
-    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(50);
 
     private readonly ByteString[] _keys =
         [.. Enumerable.Range(0, Keys).Select(static i => ByteString.CopyFromUtf8($"key-{i:D3}"))];
@@ -22,9 +22,9 @@ public sealed class EtcdClientRole : ConsensusMember
     private EtcdClient? _client;
     private int _next;
 
-    protected override double OtherCpuSeconds() => Brokers.CpuSeconds("etcd");
+    protected override double ExternalCpuSeconds() => Brokers.CpuSeconds("etcd");
 
-    protected override async Task OpenAsync(IPEndPoint own, IPEndPoint[] all)
+    protected override async Task OpenAsync(IPEndPoint localEndPoint, IPEndPoint[] all)
     {
         _client = await ConnectToLeaderAsync(Plan.IsOnDisk ? Brokers.EtcdDiskPorts : null);
         foreach (var key in Plan.IsRead ? _keys : [])
@@ -60,7 +60,7 @@ public sealed class EtcdClientRole : ConsensusMember
         using var client = Connect(port);
         try
         {
-            var status = await client.StatusAsync(new StatusRequest(), deadline: DateTime.UtcNow + AnswerTime);
+            var status = await client.StatusAsync(new StatusRequest(), deadline: DateTime.UtcNow + ResponseTimeout);
             return status.Leader == status.Header.MemberId;
         }
         catch (Exception failure) when (failure is Grpc.Core.RpcException or OperationCanceledException)
@@ -80,7 +80,7 @@ public sealed class EtcdClientRole : ConsensusMember
                     return Connect(port);
             }
 
-            await Task.Delay(Pause);
+            await Task.Delay(RetryDelay);
         }
     }
 }

@@ -16,7 +16,7 @@ namespace Mosaik.Bench.Peers.Consensus;
 public sealed class EtcdFailoverSide(IReadOnlyList<int> ports) : FailoverSide("etcd")
 {
     private static readonly TimeSpan Period = TimeSpan.FromMilliseconds(5);
-    private static readonly TimeSpan PutTime = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan PutTimeout = TimeSpan.FromSeconds(2);
 
     private int _killed = -1;
 
@@ -28,7 +28,7 @@ public sealed class EtcdFailoverSide(IReadOnlyList<int> ports) : FailoverSide("e
 
     protected override async Task<TimeSpan> KillLeaderAsync()
     {
-        _killed = await LeaderAsync();
+        _killed = await FindLeaderAsync();
         var survivors = Enumerable.Range(0, ports.Count).Where(i => i != _killed)
             .Select(i => EtcdClientRole.Connect(ports[i])).ToList();
         var first = new TaskCompletionSource<long>(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -68,7 +68,7 @@ public sealed class EtcdFailoverSide(IReadOnlyList<int> ports) : FailoverSide("e
             try
             {
                 var key = ByteString.CopyFromUtf8("failover");
-                await client.PutAsync(new PutRequest { Key = key, Value = key }, deadline: DateTime.UtcNow + PutTime);
+                await client.PutAsync(new PutRequest { Key = key, Value = key }, deadline: DateTime.UtcNow + PutTimeout);
                 if (start > deadSince)
                     first.TrySetResult(Stopwatch.GetTimestamp());
             }
@@ -82,14 +82,14 @@ public sealed class EtcdFailoverSide(IReadOnlyList<int> ports) : FailoverSide("e
     protected override async Task RestoreAsync()
     {
         await Brokers.StartAsync(KilledName);
-        await LeaderAsync();
+        await FindLeaderAsync();
     }
 
     /// <summary>Waits until all servers respond, and returns the leader's index.</summary>
-    private async Task<int> LeaderAsync()
+    private async Task<int> FindLeaderAsync()
     {
-        var patience = Stopwatch.StartNew();
-        while (patience.Elapsed < TimeSpan.FromSeconds(30))
+        var stopwatch = Stopwatch.StartNew();
+        while (stopwatch.Elapsed < TimeSpan.FromSeconds(30))
         {
             var leads = await Task.WhenAll(ports.Select(EtcdClientRole.IsLeaderAsync));
             if (Array.TrueForAll(leads, static l => l is not null) && Array.FindIndex(leads, static l => l == true) is >= 0 and var leader)

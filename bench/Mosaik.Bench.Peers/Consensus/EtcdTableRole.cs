@@ -19,9 +19,9 @@ public sealed class EtcdTableRole : ConsensusMember
 
     private EtcdClient Client => _client ?? throw new InvalidOperationException("The client is not connected.");
 
-    protected override double OtherCpuSeconds() => Brokers.CpuSeconds("etcd");
+    protected override double ExternalCpuSeconds() => Brokers.CpuSeconds("etcd");
 
-    protected override async Task OpenAsync(IPEndPoint own, IPEndPoint[] all)
+    protected override async Task OpenAsync(IPEndPoint localEndPoint, IPEndPoint[] all)
     {
         (_client, _value) = (await EtcdClientRole.ConnectToLeaderAsync(Brokers.EtcdDiskPorts), ByteString.CopyFrom(new byte[Plan.Size]));
         await Client.DeleteRangeAsync("account/");

@@ -16,10 +16,10 @@ public sealed class JetStreamClient : QueueClient
     private Task _worker = Task.CompletedTask;
 
     /// <inheritdoc/>
-    protected override double OtherCpuSeconds() => Brokers.CpuSeconds("nats-server");
+    protected override double ExternalCpuSeconds() => Brokers.CpuSeconds("nats-server");
 
     /// <inheritdoc/>
-    protected override async Task OpenAsync(IPEndPoint own, IPEndPoint[] all)
+    protected override async Task OpenAsync(IPEndPoint localEndPoint, IPEndPoint[] all)
     {
         var stream = await _context.CreateStreamAsync(
             new StreamConfig(_name, [_name]) { Retention = StreamConfigRetention.Workqueue, Storage = StreamConfigStorage.File, NumReplicas = 3 });

@@ -16,10 +16,10 @@ public sealed class RabbitClient : QueueClient
     private IChannel _publisher = null!; // OpenAsync sets it
 
     /// <inheritdoc/>
-    protected override double OtherCpuSeconds() => Brokers.CpuSeconds("beam.smp");
+    protected override double ExternalCpuSeconds() => Brokers.CpuSeconds("beam.smp");
 
     /// <inheritdoc/>
-    protected override async Task OpenAsync(IPEndPoint own, IPEndPoint[] all)
+    protected override async Task OpenAsync(IPEndPoint localEndPoint, IPEndPoint[] all)
     {
         _publisher = await ConnectAsync(confirms: true);
         await _publisher.QueueDeclareAsync(

@@ -30,7 +30,7 @@ public static class Brokers
     private const double TicksPerSecond = 100;
 
     /// <summary>Returns why a compared system is unavailable, or null if it is running.</summary>
-    public static string? WhyMissing(string peer) => peer switch
+    public static string? GetUnavailableReason(string peer) => peer switch
     {
         "nats" => IsOpen(NatsPort) ? null : "nats-server is not running (bench/peers.sh start nats)",
         "rabbitmq" => RabbitPorts.All(IsOpen) ? null : "RabbitMQ is not running (bench/queue-peers.sh)",

@@ -8,8 +8,8 @@ namespace Mosaik.Bench.Peers.Messaging;
 /// </summary>
 internal sealed class CreditGate(MessagePlan plan)
 {
-    private const int MostMessages = 65_536;
-    private const int MostBytes = 16 * 1024 * 1024;
+    private const int MaxWindowMessages = 65_536;
+    private const int MaxWindowBytes = 16 * 1024 * 1024;
     private const int ReportsPerWindow = 4;
 
     private readonly Lock _lock = new();
@@ -45,5 +45,5 @@ internal sealed class CreditGate(MessagePlan plan)
         }
     }
 
-    private static int Window(MessagePlan plan) => Math.Clamp(MostBytes / plan.Size, 16, MostMessages);
+    private static int Window(MessagePlan plan) => Math.Clamp(MaxWindowBytes / plan.Size, 16, MaxWindowMessages);
 }

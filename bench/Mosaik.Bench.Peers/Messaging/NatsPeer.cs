@@ -60,7 +60,7 @@ public sealed class NatsConsumers : MessageConsumers
             while (subscription.Msgs.TryRead(out var message))
             {
                 OnMessage(consumer, message.Data);
-                var producer = MessageStamp.Read(message.Data).Producer;
+                var producer = BenchMessageHeader.Read(message.Data).Producer;
                 if (++counts[producer] % every != 0)
                     continue;
                 var report = new byte[12];
@@ -90,7 +90,7 @@ public sealed class NatsProducers : MessageProducers
             _gates.Add(gate);
             var credits = await connection.SubscribeCoreAsync<byte[]>(NatsPeer.CreditSubject(i));
             await connection.PingAsync();
-            _ = HearAsync(credits, gate);
+            _ = ReceiveCreditsAsync(credits, gate);
         }
 
         return new NodeReady("", "");
@@ -110,7 +110,7 @@ public sealed class NatsProducers : MessageProducers
             await connection.DisposeAsync();
     }
 
-    private static async Task HearAsync(INatsSub<byte[]> credits, CreditGate gate)
+    private static async Task ReceiveCreditsAsync(INatsSub<byte[]> credits, CreditGate gate)
     {
         await foreach (var report in credits.Msgs.ReadAllAsync())
         {

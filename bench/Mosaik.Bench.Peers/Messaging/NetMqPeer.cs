@@ -8,7 +8,7 @@ namespace Mosaik.Bench.Peers.Messaging;
 /// <summary>NetMQ PULL over TCP; one producer, one consumer, no broker.</summary>
 public sealed class NetMqConsumers : MessageConsumers
 {
-    private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
 
     private readonly PullSocket _socket = new();
     private volatile bool _stopped;
@@ -35,7 +35,7 @@ public sealed class NetMqConsumers : MessageConsumers
     {
         while (!_stopped)
         {
-            if (_socket.TryReceiveFrameBytes(Step, out var message))
+            if (_socket.TryReceiveFrameBytes(PollInterval, out var message))
                 OnMessage(0, message);
         }
     }
@@ -45,7 +45,7 @@ public sealed class NetMqConsumers : MessageConsumers
 public sealed class NetMqProducers : MessageProducers
 {
     internal const int HighWatermark = 100_000;
-    private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
 
     private readonly PushSocket _socket = new();
 
@@ -60,7 +60,7 @@ public sealed class NetMqProducers : MessageProducers
     // Always called on the same dedicated thread, as NetMQ sockets require.
     protected override ValueTask SendAsync(int producer, byte[] message)
     {
-        while (!_socket.TrySendFrame(Step, message) && !IsStopped)
+        while (!_socket.TrySendFrame(PollInterval, message) && !IsStopped)
         {
             // Retry until the consumer catches up.
         }

@@ -68,11 +68,11 @@ public sealed class RedisProducers : MessageProducers
     {
         // OpenAsync sets _gate and _publisher. The message is copied because the client holds the array until it has been written.
         await _gate!.EnterAsync();
-        var own = message.AsSpan().ToArray();
+        var copy = message.AsSpan().ToArray();
         if (++_sent % AwaitEvery == 0)
-            await _publisher!.PublishAsync(RedisPeer.Channel, own);
+            await _publisher!.PublishAsync(RedisPeer.Channel, copy);
         else
-            _publisher!.Publish(RedisPeer.Channel, own, CommandFlags.FireAndForget);
+            _publisher!.Publish(RedisPeer.Channel, copy, CommandFlags.FireAndForget);
     }
 
     protected override async ValueTask CloseAsync()

@@ -13,7 +13,7 @@ public sealed class RedisSetSide : IWorkloadSide
 
     public bool IsEncrypted => false;
 
-    public string? Missing => Brokers.WhyMissing("redis");
+    public string? UnavailableReason => Brokers.GetUnavailableReason("redis");
 
     public ValueTask StartAsync(RunPlan plan) => ValueTask.CompletedTask;
 

@@ -8,11 +8,11 @@ namespace Mosaik.Bench.Floors;
 internal static class CryptoFloors
 {
     /// <summary>Measures AES-GCM encryption, with either the transport's implementation or the base class library's.</summary>
-    public static FloorResult Seal(TimeSpan window, int length, bool byPlatform)
+    public static FloorResult Seal(TimeSpan window, int length, bool usePlatform)
     {
         const CipherSuite Suite = CipherSuite.Aes128GcmSha256;
         var key = new byte[16];
-        using var aead = byPlatform ? new PlatformAead(Suite, key) : Aead.Create(Suite, key);
+        using var aead = usePlatform ? new PlatformAead(Suite, key) : Aead.Create(Suite, key);
         var (nonce, data, tag) = (new byte[Aead.NonceLength], new byte[length], new byte[Aead.TagLength]);
         return Time(window, n =>
         {

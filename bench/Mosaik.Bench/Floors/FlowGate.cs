@@ -13,7 +13,7 @@ internal sealed class FlowGate
 
     private const int MaxIdleSteps = 10;
 
-    private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
     private readonly object _waiting = new();
     private long _sent;
@@ -55,7 +55,7 @@ internal sealed class FlowGate
             var (seen, idle) = (0L, 0);
             while (_isWaiting && _sent - Volatile.Read(ref _received) > MaxAhead / 2)
             {
-                if (Monitor.Wait(_waiting, Step))
+                if (Monitor.Wait(_waiting, PollInterval))
                     continue;
                 // Tolerate several intervals without progress: on a busy machine, the receiver may wait a long time for a CPU.
                 idle = Received == seen ? idle + 1 : 0;

@@ -83,7 +83,7 @@ internal static class UdpFloors
             },
             pinned ? 1 : null);
         var latencies = new Latencies();
-        var asking = NativeUdp.Run(
+        var clientThread = NativeUdp.Run(
             () =>
             {
                 var buffer = new byte[64];
@@ -104,7 +104,7 @@ internal static class UdpFloors
                 }
             },
             pinned ? 0 : null);
-        asking.Join();
+        clientThread.Join();
         Volatile.Write(ref stop, true);
         echo.Join();
         return Summarize(latencies);
@@ -119,14 +119,14 @@ internal static class UdpFloors
         var echo = EchoAsync(server, stop.Token);
         var latencies = new Latencies();
         var buffer = new byte[64];
-        await AskAsync(window / 4);
+        await PingAsync(window / 4);
         latencies.Reset();
-        await AskAsync(window);
+        await PingAsync(window);
         await stop.CancelAsync();
         await echo;
         return Summarize(latencies);
 
-        async Task AskAsync(TimeSpan duration)
+        async Task PingAsync(TimeSpan duration)
         {
             var start = Stopwatch.GetTimestamp();
             while (Stopwatch.GetElapsedTime(start) < duration)

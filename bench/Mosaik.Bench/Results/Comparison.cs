@@ -14,10 +14,10 @@ internal static class Comparison
     {
         var baseline = Run.Read(baselinePath);
         var runs = newPaths.Select(Run.Read).ToList();
-        var refusal = new[] { baseline }.Concat(runs).Select(r => r.Refusal(baseline)).FirstOrDefault(static r => r is not null);
-        if (refusal is not null)
+        var rejection = new[] { baseline }.Concat(runs).Select(r => r.GetRejectionReason(baseline)).FirstOrDefault(static r => r is not null);
+        if (rejection is not null)
         {
-            output.WriteLine($"refused: {refusal}");
+            output.WriteLine($"refused: {rejection}");
             return 3;
         }
 
@@ -39,7 +39,7 @@ internal static class Comparison
 
         if (confirmed > 0)
             return 1;
-        return requireMust && runs.Exists(r => !r.MeetsEveryMust(output)) ? 2 : 0;
+        return requireMust && runs.Exists(r => !r.MeetsRequiredTargets(output)) ? 2 : 0;
     }
 
     internal sealed record Ratio(double Median, int Rounds, double? Must, bool? MustMet);
@@ -71,16 +71,16 @@ internal static class Comparison
             return new Run(path, machineClass, schema, ratios);
         }
 
-        public string? Refusal(Run baseline) =>
+        public string? GetRejectionReason(Run baseline) =>
             MachineClass is null ? $"{Path} has no env line"
             : !string.Equals(MachineClass, baseline.MachineClass, StringComparison.Ordinal) ? $"{Path} is from another class of machine"
             : Schema != Lines.Schema ? $"{Path} has another schema"
             : Ratios.FirstOrDefault(static r => r.Value.Rounds < MinRounds) is { Key: { } key } ? $"{Path}: {key} has fewer than 3 rounds"
             : null;
 
-        public bool MeetsEveryMust(TextWriter output)
+        public bool MeetsRequiredTargets(TextWriter output)
         {
-            var missed = MustTable.Expected().Where(k => !Ratios.TryGetValue(k, out var r) || r.MustMet != true).ToList();
+            var missed = RequiredTargets.Expected().Where(k => !Ratios.TryGetValue(k, out var r) || r.MustMet != true).ToList();
             foreach (var key in missed)
                 output.WriteLine($"{Path}: {key}: MUST {(Ratios.ContainsKey(key) ? "missed" : "not shown")}");
             return missed.Count == 0;

@@ -5,7 +5,7 @@ namespace Mosaik.Bench.Results;
 /// <summary>Prints human-readable progress during a run, and a summary at its end.</summary>
 internal sealed class Summary(TextWriter output)
 {
-    private const int MustMissed = 2;
+    private const int TargetMissed = 2;
     private const int SideFailed = 3;
 
     private readonly List<string> _missed = [];
@@ -17,9 +17,9 @@ internal sealed class Summary(TextWriter output)
     /// <summary>Prints only a sample's additional results, which no ratio line contains.</summary>
     public void Show(SampleLine s)
     {
-        if (s is not { Discarded: false, Figures: { } figures })
+        if (s is not { Discarded: false, Figures: { } details })
             return;
-        var shown = string.Join(", ", figures.Select(static f => $"{f.Key} {Number(f.Value)}"));
+        var shown = string.Join(", ", details.Select(static f => $"{f.Key} {Number(f.Value)}"));
         output.WriteLine($"{s.Id} {s.Variant} {s.Peer}, round {s.Round}: {shown}");
     }
 
@@ -39,10 +39,10 @@ internal sealed class Summary(TextWriter output)
     }
 
     /// <summary>Reports that a requested ratio could not be measured. A required (MUST) target then counts as missed.</summary>
-    public void NotShown(string name, bool hasMust)
+    public void ReportNotMeasured(string name, bool hasTarget)
     {
         output.WriteLine($"{name}: not shown");
-        if (hasMust)
+        if (hasTarget)
             _missed.Add(name);
     }
 
@@ -53,13 +53,13 @@ internal sealed class Summary(TextWriter output)
     }
 
     /// <returns>The exit code: 0 success, 2 a required target missed or not measured, 3 a measured system failed.</returns>
-    public int End()
+    public int Finish()
     {
         output.WriteLine(
             _failed.Count > 0 ? $"failed: {string.Join("; ", _failed)}"
             : _missed.Count > 0 ? $"missed: {string.Join("; ", _missed)}"
             : "every target met");
-        return _failed.Count > 0 ? SideFailed : _missed.Count > 0 ? MustMissed : 0;
+        return _failed.Count > 0 ? SideFailed : _missed.Count > 0 ? TargetMissed : 0;
     }
 
     private static string Name(RatioLine r) => $"{r.Id} {r.Variant} / {r.Peer} {r.Placement}";

@@ -12,7 +12,7 @@ namespace Mosaik.Bench.Running;
 internal sealed class MachineNoise
 {
     /// <summary>A round is noisy if other processes use more cores than this.</summary>
-    private const double MaxForeignCores = 0.5;
+    private const double MaxOtherCores = 0.5;
 
     private const double MaxStealPercent = 1;
 
@@ -24,13 +24,13 @@ internal sealed class MachineNoise
 
     /// <summary>Finishes the measurement.</summary>
     /// <returns>The steal time in percent, and why the round is noisy (null if it is not).</returns>
-    public (double StealPercent, string? Reason) End()
+    public (double StealPercent, string? Reason) Stop()
     {
         var after = Read();
         var seconds = Stopwatch.GetElapsedTime(_start).TotalSeconds;
-        var foreign = (after.Busy - _before.Busy - (after.Own - _before.Own)) / TicksPerSecond / seconds;
+        var otherCores = (after.Busy - _before.Busy - (after.Own - _before.Own)) / TicksPerSecond / seconds;
         var steal = 100.0 * (after.Steal - _before.Steal) / Math.Max(1, after.Total - _before.Total);
-        return (steal, foreign > MaxForeignCores ? "load" : steal > MaxStealPercent ? "steal" : null);
+        return (steal, otherCores > MaxOtherCores ? "load" : steal > MaxStealPercent ? "steal" : null);
     }
 
     private static Ticks Read()
@@ -41,8 +41,8 @@ internal sealed class MachineNoise
         var all = Numbers(File.ReadLines("/proc/stat").First(), skip: 1);
         // utime, stime, cutime and cstime are fields 14 to 17. Skip the process name first, because it may contain spaces.
         var stat = File.ReadAllText("/proc/self/stat");
-        var own = Numbers(stat[(stat.LastIndexOf(')') + 1)..], skip: 11);
-        return new Ticks(all[0] + all[1] + all[2], own[0] + own[1] + own[2] + own[3], all[7], all.Sum());
+        var self = Numbers(stat[(stat.LastIndexOf(')') + 1)..], skip: 11);
+        return new Ticks(all[0] + all[1] + all[2], self[0] + self[1] + self[2] + self[3], all[7], all.Sum());
     }
 
     private static long[] Numbers(string line, int skip) =>

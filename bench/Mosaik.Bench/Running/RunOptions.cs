@@ -13,7 +13,7 @@ internal sealed record RunOptions(bool IsQuick, int Rounds, IReadOnlyList<Placem
     private static readonly TimeSpan FullOpenLoopWindow = TimeSpan.FromSeconds(10);
 
     /// <summary>The total time budget for repeating noisy rounds.</summary>
-    public TimeSpan RepeatTime => IsQuick ? TimeSpan.FromSeconds(20) : TimeSpan.MaxValue;
+    public TimeSpan RepeatBudget => IsQuick ? TimeSpan.FromSeconds(20) : TimeSpan.MaxValue;
 
     /// <summary>The names of the compared systems to run. Empty means all.</summary>
     public IReadOnlyList<string> Peers { get; init; } = [];

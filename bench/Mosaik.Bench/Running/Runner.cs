@@ -17,9 +17,9 @@ internal sealed class Runner(ResultWriter writer, Summary summary, RunOptions op
 
     private readonly string _runId = Guid.CreateVersion7().ToString("N");
     private readonly Dictionary<string, double> _floors = new(StringComparer.Ordinal);
-    private TimeSpan _repeatTime = options.RepeatTime;
+    private TimeSpan _repeatBudget = options.RepeatBudget;
 
-    public void Begin()
+    public void WriteEnvironment()
     {
         writer.Write(Machine.Describe(_runId));
     }
@@ -62,9 +62,9 @@ internal sealed class Runner(ResultWriter writer, Summary summary, RunOptions op
         var plan = new RunPlan(variant, placement, Processes(workload), warmUp, window, options.IsQuick);
         var peers = workload.Peers(variant).Select(static make => make())
             .Where(p => options.Peers.Count == 0 || options.Peers.Contains(p.Name, StringComparer.Ordinal)).ToList();
-        foreach (var absent in peers.Where(static p => p.Missing is not null))
-            summary.NotShown($"{workload.Id} {variant} / {absent.Name} {Name(placement)}: {absent.Missing}", workload.Targets(variant, absent.Name) is not null);
-        peers.RemoveAll(static p => p.Missing is not null);
+        foreach (var absent in peers.Where(static p => p.UnavailableReason is not null))
+            summary.ReportNotMeasured($"{workload.Id} {variant} / {absent.Name} {Name(placement)}: {absent.UnavailableReason}", workload.Targets(variant, absent.Name) is not null);
+        peers.RemoveAll(static p => p.UnavailableReason is not null);
         var rounds = new List<Round>();
         for (var round = 1; round <= options.Rounds; round++)
         {
@@ -99,11 +99,11 @@ internal sealed class Runner(ResultWriter writer, Summary summary, RunOptions op
                 samples.Add(sample);
             }
 
-            var (steal, reason) = noise.End();
+            var (steal, reason) = noise.Stop();
             if (samples.Exists(static s => s.LossPercent > 0))
                 reason = "loss";
-            var taken = Stopwatch.GetElapsedTime(start);
-            var isLast = attempt == MaxRepeats || taken > _repeatTime;
+            var elapsed = Stopwatch.GetElapsedTime(start);
+            var isLast = attempt == MaxRepeats || elapsed > _repeatBudget;
             var isKept = reason is null || (isLast && reason != "loss");
             for (var i = 0; i < sides.Length; i++)
                 WriteSample(workload, plan, sides[i], i == 0 ? "ours" : "peer", round, samples[i], load, steal, !isKept, reason);
@@ -111,7 +111,7 @@ internal sealed class Runner(ResultWriter writer, Summary summary, RunOptions op
                 return new Round(samples[0], samples[1..], reason is not null, steal);
             if (isLast)
                 return null;
-            _repeatTime -= taken;
+            _repeatBudget -= elapsed;
         }
     }
 
@@ -155,7 +155,7 @@ internal sealed class Runner(ResultWriter writer, Summary summary, RunOptions op
             (double)resources.AllocatedBytes / operations, resources.CpuSeconds * 1e6 / operations,
             [resources.Gen0, resources.Gen1, resources.Gen2], resources.PeakResidentBytes, sample.LossPercent, load, steal,
             isDiscarded, reason)
-        { Figures = sample.Figures };
+        { Figures = sample.Details };
         writer.Write(line);
         summary.Show(line);
     }
@@ -167,7 +167,7 @@ internal sealed class Runner(ResultWriter writer, Summary summary, RunOptions op
         var target = plan.Placement == workload.Placements[0] ? targets(plan.Variant, peer) : null;
         if (rounds.Count == 0)
         {
-            summary.NotShown($"{workload.Id} {plan.Variant} / {peer} {Name(plan.Placement)}", target is not null);
+            summary.ReportNotMeasured($"{workload.Id} {plan.Variant} / {peer} {Name(plan.Placement)}", target is not null);
             return;
         }
 
@@ -175,7 +175,7 @@ internal sealed class Runner(ResultWriter writer, Summary summary, RunOptions op
         var theirs = rounds.ConvertAll(r => r.Peers[index]);
         var ratios = ours.Zip(theirs, (o, t) => o.IsHigherBetter ? valueOf(o) / valueOf(t) : valueOf(t) / valueOf(o)).ToList();
         var median = Median(ratios);
-        var judged = workload.JudgesWorstRound ? ratios.Min() : median;
+        var checkedRatio = workload.ChecksWorstRound ? ratios.Min() : median;
         var floor = workload.Floor is { } name
             && (_floors.TryGetValue($"{name}/{plan.Placement}", out var value) || _floors.TryGetValue($"{name}/{Placement.Free}", out value))
             ? new FloorReference(name, value)
@@ -184,7 +184,7 @@ internal sealed class Runner(ResultWriter writer, Summary summary, RunOptions op
             _runId, workload.Id, plan.Variant, peer, Name(plan.Placement), plan.Processes, metric, median, ratios.Min(),
             ratios.Max(), rounds.Count, rounds.Count(static r => r.IsNoisy), Median(ours.ConvertAll(s => valueOf(s))),
             Median(theirs.ConvertAll(s => valueOf(s))), ours[0].Unit, floor, target?.Must, target?.Stretch,
-            target is null ? null : judged >= target.Must, target?.Stretch is { } stretch ? judged >= stretch : null)
+            target is null ? null : checkedRatio >= target.Must, target?.Stretch is { } stretch ? checkedRatio >= stretch : null)
         {
             StealPct = rounds.Average(static r => r.StealPercent),
             OursCpuUsPerOp = Median(ours.ConvertAll(CpuPerOperation)),

@@ -43,10 +43,10 @@ internal static class ThrottledSoak
             await Task.WhenAll(nodes.Select(static node => node.DisposeAsync().AsTask()));
         }
 
-        Task<NodeMeasured[]> MeasureAsync(double window) => Task.WhenAll(nodes.Select(node => node.MeasureAsync(new NodeMeasure(0, window, 0))));
+        Task<MeasureResult[]> MeasureAsync(double window) => Task.WhenAll(nodes.Select(node => node.MeasureAsync(new MeasureRequest(0, window, 0))));
     }
 
-    private static long TermOf(NodeMeasured[] measured) => (long)measured.Max(static m => m.Figures![StoredMapMember.Term]); // the role reports it
+    private static long TermOf(MeasureResult[] measured) => (long)measured.Max(static m => m.Details![StoredMapMember.Term]); // the role reports it
 
     private static void Throttle(Process process, CancellationToken stop)
     {

@@ -1,9 +1,9 @@
 using Mosaik.Bench.Contracts;
 using Mosaik.Bench.Floors;
 using Mosaik.Bench.Peers;
+using Mosaik.Bench.Workloads.ColdStart;
 using Mosaik.Bench.Workloads.Collections;
 using Mosaik.Bench.Workloads.Disks;
-using Mosaik.Bench.Workloads.Fresh;
 using Mosaik.Bench.Workloads.Groups;
 using Mosaik.Bench.Workloads.Jobs;
 using Mosaik.Bench.Workloads.Micro;
@@ -19,11 +19,11 @@ internal static class Catalog
 {
     private const double MegaByte = 1e6;
     private const long GibiByte = 1L << 30;
-    private const string Encrypted = "datapath-x10";
+    private const string EncryptedDatapath = "datapath-x10";
 
     public static IReadOnlyList<Workload> All { get; } =
     [
-        X1(), Q1(), Q2(), Q3(), Q4(), Q5(), .. FreshWorkloads.All, .. StreamWorkloads.All, .. GroupWorkloads.All, .. CollectionWorkloads.All,
+        X1(), Q1(), Q2(), Q3(), Q4(), Q5(), .. ColdStartWorkloads.All, .. StreamWorkloads.All, .. GroupWorkloads.All, .. CollectionWorkloads.All,
         .. DiskWorkloads.All, .. TableWorkloads.All, .. WebWorkloads.All,
         .. JobWorkloads.All,
     ];
@@ -80,8 +80,8 @@ internal static class Catalog
             CreateRole),
             static () => new QuinnSide((int)(GibiByte >> 20)),
         ],
-        Targets = static (_, peer) => peer switch { Encrypted => new Target(0.60, 0.80), "quinn" => new Target(1.3, 1.5), _ => null },
-        Floor = Encrypted,
+        Targets = static (_, peer) => peer switch { EncryptedDatapath => new Target(0.60, 0.80), "quinn" => new Target(1.3, 1.5), _ => null },
+        Floor = EncryptedDatapath,
     };
 
     private static Workload Q2() => new(
@@ -105,11 +105,11 @@ internal static class Catalog
         ["rate=25000", "rate=250000"], 2, [Placement.Free])
     {
         QuickVariants = ["rate=25000"],
-        Ours = static _ => new StrangersSide("mosaik", StrangersTarget.Endpoint, CreateRole),
+        Ours = static _ => new FloodSide("mosaik", FloodTarget.Endpoint, CreateRole),
         Peers = static _ =>
         [
-            static () => new StrangersSide("undisturbed", StrangersTarget.None, CreateRole),
-            static () => new StrangersSide("sent-elsewhere", StrangersTarget.Elsewhere, CreateRole),
+            static () => new FloodSide("undisturbed", FloodTarget.None, CreateRole),
+            static () => new FloodSide("sent-elsewhere", FloodTarget.Elsewhere, CreateRole),
         ],
         // The higher rate has no target: on two cores, generating the flood alone costs over 10 %, as "sent-elsewhere" shows.
         Targets = static (variant, peer) => (variant, peer) is ("rate=25000", "undisturbed") ? new Target(0.9, null) : null,
@@ -132,7 +132,7 @@ internal static class Catalog
         Ours = static _ => ManyConnections("mosaik", "quic-sinks", "quic-sources"),
         Peers = static _ => [static () => ManyConnections("sslstream", "ssl-sinks", "ssl-sources")],
         Targets = static (_, _) => null,
-        Floor = Encrypted,
+        Floor = EncryptedDatapath,
     };
 
     /// <summary>Measures the throughput of one stream between two processes. This is Q1, and the reference for other benchmarks.</summary>
@@ -144,8 +144,8 @@ internal static class Catalog
         QueueMember.Role => new QueueMember(),
         "quic-sink" => new QuicSink(),
         "quic-source" => new QuicSource(),
-        "quic-sink-among-strangers" => new SinkAmongStrangers(),
-        "quic-strangers" => new Strangers(),
+        "quic-sink-among-strangers" => new FloodedSink(),
+        "quic-strangers" => new FloodSender(),
         "quic-echo-server" => new QuicEchoServer(),
         "quic-echo-clients" => new QuicEchoClients(),
         "quic-request-server" => new QuicRequestServer(),
@@ -156,7 +156,7 @@ internal static class Catalog
         "quic-sources" => new QuicSources(),
         "ssl-sinks" => new SslSinks(),
         "ssl-sources" => new SslSources(),
-        _ => FreshWorkloads.CreateRole(name) ?? StreamWorkloads.CreateRole(name) ?? GroupWorkloads.CreateRole(name)
+        _ => ColdStartWorkloads.CreateRole(name) ?? StreamWorkloads.CreateRole(name) ?? GroupWorkloads.CreateRole(name)
             ?? CollectionWorkloads.CreateRole(name) ?? PeerList.CreateRole(name) ?? DiskWorkloads.CreateRole(name) ?? TableWorkloads.CreateRole(name)
             ?? throw new ArgumentOutOfRangeException(nameof(name), name, "unknown role"),
     };
@@ -167,7 +167,7 @@ internal static class Catalog
     private static TwoNodeSide ManyConnections(string name, string sinkRole, string sourceRole) => new(
         name, sinkRole, sourceRole, measureAtServer: true, "MB/s", MegaByte, Start(concurrency: 64), 0, CreateRole)
     {
-        ShowsProcessorTime = true,
+        ReportsCpuTime = true,
     };
 
     private static NodeStart Start(int concurrency) => new("", "", concurrency, 64 * 1024);

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Globalization;
 using Mosaik.Discovery;
 using Mosaik.Discovery.Protocol.Bootstrap;
+using Mosaik.Discovery.Protocol.Rust;
 using Mosaik.Hosting.Settings;
 using Mosaik.Mainline;
 using Mosaik.Mainline.Driver;

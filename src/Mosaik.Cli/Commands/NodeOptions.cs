@@ -163,7 +163,7 @@ internal static class NodeOptions
         HelpName = "TEXT",
         Description =
             "The display name of this node in top, ui and logs. Default: the command and host name, such as sub@web-1.",
-        CustomParser = static result => Read(result, result.Tokens[0].Value, static text => SettingText.Read(text) is var name && RecentNames.IsName(name)
+        CustomParser = static result => Read(result, result.Tokens[0].Value, static text => SettingText.Read(text) is var name && RecentNames.IsValidName(name)
             ? name
             : throw new FormatException(
                 $"The name must have at most {RecentNames.MaxLength} characters, all of them visible.")),
@@ -294,7 +294,7 @@ internal static class NodeOptions
         var peers = ItemsOf(result, ListText.SplitPeers);
         foreach (var peer in peers)
         {
-            if (PeerSetting.ProblemOf(peer) is { } problem)
+            if (PeerSetting.Validate(peer) is { } problem)
                 result.AddError($"{NameOf(result)} must have the form {PeerSyntax}: {problem}");
         }
 

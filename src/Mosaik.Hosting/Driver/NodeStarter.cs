@@ -105,7 +105,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             throw Section.Invalid(nameof(settings.Format), $"is {configured}, but the program calls UseFormat with {format}: remove one of the two");
         var options = new NetworkOptions
         {
-            Name = settings.Name ?? (RecentNames.IsName(Environment.MachineName) ? Environment.MachineName : null), // only a named node learns the names of its peers
+            Name = settings.Name ?? (RecentNames.IsValidName(Environment.MachineName) ? Environment.MachineName : null), // only a named node learns the names of its peers
             SecretKey = settings.Secret,
             Key = settings.Key,
             PreviousKey = settings.PreviousKey,

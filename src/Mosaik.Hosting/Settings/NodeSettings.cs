@@ -125,7 +125,7 @@ internal sealed record NodeSettings
         _ => throw new FormatException("the value must be Cubic or Bbr"),
     };
 
-    private static string ReadName(string text) => SettingText.Read(text) is var name && RecentNames.IsName(name)
+    private static string ReadName(string text) => SettingText.Read(text) is var name && RecentNames.IsValidName(name)
         ? name
         : throw new FormatException(
             $"the value must have at most {RecentNames.MaxLength} characters, none of them invisible");
@@ -135,7 +135,7 @@ internal sealed record NodeSettings
         : throw new FormatException("the value must be the UUID that 'mosaik status' shows; omit the setting for the first deployment");
 
     private static string ReadPeer(string text) =>
-        PeerSetting.ProblemOf(text) is { } problem ? throw new FormatException(problem) : text;
+        PeerSetting.Validate(text) is { } problem ? throw new FormatException(problem) : text;
 
     private static int? ReadReplicas(string text) => int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var count) && count > 0
         ? count

@@ -149,7 +149,7 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
         try
         {
             var addresses = await Dns.GetHostAddressesAsync(node[..colon], AddressFamily.InterNetwork, cancellationToken)
-                .OrLeaveAsync(cancellationToken).ConfigureAwait(false);
+                .WaitOrAbandonAsync(cancellationToken).ConfigureAwait(false);
             return addresses.Select(a => new IPEndPoint(a, port));
         }
         catch (SocketException)

@@ -14,11 +14,11 @@ internal sealed partial class ConverterBuilder
         IEnumerableTypeShape<TEnumerable, TElement> enumerableShape, object? state = null)
     {
         if (enumerableShape.Rank > 1)
-            throw Refuse<TEnumerable>("multidimensional arrays are not supported");
+            throw Unsupported<TEnumerable>("multidimensional arrays are not supported");
         if (enumerableShape.IsAsyncEnumerable)
-            throw Refuse<TEnumerable>("asynchronous sequences are not supported");
+            throw Unsupported<TEnumerable>("asynchronous sequences are not supported");
         if (IsStack(typeof(TEnumerable)))
-            throw Refuse<TEnumerable>("its elements would be deserialized in reverse order; use Stack<T> or a list");
+            throw Unsupported<TEnumerable>("its elements would be deserialized in reverse order; use Stack<T> or a list");
 
         var element = enumerableShape.IsSetType
             ? ConverterOf(enumerableShape.ElementType)
@@ -38,15 +38,15 @@ internal sealed partial class ConverterBuilder
         if (typeof(TEnumerable).IsDefined(typeof(InlineArrayAttribute), inherit: false))
             return new InlineArrayConverter<TEnumerable, TElement>(element);
         if (enumerableShape.ConstructionStrategy == CollectionConstructionStrategy.None)
-            throw Refuse<TEnumerable>("it has no usable constructor or factory method");
+            throw Unsupported<TEnumerable>("it has no usable constructor or factory method");
 
         var isOrdered = enumerableShape.SupportedComparer == CollectionComparerOptions.Comparer;
         if (!enumerableShape.IsSetType)
-            return ExtendedCollectionConverter<TEnumerable>.Around(new EnumerableConverter<TEnumerable, TElement>(enumerableShape, element, isOrderedSet: false));
+            return ExtendedCollectionConverter<TEnumerable>.WrapIfNeeded(new EnumerableConverter<TEnumerable, TElement>(enumerableShape, element, isOrderedSet: false));
         if (!isOrdered)
-            return ExtendedCollectionConverter<TEnumerable>.Around(new UnorderedSetConverter<TEnumerable, TElement>(enumerableShape, element));
+            return ExtendedCollectionConverter<TEnumerable>.WrapIfNeeded(new UnorderedSetConverter<TEnumerable, TElement>(enumerableShape, element));
         RequireComparable<TEnumerable, TElement>();
-        return ExtendedCollectionConverter<TEnumerable>.Around(new EnumerableConverter<TEnumerable, TElement>(enumerableShape, element, isOrderedSet: true));
+        return ExtendedCollectionConverter<TEnumerable>.WrapIfNeeded(new EnumerableConverter<TEnumerable, TElement>(enumerableShape, element, isOrderedSet: true));
     }
 
     public override object? VisitDictionary<TDictionary, TKey, TValue>(
@@ -57,14 +57,14 @@ internal sealed partial class ConverterBuilder
         if (typeof(TDictionary) == typeof(Dictionary<TKey, TValue>))
             return new DictionaryConverter<TKey, TValue>(key, value);
         if (dictionaryShape.ConstructionStrategy == CollectionConstructionStrategy.None)
-            throw Refuse<TDictionary>("it has no usable constructor or factory method");
+            throw Unsupported<TDictionary>("it has no usable constructor or factory method");
 
         var order = dictionaryShape.SupportedComparer == CollectionComparerOptions.Comparer ? MapOrder.Keys
-            : typeof(TDictionary).IsAssignableTo(typeof(OrderedDictionary<TKey, TValue>)) ? MapOrder.Own
+            : typeof(TDictionary).IsAssignableTo(typeof(OrderedDictionary<TKey, TValue>)) ? MapOrder.Preserved
             : MapOrder.Bytes;
         if (order == MapOrder.Keys)
             RequireComparable<TDictionary, TKey>();
-        return ExtendedCollectionConverter<TDictionary>.Around(new MapConverter<TDictionary, TKey, TValue>(dictionaryShape, key, value, order));
+        return ExtendedCollectionConverter<TDictionary>.WrapIfNeeded(new MapConverter<TDictionary, TKey, TValue>(dictionaryShape, key, value, order));
     }
 
     // The visitor state for a collection whose elements are annotated as non-nullable.
@@ -87,7 +87,7 @@ internal sealed partial class ConverterBuilder
 
     // Bypasses the cache, which has one converter per run-time type.
     private PostcardConverter<T> ConverterWithoutNulls<T>(ITypeShape<T> shape) =>
-        shape is IEnumerableTypeShape or IDictionaryTypeShape && HasStringArgument(typeof(T)) && !HasOwnConverter(shape)
+        shape is IEnumerableTypeShape or IDictionaryTypeShape && HasStringArgument(typeof(T)) && !HasPredefinedConverter(shape)
             ? (PostcardConverter<T>)shape.Accept(this, NoNulls)! // the builder returns converters
             : ConverterOf(shape);
 
@@ -98,7 +98,7 @@ internal sealed partial class ConverterBuilder
     {
         if (!typeof(IComparable<T>).IsAssignableFrom(typeof(T)) && !typeof(IComparable).IsAssignableFrom(typeof(T))
             && Nullable.GetUnderlyingType(typeof(T)) is null)
-            throw Refuse<TCollection>(
+            throw Unsupported<TCollection>(
                 $"{typeof(T)} is not comparable, so a sorted collection cannot order its elements");
     }
 

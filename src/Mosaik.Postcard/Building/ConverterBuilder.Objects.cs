@@ -15,9 +15,9 @@ internal sealed partial class ConverterBuilder
         if (IsOptional(typeof(T)))
             return objectShape.Properties.Single(p => p.Name == nameof(Optional<int>.Value)).Accept(this, OptionalValue);
         if (IsUnmapped(typeof(T)))
-            throw Refuse<T>("the postcard format has no representation for this type");
+            throw Unsupported<T>("the postcard format has no representation for this type");
         if (objectShape.Constructor is not { } constructor)
-            throw Refuse<T>("it has no public constructor, no constructor with [ConstructorShape], and no declared "
+            throw Unsupported<T>("it has no public constructor, no constructor with [ConstructorShape], and no declared "
                 + "derived types");
 
         var parameters = constructor.Parameters;
@@ -25,7 +25,7 @@ internal sealed partial class ConverterBuilder
         {
             if (WireMember.Find(objectShape, parameter) is null)
             {
-                throw Refuse<T>("no readable property or field has both the name and the type of the constructor parameter "
+                throw Unsupported<T>("no readable property or field has both the name and the type of the constructor parameter "
                     + $"'{parameter.Name}', {parameter.ParameterType.Type}");
             }
         }
@@ -34,20 +34,20 @@ internal sealed partial class ConverterBuilder
         foreach (var property in objectShape.Properties)
         {
             var member = members.Find(m => m.Property == property);
-            if (member is null && HiddenState.IsHeldBy(property))
-                throw RefuseMember<T>(property.Name);
+            if (member is null && HiddenState.IsStoredIn(property))
+                throw UnsettableMember<T>(property.Name);
             if (member is not null && !property.HasGetter)
-                throw Refuse<T>($"the member '{property.Name}' has a setter but no getter");
+                throw Unsupported<T>($"the member '{property.Name}' has a setter but no getter");
             if (member is { Parameter: null, IsLate: false } && parameters.Count > 0)
-                throw Refuse<T>($"the member '{property.Name}' cannot be set while the object is constructed");
+                throw Unsupported<T>($"the member '{property.Name}' cannot be set while the object is constructed");
         }
 
-        if (members.Count == 0 && !ReferenceEquals(state, Variant) && HiddenState.IsIn(typeof(T)))
-            throw Refuse<T>("none of its state is publicly readable and settable, so it would be deserialized empty");
+        if (members.Count == 0 && !ReferenceEquals(state, Variant) && HiddenState.ExistsIn(typeof(T)))
+            throw Unsupported<T>("none of its state is publicly readable and settable, so it would be deserialized empty");
         var converter = (PostcardConverter<T>)constructor.Accept(this, members)!; // VisitConstructor returns a converter
         GetterProbe<T>[] probes =
         [
-            .. objectShape.Properties.Where(p => p.HasGetter && !members.Exists(m => m.Property == p) && HiddenState.MayBeShownBy(p))
+            .. objectShape.Properties.Where(p => p.HasGetter && !members.Exists(m => m.Property == p) && HiddenState.MayBeExposedBy(p))
                 .Select(p => (GetterProbe<T>)p.Accept(this, Probe)!), // VisitProperty returns a probe
             .. members.Where(m => custom.Count == 0 && HiddenState.MayBeConvertedTwice(m)).Select(m => (GetterProbe<T>)m.Property.Accept(this, ExactProbe)!), // as above
         ];
@@ -104,7 +104,7 @@ internal sealed partial class ConverterBuilder
 
         // A custom converter handles null itself.
         if (converter.GetType().Assembly == typeof(PostcardConverter).Assembly && annotations.Unsupported is { } nullable)
-            throw Refuse<TDeclaringType>($"elements of '{propertyShape.Name}' may be null, which postcard supports only for strings and "
+            throw Unsupported<TDeclaringType>($"elements of '{propertyShape.Name}' may be null, which postcard supports only for strings and "
                 + $"Optional<{nullable.Name}>");
         var member = (WireMember)state!; // passed by VisitConstructor
         var isOption = IsOption(propertyShape);

@@ -25,7 +25,7 @@ internal sealed partial class ConverterBuilder(FrozenDictionary<Type, PostcardCo
         if (typeShape.AttributeProvider.GetCustomAttribute<PostcardConverterAttribute>(inherit: false) is { } attribute)
         {
             return Activator.CreateInstance(attribute.ConverterType) as PostcardConverter<T>
-                ?? throw Refuse<T>($"its converter {attribute.ConverterType} does not derive from PostcardConverter<{typeof(T).Name}>");
+                ?? throw Unsupported<T>($"its converter {attribute.ConverterType} does not derive from PostcardConverter<{typeof(T).Name}>");
         }
 
         return BuiltInConverters.Find(typeof(T)) ?? typeShape.Accept(this);
@@ -53,7 +53,7 @@ internal sealed partial class ConverterBuilder(FrozenDictionary<Type, PostcardCo
         foreach (var unionCase in unionShape.UnionCases)
         {
             if (unionCase.Tag is < 0 or > MaxUnionTag || !tags.Add(unionCase.Tag))
-                throw Refuse<TUnion>($"the tag {unionCase.Tag} of {unionCase.Name} is a duplicate or is outside the range 0 to {MaxUnionTag}");
+                throw Unsupported<TUnion>($"the tag {unionCase.Tag} of {unionCase.Name} is a duplicate or is outside the range 0 to {MaxUnionTag}");
             cases[unionCase.Index] = (UnionCase<TUnion>)unionCase.Accept(this)!; // VisitUnionCase returns a case
         }
 
@@ -72,25 +72,25 @@ internal sealed partial class ConverterBuilder(FrozenDictionary<Type, PostcardCo
 
     public override object? VisitFunction<TFunction, TArgumentState, TResult>(
         IFunctionTypeShape<TFunction, TArgumentState, TResult> functionShape, object? state = null) =>
-        throw Refuse<TFunction>("delegates are not supported");
+        throw Unsupported<TFunction>("delegates are not supported");
 
     private const int MaxUnionTag = ushort.MaxValue;
 
-    private bool HasOwnConverter(ITypeShape shape) =>
+    private bool HasPredefinedConverter(ITypeShape shape) =>
         custom.ContainsKey(shape.Type) || BuiltInConverters.Find(shape.Type) is not null
         || shape.AttributeProvider.GetCustomAttribute<PostcardConverterAttribute>(inherit: false) is not null;
 
     private PostcardConverter<T> ConverterOf<T>(ITypeShape<T> shape) =>
         (PostcardConverter<T>)self.Invoke(shape, this)!; // the converter for a shape of T is always a PostcardConverter<T>
 
-    private NotSupportedException RefuseMember<T>(string member) => new(
-        $"{typeof(T)} cannot be encoded as postcard{Place()}: its member '{member}' has no public setter, so it would "
+    private NotSupportedException UnsettableMember<T>(string member) => new(
+        $"{typeof(T)} cannot be encoded as postcard{FormatPath()}: its member '{member}' has no public setter, so it would "
         + "be deserialized empty. Add a public 'set' or 'init' accessor or a constructor parameter of the same name and type, add "
         + "[PropertyShape] or [JsonInclude] to use a private setter, or exclude the member with [PropertyShape(Ignore = true)].");
 
-    private string Place() => _path.Count == 0 ? "" : $" (reached through {string.Join(" → ", _path.Reverse())})";
+    private string FormatPath() => _path.Count == 0 ? "" : $" (reached through {string.Join(" → ", _path.Reverse())})";
 
-    private NotSupportedException Refuse<T>(string reason) => new(
-        $"{typeof(T)} cannot be encoded as postcard{Place()}: {reason}. Set Format to DatumFormat.Json(), register a "
+    private NotSupportedException Unsupported<T>(string reason) => new(
+        $"{typeof(T)} cannot be encoded as postcard{FormatPath()}: {reason}. Set Format to DatumFormat.Json(), register a "
         + "PostcardConverter for the type with the serializer, or use your own type with a PostcardConverterAttribute.");
 }

@@ -9,13 +9,13 @@ namespace Mosaik.Postcard.Building;
 /// <summary>Detects object state that serialization would omit, so that the type is rejected instead of silently losing data.</summary>
 internal static class HiddenState
 {
-    private const BindingFlags OwnFields =
+    private const BindingFlags DeclaredFields =
         BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
 
     /// <summary>
     /// Whether a member stores a value instead of computing it: it is a field, has a setter, or has a compiler-generated getter.
     /// </summary>
-    public static bool IsHeldBy(IPropertyShape property) => property.MemberInfo switch
+    public static bool IsStoredIn(IPropertyShape property) => property.MemberInfo switch
     {
         FieldInfo => true,
         PropertyInfo p => p.SetMethod is not null
@@ -28,19 +28,19 @@ internal static class HiddenState
     /// </summary>
     [UnconditionalSuppressMessage("Trimming", "IL2075", Justification =
         "Without dynamic code, fields may have been trimmed, so every collection is checked.")]
-    public static bool MayBeShownBy(IPropertyShape property)
+    public static bool MayBeExposedBy(IPropertyShape property)
     {
         var isCollection = IsCollection(property.PropertyType.Type);
         if (isCollection && !RuntimeFeature.IsDynamicCodeSupported)
             return true;
-        for (var part = property.DeclaringType.Type; part is not null; part = part.BaseType)
+        for (var current = property.DeclaringType.Type; current is not null; current = current.BaseType)
         {
-            foreach (var field in part.GetFields(OwnFields).Where(static f => !f.IsPublic))
+            foreach (var field in current.GetFields(DeclaredFields).Where(static f => !f.IsPublic))
             {
-                var isOfAnotherProperty = field.Name.EndsWith("k__BackingField", StringComparison.Ordinal);
+                var isBackingField = field.Name.EndsWith("k__BackingField", StringComparison.Ordinal);
                 if (string.Equals(PlainName(field.Name), property.Name, StringComparison.OrdinalIgnoreCase)
-                    || (isCollection && !isOfAnotherProperty && IsCollection(field.FieldType))
-                    || (!isOfAnotherProperty && IsNumber(field.FieldType) && IsNumber(property.PropertyType.Type)))
+                    || (isCollection && !isBackingField && IsCollection(field.FieldType))
+                    || (!isBackingField && IsNumber(field.FieldType) && IsNumber(property.PropertyType.Type)))
                     return true;
             }
         }
@@ -52,15 +52,15 @@ internal static class HiddenState
     [UnconditionalSuppressMessage("Trimming", "IL2070", Justification =
         "Trimmed fields are missed, but framework types, the likeliest mistake, are recognized by namespace.")]
     [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "The same holds for base types.")]
-    public static bool IsIn(Type type)
+    public static bool ExistsIn(Type type)
     {
         if (type == typeof(ValueTuple))
             return false;
         if (type.Namespace is { } name && (name == "System" || name.StartsWith("System.", StringComparison.Ordinal)))
             return true;
-        for (var part = type; part is not null && part != typeof(object); part = part.BaseType)
+        for (var current = type; current is not null && current != typeof(object); current = current.BaseType)
         {
-            if (part.GetFields(OwnFields).Length > 0)
+            if (current.GetFields(DeclaredFields).Length > 0)
                 return true;
         }
 

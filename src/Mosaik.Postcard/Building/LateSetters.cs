@@ -14,7 +14,7 @@ internal sealed class LateSetters : TypeShapeVisitor
     private static readonly LateSetters Instance = new();
 
     public static bool CanSet(IPropertyShape property) =>
-        property.HasGetter && HiddenState.IsHeldBy(property) && (Included(property) is not null || RefillOf(property.PropertyType) is not null);
+        property.HasGetter && HiddenState.IsStoredIn(property) && (Included(property) is not null || RefillOf(property.PropertyType) is not null);
 
     /// <summary>Creates the setter of a member. <see cref="CanSet"/> must be true for it.</summary>
     public static Setter<TOwner, T> Of<TOwner, T>(IPropertyShape<TOwner, T> property)

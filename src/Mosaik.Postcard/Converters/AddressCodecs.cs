@@ -15,7 +15,7 @@ internal readonly struct IPAddressCodec : IValueCodec<IPAddress>
     public static void Write(ref PostcardWriter writer, IPAddress value)
     {
         if (value is null)
-            Null.Refuse<IPAddress>();
+            NullValue.Throw<IPAddress>();
         var isV4 = value.AddressFamily == AddressFamily.InterNetwork;
         writer.WriteByte(isV4 ? V4 : V6);
         value.TryWriteBytes(writer.Take(isV4 ? 4 : 16), out _);
@@ -39,7 +39,7 @@ internal readonly struct IPEndPointCodec : IValueCodec<IPEndPoint>
     public static void Write(ref PostcardWriter writer, IPEndPoint value)
     {
         if (value is null)
-            Null.Refuse<IPEndPoint>();
+            NullValue.Throw<IPEndPoint>();
         IPAddressCodec.Write(ref writer, value.Address);
         writer.WriteUInt16((ushort)value.Port);
     }

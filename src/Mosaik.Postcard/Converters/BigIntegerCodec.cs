@@ -8,7 +8,7 @@ namespace Mosaik.Postcard.Converters;
 /// </summary>
 internal readonly struct BigIntegerCodec : IValueCodec<BigInteger>
 {
-    private const int Digit = sizeof(uint);
+    private const int DigitSize = sizeof(uint);
 
     public static int MinimumSize => 2;
 
@@ -16,13 +16,13 @@ internal readonly struct BigIntegerCodec : IValueCodec<BigInteger>
     {
         writer.WriteSByte((sbyte)value.Sign);
         var bytes = value.IsZero ? [] : BigInteger.Abs(value).ToByteArray(isUnsigned: true);
-        writer.WriteCount((bytes.Length + Digit - 1) / Digit);
-        Span<byte> last = stackalloc byte[Digit];
-        for (var at = 0; at < bytes.Length; at += Digit)
+        writer.WriteCount((bytes.Length + DigitSize - 1) / DigitSize);
+        Span<byte> digitBytes = stackalloc byte[DigitSize];
+        for (var at = 0; at < bytes.Length; at += DigitSize)
         {
-            last.Clear();
-            bytes.AsSpan(at, Math.Min(Digit, bytes.Length - at)).CopyTo(last);
-            writer.WriteUInt32(BinaryPrimitives.ReadUInt32LittleEndian(last));
+            digitBytes.Clear();
+            bytes.AsSpan(at, Math.Min(DigitSize, bytes.Length - at)).CopyTo(digitBytes);
+            writer.WriteUInt32(BinaryPrimitives.ReadUInt32LittleEndian(digitBytes));
         }
     }
 
@@ -32,14 +32,14 @@ internal readonly struct BigIntegerCodec : IValueCodec<BigInteger>
         value = default;
         if (!reader.TryReadSByte(out var sign) || !reader.TryReadCount(minimumElementSize: 1, out var count))
             return false;
-        if (sign is < -1 or > 1 || count > Array.MaxLength / Digit)
+        if (sign is < -1 or > 1 || count > Array.MaxLength / DigitSize)
             return reader.Fail(PostcardError.InvalidValue, start);
-        var bytes = new byte[count * Digit]; // bounded, because each digit uses at least one input byte
+        var bytes = new byte[count * DigitSize]; // bounded, because each digit uses at least one input byte
         for (var i = 0; i < count; i++)
         {
             if (!reader.TryReadUInt32(out var digit))
                 return false;
-            BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(i * Digit), digit);
+            BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(i * DigitSize), digit);
         }
 
         value = new BigInteger(bytes, isUnsigned: true) * sign;

@@ -12,7 +12,7 @@ internal readonly struct ByteArrayCodec : IValueCodec<byte[]>
     public static void Write(ref PostcardWriter writer, byte[] value)
     {
         if (value is null)
-            Null.Refuse<byte[]>();
+            NullValue.Throw<byte[]>();
         writer.WriteBytes(value);
     }
 
@@ -62,7 +62,7 @@ internal readonly struct ImmutableBytesCodec : IValueCodec<ImmutableArray<byte>>
     public static void Write(ref PostcardWriter writer, ImmutableArray<byte> value)
     {
         if (value.IsDefault)
-            Null.Refuse<ImmutableArray<byte>>();
+            NullValue.Throw<ImmutableArray<byte>>();
         writer.WriteBytes(value.AsSpan());
     }
 

@@ -11,11 +11,11 @@ internal readonly struct DateOnlyCodec : IValueCodec<DateOnly>
     {
         writer.WriteByte(Length);
         var text = writer.Take(Length);
-        Rfc3339.Put(text, 0, 4, value.Year);
+        Rfc3339.WriteDigits(text, 0, 4, value.Year);
         text[4] = (byte)'-';
-        Rfc3339.Put(text, 5, 2, value.Month);
+        Rfc3339.WriteDigits(text, 5, 2, value.Month);
         text[7] = (byte)'-';
-        Rfc3339.Put(text, 8, 2, value.Day);
+        Rfc3339.WriteDigits(text, 8, 2, value.Day);
     }
 
     public static bool TryRead(ref PostcardReader reader, out DateOnly value)
@@ -24,8 +24,8 @@ internal readonly struct DateOnlyCodec : IValueCodec<DateOnly>
         value = default;
         if (!reader.TryReadUtf8(out var text))
             return false;
-        if (text.Length != Length || !Rfc3339.TryGet(text, 0, 4, out var year) || text[4] != '-'
-            || !Rfc3339.TryGet(text, 5, 2, out var month) || text[7] != '-' || !Rfc3339.TryGet(text, 8, 2, out var day)
+        if (text.Length != Length || !Rfc3339.TryParseDigits(text, 0, 4, out var year) || text[4] != '-'
+            || !Rfc3339.TryParseDigits(text, 5, 2, out var month) || text[7] != '-' || !Rfc3339.TryParseDigits(text, 8, 2, out var day)
             || year < 1 || month is < 1 or > 12 || day < 1 || day > DateTime.DaysInMonth(year, month))
             return reader.Fail(PostcardError.InvalidValue, start);
         value = new DateOnly(year, month, day);
@@ -48,12 +48,12 @@ internal readonly struct TimeOnlyCodec : IValueCodec<TimeOnly>
         var length = SecondsEnd + Rfc3339.FractionLength(fraction);
         writer.WriteByte((byte)length);
         var text = writer.Take(length);
-        Rfc3339.Put(text, 0, 2, value.Hour);
+        Rfc3339.WriteDigits(text, 0, 2, value.Hour);
         text[2] = (byte)':';
-        Rfc3339.Put(text, 3, 2, value.Minute);
+        Rfc3339.WriteDigits(text, 3, 2, value.Minute);
         text[5] = (byte)':';
-        Rfc3339.Put(text, 6, 2, value.Second);
-        Rfc3339.PutFraction(text[SecondsEnd..], fraction);
+        Rfc3339.WriteDigits(text, 6, 2, value.Second);
+        Rfc3339.WriteFraction(text[SecondsEnd..], fraction);
     }
 
     public static bool TryRead(ref PostcardReader reader, out TimeOnly value)
@@ -62,10 +62,10 @@ internal readonly struct TimeOnlyCodec : IValueCodec<TimeOnly>
         value = default;
         if (!reader.TryReadUtf8(out var text))
             return false;
-        if (text.Length < SecondsEnd || !Rfc3339.TryGet(text, 0, 2, out var hour) || text[2] != ':'
-            || !Rfc3339.TryGet(text, 3, 2, out var minute) || text[5] != ':' || !Rfc3339.TryGet(text, 6, 2, out var second)
+        if (text.Length < SecondsEnd || !Rfc3339.TryParseDigits(text, 0, 2, out var hour) || text[2] != ':'
+            || !Rfc3339.TryParseDigits(text, 3, 2, out var minute) || text[5] != ':' || !Rfc3339.TryParseDigits(text, 6, 2, out var second)
             || hour > 23 || minute > 59 || second > 60
-            || !Rfc3339.TryFraction(text, SecondsEnd, out var fraction, out var end) || end != text.Length)
+            || !Rfc3339.TryParseFraction(text, SecondsEnd, out var fraction, out var end) || end != text.Length)
             return reader.Fail(PostcardError.InvalidValue, start);
 
         // A leap second maps to the last tick of second 59, as in Rfc3339.

@@ -7,14 +7,14 @@ namespace Mosaik.Postcard.Converters;
 internal static class Elements
 {
     // A reference plus the smallest heap object. Elements that encode to zero bytes are charged this against the reader's memory limit.
-    private const int SmallestObject = 32;
+    private const int MinObjectSize = 32;
 
-    public static int MemoryOf<T>() => RuntimeHelpers.IsReferenceOrContainsReferences<T>()
-        ? Unsafe.SizeOf<T>() + SmallestObject
+    public static int EstimateMemory<T>() => RuntimeHelpers.IsReferenceOrContainsReferences<T>()
+        ? Unsafe.SizeOf<T>() + MinObjectSize
         : Unsafe.SizeOf<T>();
 
     public static bool TryReadCount<T>(ref PostcardReader reader, PostcardConverter<T> element, out int count) =>
-        reader.TryReadCount(element.MinimumSize, MemoryOf<T>(), out count);
+        reader.TryReadCount(element.MinimumSize, EstimateMemory<T>(), out count);
 
     public static bool TryReadArray<T>(
         ref PostcardReader reader, PostcardConverter<T> element, [MaybeNullWhen(false)] out T[] array)

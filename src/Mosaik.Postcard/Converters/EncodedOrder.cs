@@ -23,7 +23,7 @@ internal ref struct EncodedOrder(int count)
     public void Mark(int start, int keyEnd, int end)
     {
         if (_count == count)
-            PostcardWriter.Refuse("The collection was modified during serialization.");
+            PostcardWriter.ThrowEncodeError("The collection was modified during serialization.");
         _entries[_count++] = new Entry(start, keyEnd - start, end - start);
     }
 
@@ -33,7 +33,7 @@ internal ref struct EncodedOrder(int count)
     public readonly void Apply(ref PostcardWriter writer, int start, bool keepOrder = false)
     {
         if (_count != count)
-            PostcardWriter.Refuse("The collection was modified during serialization.");
+            PostcardWriter.ThrowEncodeError("The collection was modified during serialization.");
         var written = writer.WrittenMutable[start..];
         if (!keepOrder && !IsAscending(written, start))
         {

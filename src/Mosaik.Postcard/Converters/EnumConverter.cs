@@ -42,7 +42,7 @@ internal sealed class EnumConverter<TEnum> : PostcardConverter<TEnum>
     {
         var number = ToNumber(value);
         if (number >= _denseCount && !IsValid(number))
-            PostcardWriter.Refuse($"{_type} has no member with the value {value}.");
+            PostcardWriter.ThrowEncodeError($"{_type} has no member with the value {value}.");
         writer.WriteUInt64(number);
     }
 
@@ -96,6 +96,6 @@ internal sealed class EnumConverter<TEnum> : PostcardConverter<TEnum>
         return new LayoutNode(
             _isFlags ? NodeKind.Flags : NodeKind.Enum,
             LayoutBuilder.NameOf(_type),
-            [.. members.Select(static m => new LayoutMember(LayoutCodec.Shorten(m.Name), LayoutMember.NoType, m.Value))]);
+            [.. members.Select(static m => new LayoutMember(LayoutCodec.Truncate(m.Name), LayoutMember.NoType, m.Value))]);
     }
 }

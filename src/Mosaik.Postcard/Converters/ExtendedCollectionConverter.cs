@@ -16,9 +16,9 @@ internal sealed class ExtendedCollectionConverter<T>(PostcardConverter<T> inner,
 
     /// <summary>Wraps <paramref name="inner"/> if the application's collection type declares auto-properties.</summary>
     [UnconditionalSuppressMessage("Trimming", "IL2090", Justification = "Properties that the trimmer has removed are missed.")]
-    public static PostcardConverter<T> Around(PostcardConverter<T> inner) => Array.FindAll(typeof(T).GetProperties(BindingFlags.Instance | BindingFlags.Public), static p =>
+    public static PostcardConverter<T> WrapIfNeeded(PostcardConverter<T> inner) => Array.FindAll(typeof(T).GetProperties(BindingFlags.Instance | BindingFlags.Public), static p =>
         p.DeclaringType?.Namespace?.Split('.')[0] is not ("System" or "Microsoft") && p.GetMethod?.IsDefined(typeof(CompilerGeneratedAttribute), inherit: false) == true
-        && p.GetIndexParameters().Length == 0 && p.GetCustomAttribute<PropertyShapeAttribute>()?.Ignore != true) is [_, ..] own ? new ExtendedCollectionConverter<T>(inner, own) : inner;
+        && p.GetIndexParameters().Length == 0 && p.GetCustomAttribute<PropertyShapeAttribute>()?.Ignore != true) is [_, ..] autoProperties ? new ExtendedCollectionConverter<T>(inner, autoProperties) : inner;
 
     public override void Write(ref PostcardWriter writer, in T value)
     {
@@ -30,7 +30,7 @@ internal sealed class ExtendedCollectionConverter<T>(PostcardConverter<T> inner,
             var (written, read) = (property.GetValue(value), property.GetValue(copy));
             if (written is string or IFormattable or bool ? !written.Equals(read) : written?.GetType() != read?.GetType())
             {
-                PostcardWriter.Refuse(
+                PostcardWriter.ThrowEncodeError(
                     $"The member '{property.Name}' of {typeof(T)} would be lost, because only the elements of a collection are serialized. "
                     + "Move it to a type that contains the collection, or exclude it with [PropertyShape(Ignore = true)].");
             }

@@ -8,19 +8,19 @@ namespace Mosaik.Postcard.Converters;
 /// </summary>
 internal abstract class GetterProbe<TOwner>(string name)
 {
-    private int _proven;
+    private int _verifiedSize;
 
     public string Name => name;
 
-    /// <summary>The largest <see cref="SizeIn"/> that has survived a round trip. A race between threads only causes a repeated check.</summary>
-    public int Proven
+    /// <summary>The largest <see cref="GetSize"/> that has survived a round trip. A race between threads only causes a repeated check.</summary>
+    public int VerifiedSize
     {
-        get => Volatile.Read(ref _proven);
-        set => Volatile.Write(ref _proven, value);
+        get => Volatile.Read(ref _verifiedSize);
+        set => Volatile.Write(ref _verifiedSize, value);
     }
 
     /// <summary>Returns a collection's count, 0 for a default or empty value, 1 for any other value, or null if the getter throws.</summary>
-    public abstract int? SizeIn(TOwner owner);
+    public abstract int? GetSize(TOwner owner);
 
     /// <summary>Whether the member is serialized but has a different value in the deserialized <paramref name="copy"/>.</summary>
     public abstract bool IsChanged(TOwner owner, TOwner copy);
@@ -33,11 +33,11 @@ internal sealed class GetterProbe<TOwner, T>(string name, Getter<TOwner, T> gett
     public override bool IsChanged(TOwner owner, TOwner copy) => isSerialized && !EqualityComparer<T>.Default.Equals(getter(ref owner), getter(ref copy));
 
     /// <inheritdoc/>
-    public override int? SizeIn(TOwner owner)
+    public override int? GetSize(TOwner owner)
     {
         // A scalar's size cannot exceed 1, so its getter need not run again.
-        if (Proven > 0 && (isSerialized || typeof(T).IsPrimitive || typeof(T) == typeof(decimal)))
-            return Proven;
+        if (VerifiedSize > 0 && (isSerialized || typeof(T).IsPrimitive || typeof(T) == typeof(decimal)))
+            return VerifiedSize;
         try
         {
             var value = getter(ref owner);

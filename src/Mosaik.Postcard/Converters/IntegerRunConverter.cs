@@ -9,21 +9,21 @@ internal sealed class IntegerRunConverter<T, TCodec> : ValueConverter<T, TCodec>
     where TCodec : struct, IValueCodec<T>
 {
     // Limits the output space that is reserved at a time.
-    private const int WrittenAtOnce = 256;
+    private const int WriteBatchSize = 256;
 
     public override void WriteMany(ref PostcardWriter writer, scoped ReadOnlySpan<T> values)
     {
-        while (VarintRuns.IsSupported && values.Length >= VarintRuns.Block)
+        while (VarintRuns.IsSupported && values.Length >= VarintRuns.BlockSize)
         {
-            var part = values[..Math.Min(values.Length, WrittenAtOnce)];
+            var part = values[..Math.Min(values.Length, WriteBatchSize)];
             writer.Reserve(part.Length * VarintRuns.MaxNumberBytes);
             var count = VarintRuns.Write(part, writer.Free, out var length);
             writer.Advance(length);
             values = values[count..];
-            if (part.Length - count >= VarintRuns.Block)
+            if (part.Length - count >= VarintRuns.BlockSize)
             {
-                WriteEach(ref writer, values[..VarintRuns.Block]);
-                values = values[VarintRuns.Block..];
+                WriteEach(ref writer, values[..VarintRuns.BlockSize]);
+                values = values[VarintRuns.BlockSize..];
             }
         }
 
@@ -34,14 +34,14 @@ internal sealed class IntegerRunConverter<T, TCodec> : ValueConverter<T, TCodec>
     {
         while (!values.IsEmpty)
         {
-            if (VarintRuns.IsSupported && values.Length >= VarintRuns.Block)
+            if (VarintRuns.IsSupported && values.Length >= VarintRuns.BlockSize)
             {
                 var count = VarintRuns.Read(reader.Unread, values, reader.IsCanonical, out var used);
                 reader.Advance(used);
                 values = values[count..];
             }
 
-            var each = values[..Math.Min(values.Length, VarintRuns.Block)];
+            var each = values[..Math.Min(values.Length, VarintRuns.BlockSize)];
             for (var i = 0; i < each.Length; i++)
             {
                 if (!TCodec.TryRead(ref reader, out each[i]))

@@ -42,7 +42,7 @@ internal readonly struct JsonNodeCodec<T> : IValueCodec<T>
     public static void Write(ref PostcardWriter writer, T value)
     {
         if (value is null)
-            Null.Refuse<T>();
+            NullValue.Throw<T>();
         JsonText.Write(ref writer, Encoding.UTF8.GetBytes(value.ToJsonString()));
     }
 
@@ -82,7 +82,7 @@ internal static class JsonText
             while (reader.Read())
             {
                 if (reader is { CurrentDepth: >= PostcardReader.MaxDepth, TokenType: JsonTokenType.StartArray or JsonTokenType.StartObject })
-                    PostcardWriter.Refuse("The JSON value is nested more than 64 levels deep.");
+                    PostcardWriter.ThrowEncodeError("The JSON value is nested more than 64 levels deep.");
             }
         }
 

@@ -17,7 +17,7 @@ internal sealed class DictionaryConverter<TKey, TValue>(PostcardConverter<TKey> 
     public override void Write(ref PostcardWriter writer, in Dictionary<TKey, TValue> value)
     {
         if (value is null)
-            Null.Refuse<Dictionary<TKey, TValue>>();
+            NullValue.Throw<Dictionary<TKey, TValue>>();
         writer.Enter();
         writer.WriteCount(value.Count);
         var origin = writer.Position;
@@ -71,7 +71,7 @@ internal enum MapOrder
     Keys,
 
     /// <summary>The enumeration order is part of the value and is preserved, as for OrderedDictionary.</summary>
-    Own,
+    Preserved,
 }
 
 /// <summary>Converts any map type other than Dictionary, using its type shape.</summary>
@@ -114,13 +114,13 @@ internal sealed class MapConverter<TMap, TKey, TValue> : PostcardConverter<TMap>
     public override void Write(ref PostcardWriter writer, in TMap value)
     {
         if (value is null)
-            Null.Refuse<TMap>();
+            NullValue.Throw<TMap>();
         var map = _get(value);
         writer.Enter();
         writer.WriteCount(map.Count);
         var origin = writer.Position;
         var order = new EncodedOrder(map.Count);
-        var entries = _order == MapOrder.Keys && WireOrder<TKey>.IsOther
+        var entries = _order == MapOrder.Keys && WireOrder<TKey>.RequiresSorting
             ? map.OrderBy(static e => e.Key, WireOrder<TKey>.Comparer)
             : map.AsEnumerable();
         foreach (var (k, v) in entries)
@@ -176,7 +176,7 @@ internal sealed class MapReader<TKey, TValue>(
     public bool TryReadCount(ref PostcardReader reader, out int count) =>
         reader.TryReadCount(
             (int)Math.Min((long)key.MinimumSize + value.MinimumSize, int.MaxValue),
-            Elements.MemoryOf<KeyValuePair<TKey, TValue>>(),
+            Elements.EstimateMemory<KeyValuePair<TKey, TValue>>(),
             out count);
 
     public bool TryRead(
@@ -216,13 +216,13 @@ internal sealed class MapReader<TKey, TValue>(
         entries = order == MapOrder.Keys ? CollapseOrdered(items) : CollapseUnordered(items);
 
         // An order-preserving map has no order check that would catch duplicate keys, so compare the counts.
-        return order != MapOrder.Own || !reader.IsCanonical || entries.Length == items.Length
+        return order != MapOrder.Preserved || !reader.IsCanonical || entries.Length == items.Length
             || reader.Fail(PostcardError.NotCanonical, start);
     }
 
     private bool TryCheckOrder(ref PostcardReader reader, ref State state, TKey k, int start)
     {
-        if (order == MapOrder.Own)
+        if (order == MapOrder.Preserved)
             return true;
         var isFirst = state.PreviousStart < 0;
         var inOrder = order == MapOrder.Keys

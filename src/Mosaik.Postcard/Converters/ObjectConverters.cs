@@ -28,16 +28,16 @@ internal abstract class ObjectConverter<T>(MemberWriter<T>[] members) : Postcard
         if (!typeof(T).IsValueType)
         {
             if (value is null)
-                Null.Refuse<T>();
+                NullValue.Throw<T>();
             if (value.GetType() != typeof(T))
-                RefuseSubclass(value.GetType());
+                ThrowUndeclaredSubclass(value.GetType());
         }
 
         writer.Enter();
         ref var owner = ref Unsafe.AsRef(in value);
-        if (writer.IsExplaining)
+        if (writer.TracksErrorPath)
         {
-            WriteExplaining(ref writer, ref owner);
+            WriteWithErrorPath(ref writer, ref owner);
         }
         else
         {
@@ -69,7 +69,7 @@ internal abstract class ObjectConverter<T>(MemberWriter<T>[] members) : Postcard
         return true;
     }
 
-    private static void RefuseSubclass(Type type) => PostcardWriter.Refuse(
+    private static void ThrowUndeclaredSubclass(Type type) => PostcardWriter.ThrowEncodeError(
         $"A {type} was serialized as {typeof(T)} and would be deserialized as that base class. Add [DerivedTypeShape(typeof("
         + $"{type.Name}), Tag = …)] to {typeof(T).Name} for each derived class that you serialize.");
 
@@ -81,7 +81,7 @@ internal abstract class ObjectConverter<T>(MemberWriter<T>[] members) : Postcard
         return member.TryRead(ref substitute, ref owner) || reader.Fail(substitute.Error);
     }
 
-    private void WriteExplaining(ref PostcardWriter writer, ref T owner)
+    private void WriteWithErrorPath(ref PostcardWriter writer, ref T owner)
     {
         foreach (var member in members)
         {
@@ -91,7 +91,7 @@ internal abstract class ObjectConverter<T>(MemberWriter<T>[] members) : Postcard
             }
             catch (PostcardEncodeException error)
             {
-                error.NoteWay(typeof(T), member.Name);
+                error.PrependToPath(typeof(T), member.Name);
                 throw;
             }
         }

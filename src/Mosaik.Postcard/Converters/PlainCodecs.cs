@@ -212,7 +212,7 @@ internal readonly struct StringCodec : IValueCodec<string>
     public static void Write(ref PostcardWriter writer, string value)
     {
         if (value is null)
-            Null.Refuse<string>();
+            NullValue.Throw<string>();
         writer.WriteString(value);
     }
 

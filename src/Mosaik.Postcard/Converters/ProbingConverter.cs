@@ -22,8 +22,8 @@ internal sealed class ProbingConverter<T>(PostcardConverter<T> inner, GetterProb
         inner.Write(ref writer, in value);
         foreach (var probe in probes)
         {
-            if (probe.SizeIn(value) is { } size && size > probe.Proven)
-                Try(probe, value, size, writer.Written[start..]);
+            if (probe.GetSize(value) is { } size && size > probe.VerifiedSize)
+                VerifyRoundTrip(probe, value, size, writer.Written[start..]);
         }
     }
 
@@ -34,20 +34,20 @@ internal sealed class ProbingConverter<T>(PostcardConverter<T> inner, GetterProb
     internal override bool TryReadOutermost(ref PostcardReader reader, [MaybeNullWhen(false)] out T value) =>
         inner.TryReadOutermost(ref reader, out value);
 
-    private void Try(GetterProbe<T> probe, T value, int size, ReadOnlySpan<byte> image)
+    private void VerifyRoundTrip(GetterProbe<T> probe, T value, int size, ReadOnlySpan<byte> encoded)
     {
         // A decoding failure is ignored here, and reported when the value is actually read.
-        var isRead = inner.TryDecode(image, out var copy).IsSuccess;
+        var isRead = inner.TryDecode(encoded, out var copy).IsSuccess;
         if (isRead && probe.IsChanged(value, copy!)) // copy is set on success
-            PostcardWriter.Refuse($"The constructor of {typeof(T)} changes the member '{probe.Name}' each time it is read. Convert the value in a factory method instead.");
-        if (isRead && probe.SizeIn(copy!) < size) // copy is set on success
+            PostcardWriter.ThrowEncodeError($"The constructor of {typeof(T)} changes the member '{probe.Name}' each time it is read. Convert the value in a factory method instead.");
+        if (isRead && probe.GetSize(copy!) < size) // copy is set on success
         {
-            PostcardWriter.Refuse(
+            PostcardWriter.ThrowEncodeError(
                 $"The member '{probe.Name}' of {typeof(T)} exposes a private field and has no public setter, so its value would "
                 + "be lost. Add an 'init' accessor or a constructor parameter of the same name and type, add [PropertyShape] to the field to "
                 + "serialize the field, or exclude the member with [PropertyShape(Ignore = true)].");
         }
 
-        probe.Proven = size;
+        probe.VerifiedSize = size;
     }
 }

@@ -20,18 +20,18 @@ internal static class Rfc3339
         var length = SecondsEnd + FractionLength(fraction) + offset.Length;
         writer.WriteByte((byte)length);
         var text = writer.Take(length);
-        Put(text, 0, 4, time.Year);
+        WriteDigits(text, 0, 4, time.Year);
         text[4] = (byte)'-';
-        Put(text, 5, 2, time.Month);
+        WriteDigits(text, 5, 2, time.Month);
         text[7] = (byte)'-';
-        Put(text, 8, 2, time.Day);
+        WriteDigits(text, 8, 2, time.Day);
         text[10] = (byte)'T';
-        Put(text, 11, 2, time.Hour);
+        WriteDigits(text, 11, 2, time.Hour);
         text[13] = (byte)':';
-        Put(text, 14, 2, time.Minute);
+        WriteDigits(text, 14, 2, time.Minute);
         text[16] = (byte)':';
-        Put(text, 17, 2, time.Second);
-        PutFraction(text[SecondsEnd..^offset.Length], fraction);
+        WriteDigits(text, 17, 2, time.Second);
+        WriteFraction(text[SecondsEnd..^offset.Length], fraction);
         offset.CopyTo(text[^offset.Length..]);
     }
 
@@ -49,12 +49,12 @@ internal static class Rfc3339
     {
         utcTicks = 0;
         if (text.Length < SecondsEnd
-            || !TryGet(text, 0, 4, out var year) || text[4] != '-'
-            || !TryGet(text, 5, 2, out var month) || text[7] != '-'
-            || !TryGet(text, 8, 2, out var day) || (text[10] | 0x20) is not ('t' or ' ')
-            || !TryGet(text, 11, 2, out var hour) || text[13] != ':'
-            || !TryGet(text, 14, 2, out var minute) || text[16] != ':'
-            || !TryGet(text, 17, 2, out var second))
+            || !TryParseDigits(text, 0, 4, out var year) || text[4] != '-'
+            || !TryParseDigits(text, 5, 2, out var month) || text[7] != '-'
+            || !TryParseDigits(text, 8, 2, out var day) || (text[10] | 0x20) is not ('t' or ' ')
+            || !TryParseDigits(text, 11, 2, out var hour) || text[13] != ':'
+            || !TryParseDigits(text, 14, 2, out var minute) || text[16] != ':'
+            || !TryParseDigits(text, 17, 2, out var second))
             return false;
 
         // DateTime cannot represent a leap second, so it maps to the last tick of second 59.
@@ -63,8 +63,8 @@ internal static class Rfc3339
             || hour > 23 || minute > 59 || second > 60)
             return false;
         long offset = 0;
-        if (!TryFraction(text, SecondsEnd, out var fraction, out var at)
-            || !((at == text.Length && !needsOffset) || TryOffset(text[at..], out offset)))
+        if (!TryParseFraction(text, SecondsEnd, out var fraction, out var at)
+            || !((at == text.Length && !needsOffset) || TryParseOffset(text[at..], out offset)))
             return false;
         var local = new DateTime(year, month, day, hour, minute, leap ? 59 : second, DateTimeKind.Utc).Ticks
             + (leap ? TimeSpan.TicksPerSecond - 1 : fraction);
@@ -75,7 +75,7 @@ internal static class Rfc3339
     }
 
     /// <summary>Parses an optional fraction of a second, truncated to 100 ns.</summary>
-    public static bool TryFraction(scoped ReadOnlySpan<byte> text, int start, out long ticks, out int end)
+    public static bool TryParseFraction(scoped ReadOnlySpan<byte> text, int start, out long ticks, out int end)
     {
         ticks = 0;
         end = start;
@@ -91,13 +91,13 @@ internal static class Rfc3339
         return end > start + 1;
     }
 
-    private static bool TryOffset(scoped ReadOnlySpan<byte> text, out long ticks)
+    private static bool TryParseOffset(scoped ReadOnlySpan<byte> text, out long ticks)
     {
         ticks = 0;
         if (text.Length == 1)
             return (text[0] | 0x20) == 'z';
         if (text.Length != 6 || text[3] != ':' || text[0] is not ((byte)'+' or (byte)'-')
-            || !TryGet(text, 1, 2, out var hours) || !TryGet(text, 4, 2, out var minutes) || hours > 23 || minutes > 59)
+            || !TryParseDigits(text, 1, 2, out var hours) || !TryParseDigits(text, 4, 2, out var minutes) || hours > 23 || minutes > 59)
             return false;
         ticks = ((hours * 60L) + minutes) * TimeSpan.TicksPerMinute * (text[0] == '-' ? -1 : 1);
         return true;
@@ -108,16 +108,16 @@ internal static class Rfc3339
         ticks == 0 ? 0 : ticks % TicksPerMillisecond == 0 ? 4 : ticks % 10 == 0 ? 7 : 10;
 
     /// <summary>Writes a fraction into a span of <see cref="FractionLength"/> bytes.</summary>
-    public static void PutFraction(Span<byte> text, int ticks)
+    public static void WriteFraction(Span<byte> text, int ticks)
     {
         if (text.IsEmpty)
             return;
         text[0] = (byte)'.';
-        Put(text, 1, text.Length - 1, text.Length == 4 ? ticks / TicksPerMillisecond : text.Length == 7 ? ticks / 10 : ticks * 100);
+        WriteDigits(text, 1, text.Length - 1, text.Length == 4 ? ticks / TicksPerMillisecond : text.Length == 7 ? ticks / 10 : ticks * 100);
     }
 
     /// <summary>Writes a number with leading zeros.</summary>
-    public static void Put(Span<byte> text, int at, int digits, int value)
+    public static void WriteDigits(Span<byte> text, int at, int digits, int value)
     {
         for (var i = at + digits - 1; i >= at; i--)
         {
@@ -127,7 +127,7 @@ internal static class Rfc3339
     }
 
     /// <summary>Parses a number with a fixed count of digits.</summary>
-    public static bool TryGet(scoped ReadOnlySpan<byte> text, int at, int digits, out int value)
+    public static bool TryParseDigits(scoped ReadOnlySpan<byte> text, int at, int digits, out int value)
     {
         value = 0;
         for (var i = at; i < at + digits; i++)

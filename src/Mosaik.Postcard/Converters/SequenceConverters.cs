@@ -14,7 +14,7 @@ internal sealed class ArrayConverter<T>(PostcardConverter<T> element) : Postcard
     public override void Write(ref PostcardWriter writer, in T[] value)
     {
         if (value is null)
-            Null.Refuse<T[]>();
+            NullValue.Throw<T[]>();
         writer.Enter();
         writer.WriteCount(value.Length);
         element.WriteMany(ref writer, value);
@@ -45,7 +45,7 @@ internal sealed class ArrayBackedConverter<TSequence, T>(PostcardConverter<T> el
     {
         var array = toArray(value);
         if (array is null)
-            Null.Refuse<TSequence>();
+            NullValue.Throw<TSequence>();
         _array.Write(ref writer, array);
     }
 
@@ -69,7 +69,7 @@ internal sealed class ListConverter<T>(PostcardConverter<T> element) : PostcardC
     public override void Write(ref PostcardWriter writer, in List<T> value)
     {
         if (value is null)
-            Null.Refuse<List<T>>();
+            NullValue.Throw<List<T>>();
         writer.Enter();
         writer.WriteCount(value.Count);
         element.WriteMany(ref writer, CollectionsMarshal.AsSpan(value));
@@ -163,9 +163,9 @@ internal sealed class EnumerableConverter<TEnumerable, T> : PostcardConverter<TE
     public override void Write(ref PostcardWriter writer, in TEnumerable value)
     {
         if (value is null)
-            Null.Refuse<TEnumerable>();
+            NullValue.Throw<TEnumerable>();
         var elements = _enumerate(value);
-        if (_isOrderedSet && WireOrder<T>.IsOther)
+        if (_isOrderedSet && WireOrder<T>.RequiresSorting)
             elements = elements.Order(WireOrder<T>.Comparer).ToArray();
         if (!elements.TryGetNonEnumeratedCount(out var count))
         {
@@ -183,7 +183,7 @@ internal sealed class EnumerableConverter<TEnumerable, T> : PostcardConverter<TE
         }
 
         if (written != count)
-            PostcardWriter.Refuse("The collection was modified during serialization.");
+            PostcardWriter.ThrowEncodeError("The collection was modified during serialization.");
         writer.Leave();
     }
 
@@ -249,7 +249,7 @@ internal sealed class QueueConverter<T>(PostcardConverter<T> element) : Postcard
     public override void Write(ref PostcardWriter writer, in Queue<T> value)
     {
         if (value is null)
-            Null.Refuse<Queue<T>>();
+            NullValue.Throw<Queue<T>>();
         writer.Enter();
         writer.WriteCount(value.Count);
         foreach (var item in value)

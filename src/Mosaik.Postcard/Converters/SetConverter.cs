@@ -13,7 +13,7 @@ internal sealed class HashSetConverter<T>(PostcardConverter<T> element) : Postca
     public override void Write(ref PostcardWriter writer, in HashSet<T> value)
     {
         if (value is null)
-            Null.Refuse<HashSet<T>>();
+            NullValue.Throw<HashSet<T>>();
         writer.Enter();
         writer.WriteCount(value.Count);
         var origin = writer.Position;
@@ -85,7 +85,7 @@ internal sealed class UnorderedSetConverter<TSet, T> : PostcardConverter<TSet>
     public override void Write(ref PostcardWriter writer, in TSet value)
     {
         if (value is null)
-            Null.Refuse<TSet>();
+            NullValue.Throw<TSet>();
         _inner.Write(ref writer, value as HashSet<T> ?? new HashSet<T>(_enumerate(value)));
     }
 

@@ -15,7 +15,7 @@ internal sealed class SurrogateConverter<T, TSurrogate>(
     {
         var surrogate = marshaler.Marshal(value);
         if (surrogate is null)
-            Null.Refuse<TSurrogate>();
+            NullValue.Throw<TSurrogate>();
         converter.Write(ref writer, in surrogate);
     }
 

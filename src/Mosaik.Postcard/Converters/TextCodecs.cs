@@ -42,7 +42,7 @@ internal readonly struct UriCodec : IValueCodec<Uri>
     public static void Write(ref PostcardWriter writer, Uri value)
     {
         if (value is null)
-            Null.Refuse<Uri>();
+            NullValue.Throw<Uri>();
         writer.WriteString(value.IsAbsoluteUri ? value.AbsoluteUri : value.OriginalString);
     }
 
@@ -68,7 +68,7 @@ internal readonly struct VersionCodec : IValueCodec<Version>
     public static void Write(ref PostcardWriter writer, Version value)
     {
         if (value is null)
-            Null.Refuse<Version>();
+            NullValue.Throw<Version>();
         writer.WriteString(value.ToString());
     }
 

@@ -7,7 +7,7 @@ namespace Mosaik.Postcard.Converters;
 internal readonly struct TimeSpanCodec : IValueCodec<TimeSpan>
 {
     private const uint NanosecondsPerSecond = 1_000_000_000;
-    private const ulong Negative = 1UL << 32;
+    private const ulong NegativeFlag = 1UL << 32;
 
     public static int MinimumSize => 2;
 
@@ -15,7 +15,7 @@ internal readonly struct TimeSpanCodec : IValueCodec<TimeSpan>
     {
         var (seconds, ticks) = Math.DivRem(value.Ticks, TimeSpan.TicksPerSecond);
         writer.WriteUInt64((ulong)Math.Abs(seconds));
-        writer.WriteUInt64((ulong)(Math.Abs(ticks) * TimeSpan.NanosecondsPerTick) | (value < TimeSpan.Zero ? Negative : 0));
+        writer.WriteUInt64((ulong)(Math.Abs(ticks) * TimeSpan.NanosecondsPerTick) | (value < TimeSpan.Zero ? NegativeFlag : 0));
     }
 
     public static bool TryRead(ref PostcardReader reader, out TimeSpan value)
@@ -26,14 +26,14 @@ internal readonly struct TimeSpanCodec : IValueCodec<TimeSpan>
         var start = reader.Position;
         if (!reader.TryReadUInt64(out var signed))
             return false;
-        if (signed >= 2 * Negative)
+        if (signed >= 2 * NegativeFlag)
             return reader.Fail(PostcardError.VarintRange, start);
         var nanoseconds = (uint)signed;
 
         // As in Rust, nanoseconds of more than one second carry into the seconds.
         var ticks = (((UInt128)seconds + (nanoseconds / NanosecondsPerSecond)) * (ulong)TimeSpan.TicksPerSecond)
             + ((nanoseconds % NanosecondsPerSecond) / (uint)TimeSpan.NanosecondsPerTick);
-        if (signed >= Negative)
+        if (signed >= NegativeFlag)
         {
             value = new TimeSpan((long)(0 - (ulong)ticks));
             return (ticks > 0 && ticks <= 1UL << 63) || reader.Fail(PostcardError.InvalidValue, start);
@@ -44,17 +44,17 @@ internal readonly struct TimeSpanCodec : IValueCodec<TimeSpan>
     }
 }
 
-/// <summary>Encodes DateTimeOffset as an RFC 3339 string in UTC. It reads all formats of <see cref="Instant"/>.</summary>
+/// <summary>Encodes DateTimeOffset as an RFC 3339 string in UTC. It reads all formats of <see cref="RustTimestamp"/>.</summary>
 internal readonly struct DateTimeOffsetCodec : IValueCodec<DateTimeOffset>
 {
-    public static int MinimumSize => Instant.MinimumSize;
+    public static int MinimumSize => RustTimestamp.MinimumSize;
 
     public static void Write(ref PostcardWriter writer, DateTimeOffset value) =>
         Rfc3339.Write(ref writer, value.UtcTicks);
 
     public static bool TryRead(ref PostcardReader reader, out DateTimeOffset value)
     {
-        var read = Instant.TryRead(ref reader, out var ticks);
+        var read = RustTimestamp.TryRead(ref reader, out var ticks);
         value = new DateTimeOffset(ticks, TimeSpan.Zero);
         return read;
     }
@@ -62,11 +62,11 @@ internal readonly struct DateTimeOffsetCodec : IValueCodec<DateTimeOffset>
 
 /// <summary>
 /// Encodes DateTime as an RFC 3339 string whose suffix carries the kind: <c>Z</c> for UTC, <c>+00:00</c> for a local time converted to UTC,
-/// and <c>-00:00</c> (the RFC's "unknown offset") for unspecified. The other formats of <see cref="Instant"/> are read as UTC.
+/// and <c>-00:00</c> (the RFC's "unknown offset") for unspecified. The other formats of <see cref="RustTimestamp"/> are read as UTC.
 /// </summary>
 internal readonly struct DateTimeCodec : IValueCodec<DateTime>
 {
-    public static int MinimumSize => Instant.MinimumSize;
+    public static int MinimumSize => RustTimestamp.MinimumSize;
 
     private static ReadOnlySpan<byte> Local => "+00:00"u8;
 
@@ -87,7 +87,7 @@ internal readonly struct DateTimeCodec : IValueCodec<DateTime>
     {
         var start = reader.Position;
         value = default;
-        if (!Instant.TryRead(ref reader, out var ticks))
+        if (!RustTimestamp.TryRead(ref reader, out var ticks))
             return false;
         var text = reader.Slice(start, reader.Position);
         var isText = text[0] == text.Length - 1;
@@ -102,21 +102,21 @@ internal readonly struct DateTimeCodec : IValueCodec<DateTime>
 /// Reads Rust's timestamp formats: chrono's <c>DateTime</c> (a string with an offset) and <c>NaiveDateTime</c> (a string without one, read
 /// as UTC), and the standard library's <c>SystemTime</c> (u64 seconds and u32 nanoseconds since 1970).
 /// </summary>
-internal static class Instant
+internal static class RustTimestamp
 {
     /// <summary>The size of the smallest <c>SystemTime</c> that is distinguishable from a string.</summary>
     public const int MinimumSize = 3;
 
-    private const byte MoreBytesFollow = 0x80;
+    private const byte ContinuationBit = 0x80;
 
     public static bool TryRead(ref PostcardReader reader, out long utcTicks)
     {
         // A timestamp string's length prefix is always one byte, whereas the seconds need more from 1970-01-01 00:02:08 on.
-        var isCount = !reader.IsCanonical && !reader.IsAtEnd && reader.Unread[0] >= MoreBytesFollow;
-        return isCount ? TryReadCount(ref reader, out utcTicks) : Rfc3339.TryRead(ref reader, out utcTicks, needsOffset: reader.IsCanonical);
+        var isSystemTime = !reader.IsCanonical && !reader.IsAtEnd && reader.Unread[0] >= ContinuationBit;
+        return isSystemTime ? TryReadSystemTime(ref reader, out utcTicks) : Rfc3339.TryRead(ref reader, out utcTicks, needsOffset: reader.IsCanonical);
     }
 
-    private static bool TryReadCount(ref PostcardReader reader, out long utcTicks)
+    private static bool TryReadSystemTime(ref PostcardReader reader, out long utcTicks)
     {
         var start = reader.Position;
         utcTicks = 0;

@@ -48,10 +48,10 @@ internal sealed class UnionConverter<TUnion>(Getter<TUnion, int> getCaseIndex, U
     public override void Write(ref PostcardWriter writer, in TUnion value)
     {
         if (value is null)
-            Null.Refuse<TUnion>();
+            NullValue.Throw<TUnion>();
         var index = getCaseIndex(ref System.Runtime.CompilerServices.Unsafe.AsRef(in value));
         if ((uint)index >= (uint)cases.Length)
-            PostcardWriter.Refuse($"{value.GetType()} is not a declared derived type (union case) of {typeof(TUnion)}.");
+            PostcardWriter.ThrowEncodeError($"{value.GetType()} is not a declared derived type (union case) of {typeof(TUnion)}.");
         var unionCase = cases[index];
         writer.WriteVariant(unionCase.Tag);
         unionCase.Write(ref writer, in value);

@@ -18,7 +18,7 @@ internal static partial class VarintRuns
     private static int TryWriteWide<T>(ref T source, ref byte destination)
         where T : unmanaged
     {
-        if (!TryLoad(ref source, out var lower) || !TryLoad(ref Unsafe.Add(ref source, Block), out var upper))
+        if (!TryLoad(ref source, out var lower) || !TryLoad(ref Unsafe.Add(ref source, BlockSize), out var upper))
             return 0;
         var lanes = Vector512.Create(lower, upper);
         if (IsSigned<T>())
@@ -58,7 +58,7 @@ internal static partial class VarintRuns
         var ends = Vector512.LessThan(last, Vector512.Create((ushort)0x80));
         lanes = Avx512Vbmi2.Compress(Vector512<ushort>.Zero, ends, lanes);
         StoreWide(lanes.GetLower(), ref destination);
-        StoreWide(lanes.GetUpper(), ref Unsafe.Add(ref destination, Block));
+        StoreWide(lanes.GetUpper(), ref Unsafe.Add(ref destination, BlockSize));
         return BitOperations.PopCount(~continues);
     }
 
@@ -74,6 +74,6 @@ internal static partial class VarintRuns
         }
 
         Store(v.GetLower(), ref destination);
-        Store(v.GetUpper(), ref Unsafe.Add(ref destination, Half));
+        Store(v.GetUpper(), ref Unsafe.Add(ref destination, HalfBlock));
     }
 }

@@ -18,13 +18,13 @@ namespace Mosaik.Postcard.Converters;
 internal static partial class VarintRuns
 {
     /// <summary>The number of integers written, or bytes read, per step.</summary>
-    public const int Block = 16;
+    public const int BlockSize = 16;
 
     /// <summary>The length of the longest varint that this class writes.</summary>
     public const int MaxNumberBytes = 2;
 
-    private const int Half = Block / 2;
-    private const int Pattern = 16;
+    private const int HalfBlock = BlockSize / 2;
+    private const int PatternSize = 16;
     private const ushort Limit = 1 << 14;
 
     private static readonly byte[] PackPatterns = MakePatterns(packsBytes: true);
@@ -52,7 +52,7 @@ internal static partial class VarintRuns
                 break;
         }
 
-        for (int length; numbers.Length - count >= Block; count += Block, used += length)
+        for (int length; numbers.Length - count >= BlockSize; count += BlockSize, used += length)
         {
             length = TryWrite(ref Unsafe.Add(ref source, count), ref Unsafe.Add(ref bytes, used));
             if (length == 0)
@@ -74,7 +74,7 @@ internal static partial class VarintRuns
         if (longs == 0)
         {
             Vector128.Narrow(lanes.GetLower(), lanes.GetUpper()).StoreUnsafe(ref destination);
-            return Block;
+            return BlockSize;
         }
 
         var pairs = (lanes & Vector256.Create((ushort)0x7F))
@@ -83,9 +83,9 @@ internal static partial class VarintRuns
         var first = longs & 0xFF;
         var second = longs >> 8;
         Shuffle(pairs.GetLower(), PackPatterns, first).StoreUnsafe(ref destination);
-        var length = Half + BitOperations.PopCount(first);
+        var length = HalfBlock + BitOperations.PopCount(first);
         Shuffle(pairs.GetUpper(), PackPatterns, second).StoreUnsafe(ref destination, (nuint)length);
-        return length + Half + BitOperations.PopCount(second);
+        return length + HalfBlock + BitOperations.PopCount(second);
     }
 
     /// <summary>Reads as many integers as possible. <paramref name="used"/> receives the number of bytes consumed.</summary>
@@ -97,7 +97,7 @@ internal static partial class VarintRuns
         ref var destination = ref MemoryMarshal.GetReference(numbers);
         nuint at = 0;
         nuint count = 0;
-        while (at + Block <= (uint)input.Length && count + Block <= (uint)numbers.Length)
+        while (at + BlockSize <= (uint)input.Length && count + BlockSize <= (uint)numbers.Length)
         {
             // The wide path loads the preceding byte, so it cannot start at offset 0.
             if (IsWide && at > 0 && at + WideBlock <= (uint)input.Length && count + WideBlock <= (uint)numbers.Length)
@@ -125,16 +125,16 @@ internal static partial class VarintRuns
             var last = Widen(bytes);
             if ((continues | continued) == 0)
             {
-                last = Unfold<T>(last);
+                last = ZigzagDecode<T>(last);
                 Store(last.GetLower(), ref Unsafe.Add(ref destination, count));
-                Store(last.GetUpper(), ref Unsafe.Add(ref destination, count + Half));
-                at += Block;
-                count += Block;
+                Store(last.GetUpper(), ref Unsafe.Add(ref destination, count + HalfBlock));
+                at += BlockSize;
+                count += BlockSize;
                 continue;
             }
 
             var low = Widen(before);
-            var lanes = Unfold<T>(Vector256.ConditionalSelect(
+            var lanes = ZigzagDecode<T>(Vector256.ConditionalSelect(
                 Vector256.GreaterThan(low.AsInt16(), Vector256.Create((short)0x7F)).AsUInt16(),
                 (last << 7) | (low & Vector256.Create((ushort)0x7F)),
                 last));
@@ -144,7 +144,7 @@ internal static partial class VarintRuns
             count += (uint)BitOperations.PopCount(first);
             Store(Shuffle(lanes.GetUpper(), GatherPatterns, second).AsUInt16(), ref Unsafe.Add(ref destination, count));
             count += (uint)BitOperations.PopCount(second);
-            at += Block;
+            at += BlockSize;
         }
 
         // If the last byte starts an unfinished varint, leave it to the caller.
@@ -163,7 +163,7 @@ internal static partial class VarintRuns
         if (Unsafe.SizeOf<T>() == sizeof(ushort))
         {
             lanes = Vector256.LoadUnsafe(ref Unsafe.As<T, ushort>(ref source));
-            return AreShort(IsSigned<T>() ? lanes + Vector256.Create((ushort)(Limit / 2)) : lanes);
+            return FitInTwoBytes(IsSigned<T>() ? lanes + Vector256.Create((ushort)(Limit / 2)) : lanes);
         }
 
         if (Unsafe.SizeOf<T>() == sizeof(uint))
@@ -172,7 +172,7 @@ internal static partial class VarintRuns
             var (a, b) = (Vector256.LoadUnsafe(ref words), Vector256.LoadUnsafe(ref words, 8));
             lanes = Vector256.Narrow(a, b);
             var bias = Vector256.Create(IsSigned<T>() ? Limit / 2u : 0);
-            return AreShort((a + bias) | (b + bias));
+            return FitInTwoBytes((a + bias) | (b + bias));
         }
         else
         {
@@ -181,12 +181,12 @@ internal static partial class VarintRuns
             var (c, d) = (Vector256.LoadUnsafe(ref words, 8), Vector256.LoadUnsafe(ref words, 12));
             lanes = Vector256.Narrow(Vector256.Narrow(a, b), Vector256.Narrow(c, d));
             var bias = Vector256.Create(IsSigned<T>() ? Limit / 2u : 0UL);
-            return AreShort((a + bias) | (b + bias) | (c + bias) | (d + bias));
+            return FitInTwoBytes((a + bias) | (b + bias) | (c + bias) | (d + bias));
         }
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private static bool AreShort<T>(Vector256<T> numbers)
+    private static bool FitInTwoBytes<T>(Vector256<T> numbers)
         where T : unmanaged, INumber<T> =>
         (numbers & Vector256.Create(T.CreateTruncating(-Limit))) == Vector256<T>.Zero;
 
@@ -202,7 +202,7 @@ internal static partial class VarintRuns
 
     // Only signed types are zigzag-encoded. A decoded 14-bit value fits in a signed 16-bit lane.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private static Vector256<ushort> Unfold<T>(Vector256<ushort> v) =>
+    private static Vector256<ushort> ZigzagDecode<T>(Vector256<ushort> v) =>
         IsSigned<T>() ? (v >>> 1) ^ (Vector256<ushort>.Zero - (v & Vector256<ushort>.One)) : v;
 
     /// <summary>Widens eight lanes to T, with sign extension if T is signed, and stores them.</summary>
@@ -271,7 +271,7 @@ internal static partial class VarintRuns
     private static Vector128<byte> Shuffle(Vector128<ushort> lanes, byte[] patterns, uint mask) =>
         // All indices are below 16; the mask has eight bits.
         Vector128.ShuffleNative(
-            lanes.AsByte(), Vector128.LoadUnsafe(ref MemoryMarshal.GetArrayDataReference(patterns), mask * Pattern));
+            lanes.AsByte(), Vector128.LoadUnsafe(ref MemoryMarshal.GetArrayDataReference(patterns), mask * PatternSize));
 
     /// <summary>
     /// Builds a shuffle pattern for each 8-bit lane mask. A lane whose bit is set keeps both bytes. Any other lane keeps its low byte if
@@ -279,11 +279,11 @@ internal static partial class VarintRuns
     /// </summary>
     private static byte[] MakePatterns(bool packsBytes)
     {
-        var patterns = new byte[256 * Pattern];
+        var patterns = new byte[256 * PatternSize];
         for (var mask = 0; mask < 256; mask++)
         {
-            var at = mask * Pattern;
-            for (var lane = 0; lane < Half; lane++)
+            var at = mask * PatternSize;
+            for (var lane = 0; lane < HalfBlock; lane++)
             {
                 var isSet = (mask & (1 << lane)) != 0;
                 if (isSet || packsBytes)

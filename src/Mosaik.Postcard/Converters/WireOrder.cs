@@ -12,20 +12,20 @@ internal static class WireOrder<T>
         : System.Collections.Generic.Comparer<T>.Default;
 
     /// <summary>Whether the wire order may differ from the collection's order.</summary>
-    public static bool IsOther => typeof(T) == typeof(string);
+    public static bool RequiresSorting => typeof(T) == typeof(string);
 
     private sealed class Utf8Order : IComparer<string>
     {
         public int Compare(string? x, string? y)
         {
-            ReadOnlySpan<char> one = x, other = y;
-            var same = one.CommonPrefixLength(other);
-            return same == one.Length || same == other.Length
-                ? one.Length.CompareTo(other.Length)
-                : Weight(one[same]).CompareTo(Weight(other[same]));
+            ReadOnlySpan<char> left = x, right = y;
+            var prefixLength = left.CommonPrefixLength(right);
+            return prefixLength == left.Length || prefixLength == right.Length
+                ? left.Length.CompareTo(right.Length)
+                : Weight(left[prefixLength]).CompareTo(Weight(right[prefixLength]));
         }
 
         // In UTF-8, supplementary characters (surrogate pairs) sort after all others.
-        private static int Weight(char half) => char.IsSurrogate(half) ? half + char.MaxValue : half;
+        private static int Weight(char codeUnit) => char.IsSurrogate(codeUnit) ? codeUnit + char.MaxValue : codeUnit;
     }
 }

@@ -8,7 +8,7 @@ namespace Mosaik.Postcard.Layouts;
 /// </summary>
 /// <remarks>
 /// The types form a graph, which has cycles if a type is recursive. Node 0 lists the roles, such as "key" and "value". A layout also
-/// records the members that other releases had (<see cref="Remember"/>). Layouts are immutable, and equal if their encodings are.
+/// records the members that other releases had (<see cref="Merge"/>). Layouts are immutable, and equal if their encodings are.
 /// </remarks>
 internal sealed class Layout : IEquatable<Layout>
 {
@@ -46,7 +46,7 @@ internal sealed class Layout : IEquatable<Layout>
     public string? FindConflict(Layout other) => Equals(other) ? null : new LayoutCheck(this, other).Run();
 
     /// <summary>Returns this layout, extended by the additional current and removed members of a compatible layout.</summary>
-    public Layout Remember(Layout other) => Equals(other) ? this : new LayoutMerge(this, other).Run();
+    public Layout Merge(Layout other) => Equals(other) ? this : new LayoutMerge(this, other).Run();
 
     public LayoutMember? FindRole(string role) => Roles.FirstOrDefault(member => member.Name == role);
 

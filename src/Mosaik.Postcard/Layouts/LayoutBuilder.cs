@@ -12,7 +12,7 @@ internal sealed class LayoutBuilder
     /// <summary>The converter of each node; null for the root and for the option of a nullable reference.</summary>
     public List<PostcardConverter?> Converters { get; } = [null];
 
-    public static string NameOf(Type type) => LayoutCodec.Shorten(type.Name.Split('`')[0]);
+    public static string NameOf(Type type) => LayoutCodec.Truncate(type.Name.Split('`')[0]);
 
     public Layout Build(ReadOnlySpan<(string Role, LayoutUse Use, PostcardConverter Converter)> roles)
     {
@@ -28,7 +28,7 @@ internal sealed class LayoutBuilder
         return new Layout([.. _nodes.OfType<LayoutNode>()]);
     }
 
-    public LayoutMember Member(string name, PostcardConverter converter, ulong tag = 0) => new(LayoutCodec.Shorten(name), Add(converter), tag);
+    public LayoutMember Member(string name, PostcardConverter converter, ulong tag = 0) => new(LayoutCodec.Truncate(name), Add(converter), tag);
 
     /// <summary>A node whose members are element types.</summary>
     public LayoutNode Container(NodeKind kind, params PostcardConverter[] elements) => new(kind, "", [.. elements.Select(e => Member("", e))]);

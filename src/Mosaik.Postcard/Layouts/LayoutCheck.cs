@@ -11,7 +11,7 @@ internal sealed class LayoutCheck(Layout own, Layout other)
 
     private const string Migrate = "or move the data to a new name.";
 
-    private readonly Queue<Pair> _open = new();
+    private readonly Queue<Pair> _pending = new();
     private readonly HashSet<(int, int, LayoutUse, bool)> _seen = [];
 
     public string? Run()
@@ -23,7 +23,7 @@ internal sealed class LayoutCheck(Layout own, Layout other)
         }
 
         var work = 0;
-        while (_open.TryDequeue(out var pair))
+        while (_pending.TryDequeue(out var pair))
         {
             var (mine, theirs) = (own.Nodes[pair.Own], other.Nodes[pair.Other]);
             work += 1 + mine.Members.Length + theirs.Members.Length;
@@ -39,19 +39,19 @@ internal sealed class LayoutCheck(Layout own, Layout other)
     private void Visit(Pair pair)
     {
         if (_seen.Add((pair.Own, pair.Other, pair.Use, pair.IsOutermost)))
-            _open.Enqueue(pair);
+            _pending.Enqueue(pair);
     }
 
     private string? Compare(Pair pair, LayoutNode mine, LayoutNode theirs)
     {
         if (mine.Kind != theirs.Kind && !(mine.IsEnum && theirs.IsEnum))
-            return pair.Use == LayoutUse.Message && TryCompareMessage(pair, mine, theirs) ? null : Changed(pair);
+            return pair.Use == LayoutUse.Message && TryCompareMessage(pair, mine, theirs) ? null : DescribeTypeChange(pair);
         if (mine.IsTagged)
             return CompareTagged(pair, mine, theirs);
         if (mine.Kind == NodeKind.Record)
             return CompareRecords(pair, mine, theirs);
         if (mine.Kind == NodeKind.Scalar ? mine.Name != theirs.Name : mine.Size != theirs.Size && (!mine.IsInteger || pair.Use == LayoutUse.Key))
-            return Changed(pair);
+            return DescribeTypeChange(pair);
         VisitElements(pair, mine, theirs);
         return null;
     }
@@ -78,8 +78,8 @@ internal sealed class LayoutCheck(Layout own, Layout other)
         return true;
     }
 
-    private string Changed(Pair pair) =>
-        $"The type of {pair.Place} is {LayoutText.NameOf(own, pair.Own)} in this release and {LayoutText.NameOf(other, pair.Other)} in the other. "
+    private string DescribeTypeChange(Pair pair) =>
+        $"The type of {pair.Path} is {LayoutText.NameOf(own, pair.Own)} in this release and {LayoutText.NameOf(other, pair.Other)} in the other. "
         + (pair.Use == LayoutUse.Key ? KeyFix : $"Restore the type and append a new nullable member for the new one, {Migrate}");
 
     private static string KeyFix => $"A key is compared by its bytes, so only its names may change. Restore the type, {Migrate}";
@@ -93,7 +93,7 @@ internal sealed class LayoutCheck(Layout own, Layout other)
         {
             var name = mine.Members[i].Name;
             if (positions.TryGetValue(name, out var position) && (i >= theirs.Members.Length || theirs.Members[i].Name != name))
-                return Moved(mine, theirs, i, position);
+                return DescribeMove(mine, theirs, i, position);
         }
 
         var shared = Math.Min(mine.Members.Length, theirs.Members.Length);
@@ -101,7 +101,7 @@ internal sealed class LayoutCheck(Layout own, Layout other)
         {
             var (member, known) = (mine.Members[i], theirs.Members[i]);
             if (member.Name != known.Name && member.IsRemoved != known.IsRemoved)
-                return Reused(mine, member, known);
+                return DescribeReuse(mine, member, known);
             if ((member.MayBeAbsent || known.MayBeAbsent) && pair is { Use: LayoutUse.Value, IsOutermost: true }
                 && (member.Default is null || known.Default is null || !member.Default.AsSpan().SequenceEqual(known.Default)))
             {
@@ -117,36 +117,36 @@ internal sealed class LayoutCheck(Layout own, Layout other)
         var isOwn = mine.Members.Length > shared;
         var extra = (isOwn ? mine : theirs).Members[shared..];
         if (pair.Use == LayoutUse.Key)
-            return $"{Only(extra[0])} {KeyFix}";
+            return $"{DescribeExtra(extra[0])} {KeyFix}";
         if (!pair.IsOutermost)
         {
-            return $"{Only(extra[0])} {mine.Name} is nested in {pair.Place}, and only the outermost record can gain or lose members. "
+            return $"{DescribeExtra(extra[0])} {mine.Name} is nested in {pair.Path}, and only the outermost record can gain or lose members. "
                 + $"Restore {mine.Name} and append the member to the outermost record, {Migrate}";
         }
 
         // A required member disables the defaults of all members before it, so the last member without a default is the cause.
         if ((pair.Use == LayoutUse.Message && !isOwn) || extra.LastOrDefault(static member => member.Default is null) is not { } required)
             return null;
-        return $"{Only(required)} It is neither nullable nor has a constant default, so the release that has it could not read the other's values. "
+        return $"{DescribeExtra(required)} It is neither nullable nor has a constant default, so the release that has it could not read the other's values. "
             + (isOwn ? $"Make it nullable or give it a constant default, {Migrate}" : $"Keep the member, {Migrate}");
 
-        string Only(LayoutMember member) => $"{mine.Name}.{member.Name} exists only in {(isOwn ? "this" : "the other")} release.";
+        string DescribeExtra(LayoutMember member) => $"{mine.Name}.{member.Name} exists only in {(isOwn ? "this" : "the other")} release.";
     }
 
-    private static string Moved(LayoutNode mine, LayoutNode theirs, int here, int there)
+    private static string DescribeMove(LayoutNode mine, LayoutNode theirs, int ownIndex, int otherIndex)
     {
-        var first = Math.Min(here, there);
-        var cause = here < there && !mine.Members.Any(member => member.Name == theirs.Members[first].Name)
+        var first = Math.Min(ownIndex, otherIndex);
+        var cause = ownIndex < otherIndex && !mine.Members.Any(member => member.Name == theirs.Members[first].Name)
             ? $", which has {theirs.Members[first].Name} before it"
-            : here > there && !theirs.Members.Any(member => member.Name == mine.Members[first].Name)
+            : ownIndex > otherIndex && !theirs.Members.Any(member => member.Name == mine.Members[first].Name)
             ? $", which lacks {mine.Members[first].Name}"
             : "";
         return FormattableString.Invariant(
-            $"{mine.Name}.{mine.Members[here].Name} is member {here + 1} in this release and member {there + 1} in the other{cause}. ")
+            $"{mine.Name}.{mine.Members[ownIndex].Name} is member {ownIndex + 1} in this release and member {otherIndex + 1} in the other{cause}. ")
             + $"Members are encoded by position, so values would be misread. Restore the order and add members only at the end, {Migrate}";
     }
 
-    private static string Reused(LayoutNode mine, LayoutMember member, LayoutMember known)
+    private static string DescribeReuse(LayoutNode mine, LayoutMember member, LayoutMember known)
     {
         var (removed, added) = member.IsRemoved ? (member, known) : (known, member);
         return $"{mine.Name}.{added.Name} takes the place of {removed.Name}, which was removed but may still be stored, and would get its values. "
@@ -172,7 +172,7 @@ internal sealed class LayoutCheck(Layout own, Layout other)
             if (known[member.Tag].FirstOrDefault() is not { } same)
                 continue;
             if (!keptTags.Contains(member.Tag) && member.IsRemoved != same.IsRemoved)
-                return Reused(mine, member, same);
+                return DescribeReuse(mine, member, same);
             if (mine.Kind == NodeKind.Union)
                 Visit(pair with { Own = member.Type, Other = same.Type });
         }
@@ -188,5 +188,5 @@ internal sealed class LayoutCheck(Layout own, Layout other)
     }
 
     /// <summary>The types that the two layouts have at the same path, such as "Order.Lines".</summary>
-    private readonly record struct Pair(int Own, int Other, LayoutUse Use, bool IsOutermost, string Place);
+    private readonly record struct Pair(int Own, int Other, LayoutUse Use, bool IsOutermost, string Path);
 }

@@ -13,7 +13,7 @@ internal static class LayoutCodec
     private const byte HasDefault = 1, MayBeAbsent = 2, IsRemoved = 4;
 
     /// <summary>Truncates a name to the length that readers accept.</summary>
-    public static string Shorten(string name) =>
+    public static string Truncate(string name) =>
         name.Length <= MaxNameLength ? name : name[..(char.IsHighSurrogate(name[MaxNameLength - 1]) ? MaxNameLength - 1 : MaxNameLength)];
 
     public static byte[] Encode(Layout layout)

@@ -22,15 +22,15 @@ internal sealed class LayoutGap
     {
         (_own, _converters, _other, _root) = (own, converters, other, root);
         var parents = new Dictionary<(int, int), List<(int, int)>> { [root] = [] };
-        Queue<(int, int)> open = new([root]), found = [];
-        while (open.TryDequeue(out var pair))
+        Queue<(int, int)> pending = new([root]), found = [];
+        while (pending.TryDequeue(out var pair))
         {
             if (Differs(pair))
                 found.Enqueue(pair);
             foreach (var child in ChildrenOf(pair))
             {
                 if (parents.TryAdd(child, []))
-                    open.Enqueue(child);
+                    pending.Enqueue(child);
                 parents[child].Add(pair);
             }
         }
@@ -86,25 +86,25 @@ internal sealed class LayoutGap
     }
 
     // Recursion is bounded by the writer's depth limit, because the value was just written. Unparsable bytes are reported as unknown.
-    private string? Walk(ref PostcardReader reader, (int Own, int Other) pair, string place)
+    private string? Walk(ref PostcardReader reader, (int Own, int Other) pair, string path)
     {
         var mine = _own.Nodes[pair.Own];
         if (!_differing.Contains(pair))
-            return Skip(ref reader, pair.Own) ? null : place;
+            return Skip(ref reader, pair.Own) ? null : path;
         var theirs = _other.Nodes[pair.Other];
         switch (mine.Kind)
         {
             case NodeKind.Signed or NodeKind.Unsigned:
                 // A zigzag varint fits a signed width exactly if it fits the same unsigned width.
-                return reader.TryReadUInt128(out var number) && number >> theirs.Size == 0 ? null : $"values of {place} that do not fit {theirs.Name}";
+                return reader.TryReadUInt128(out var number) && number >> theirs.Size == 0 ? null : $"values of {path} that do not fit {theirs.Name}";
             case NodeKind.Enum or NodeKind.Flags:
-                return reader.TryReadUInt64(out var value) ? FindInEnum(mine, theirs, value) : place;
+                return reader.TryReadUInt64(out var value) ? FindInEnum(mine, theirs, value) : path;
             case NodeKind.Union:
                 return WalkUnion(ref reader, mine, theirs);
             case NodeKind.Record:
                 return WalkRecord(ref reader, mine, theirs);
             default:
-                return WalkElements(ref reader, mine, theirs, place);
+                return WalkElements(ref reader, mine, theirs, path);
         }
     }
 
@@ -132,30 +132,30 @@ internal sealed class LayoutGap
         for (var i = 0; i < mine.Members.Length; i++)
         {
             var (member, known) = (mine.Members[i], Counterpart(mine, theirs, i));
-            var (place, rest) = ($"{mine.Name}.{member.Name}", reader.Unread.Length);
+            var (path, rest) = ($"{mine.Name}.{member.Name}", reader.Unread.Length);
             var bytes = reader.Unread;
-            if (Walk(ref reader, (member.Type, known?.Type ?? None), place) is { } unknown)
+            if (Walk(ref reader, (member.Type, known?.Type ?? None), path) is { } unknown)
                 return unknown;
 
             // A release without the member acts as if it had its default.
             if (known is null && !bytes[..(rest - reader.Unread.Length)].SequenceEqual(member.Default))
-                return place;
+                return path;
         }
 
         return null;
     }
 
-    private string? WalkElements(ref PostcardReader reader, LayoutNode mine, LayoutNode theirs, string place)
+    private string? WalkElements(ref PostcardReader reader, LayoutNode mine, LayoutNode theirs, string path)
     {
         // An option's tag (0 or 1) is read as an element count.
         var count = (uint)mine.Size;
         if (mine.Kind != NodeKind.Array && !reader.TryReadUInt32(out count))
-            return place;
+            return path;
         for (; count > 0; count--)
         {
             for (var i = 0; i < mine.Members.Length; i++)
             {
-                if (Walk(ref reader, (mine.Members[i].Type, theirs.Members[i].Type), place) is { } unknown)
+                if (Walk(ref reader, (mine.Members[i].Type, theirs.Members[i].Type), path) is { } unknown)
                     return unknown;
             }
         }

@@ -105,7 +105,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
         operation.Token = cancellationToken;
         Turns.Post(operation);
         var task = operation.Task;
-        operation.WatchToken();
+        operation.RegisterCancellation();
         return task;
     }
 
@@ -117,7 +117,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
         operation.Token = cancellationToken;
         Turns.Post(operation);
         var task = operation.UntypedTask;
-        operation.WatchToken();
+        operation.RegisterCancellation();
         return task;
     }
 

@@ -107,7 +107,7 @@ internal sealed class StreamDriver
 
         // Both branches above create the operation. Get its task first, because it may complete at any moment.
         var task = operation!.Task;
-        operation.WatchToken();
+        operation.RegisterCancellation();
         return task;
     }
 
@@ -158,7 +158,7 @@ internal sealed class StreamDriver
 
         // Both branches above create the operation.
         var task = operation!.UntypedTask;
-        operation.WatchToken();
+        operation.RegisterCancellation();
         return task;
     }
 
@@ -197,7 +197,7 @@ internal sealed class StreamDriver
         var operation = new AcknowledgementOperation(this) { Token = cancellationToken };
         _turns.Post(operation);
         var task = operation.UntypedTask;
-        operation.WatchToken();
+        operation.RegisterCancellation();
         return task;
     }
 

@@ -10,7 +10,7 @@ internal sealed class NodeWorkItem : IThreadPoolWorkItem
     private int _posts;
     private int _isWatched;
     private int _postsSeen;
-    private int _looks;
+    private int _checks;
 
     /// <summary>Queues work. If the slot is still occupied, it must hold the same work, which then runs once.</summary>
     public void Post(IThreadPoolWorkItem work, bool preferLocal)
@@ -36,7 +36,7 @@ internal sealed class NodeWorkItem : IThreadPoolWorkItem
     /// Called by <see cref="StarvationMonitor"/>. Returns how many earlier checks found the same work waiting, or null to stop watching the
     /// slot.
     /// </summary>
-    public int? Look()
+    public int? Check()
     {
         if (Volatile.Read(ref _work) is null)
         {
@@ -47,7 +47,7 @@ internal sealed class NodeWorkItem : IThreadPoolWorkItem
         }
 
         var posts = Volatile.Read(ref _posts);
-        (_looks, _postsSeen) = (posts == _postsSeen ? _looks + 1 : 0, posts);
-        return _looks;
+        (_checks, _postsSeen) = (posts == _postsSeen ? _checks + 1 : 0, posts);
+        return _checks;
     }
 }

@@ -13,7 +13,7 @@ internal static class StandbyThread
     /// <summary>A thread that is not in a managed wait is probably compiling or preempted, so it gets this many checks before it is replaced.</summary>
     private const int ChecksWhileRunning = 20;
 
-    private static readonly TimeSpan LongestIdle = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(10);
 
     // Also the lock of all other fields. Every entry is a wait, a timer or a task of a node, which bounds the queue.
     private static readonly Queue<IThreadPoolWorkItem> Work = new();
@@ -89,7 +89,7 @@ internal static class StandbyThread
             {
                 IsBusy = false;
                 if (isNeeded)
-                    isNeeded = Monitor.Wait(Work, LongestIdle);
+                    isNeeded = Monitor.Wait(Work, IdleTimeout);
                 else
                     Owner = null;
             }

@@ -10,32 +10,32 @@ namespace Mosaik.Waiting;
 internal static class StarvationMonitor
 {
     /// <summary>A pool that completes other work is only busy. Node work may then wait for this many intervals.</summary>
-    private const int LooksWhileBusy = 10;
+    private const int ChecksWhileBusy = 10;
 
     /// <summary>Node work bypasses the pool until it has been working, or idle, for this many intervals.</summary>
-    private const int LooksWhileStarved = 40;
+    private const int ChecksWhileStarved = 40;
 
     /// <summary>A probe that has waited for this many intervals is reported. Counting intervals leaves out pauses of the whole process.</summary>
-    private const int LooksUntilReport = 200;
+    private const int ChecksUntilReport = 200;
 
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(25);
     private static readonly ConcurrentQueue<NodeWorkItem> Added = new();
     private static readonly List<NodeWorkItem> Waiting = [];
-    private static readonly TimerThread.Entry NextLook = new(Look);
+    private static readonly TimerThread.Entry NextCheck = new(Check);
     private static int IsRunning;
-    private static int StarvedLooksLeft;
+    private static int StarvedChecksLeft;
     private static long CompletedByPool;
     private static bool IsProbeQueued;
-    private static int ProbeLooks;
+    private static int ProbeChecks;
 
     /// <summary>Raised on the standby thread when work has waited for the pool for <see cref="StallTime"/>.</summary>
     public static event EventHandler? Stalled;
 
     /// <summary>How long work must wait for the pool before <see cref="Stalled"/> is raised.</summary>
-    public static TimeSpan StallTime => Interval * LooksUntilReport;
+    public static TimeSpan StallTime => Interval * ChecksUntilReport;
 
     /// <summary>Whether node work currently bypasses the thread pool.</summary>
-    public static bool IsStarved => Volatile.Read(ref StarvedLooksLeft) > 0;
+    public static bool IsStarved => Volatile.Read(ref StarvedChecksLeft) > 0;
 
     /// <summary>Watches a slot that was queued to the pool, until the slot is found empty.</summary>
     public static void Watch(NodeWorkItem item)
@@ -48,18 +48,18 @@ internal static class StarvationMonitor
     public static void EnsureRunning()
     {
         if (Interlocked.CompareExchange(ref IsRunning, 1, 0) == 0)
-            TimerThread.Schedule(NextLook, Interval);
+            TimerThread.Schedule(NextCheck, Interval);
     }
 
-    private static void Look()
+    private static void Check()
     {
         var completed = ThreadPool.CompletedWorkItemCount;
         var isStuck = completed == CompletedByPool;
         CompletedByPool = completed;
-        if (LookAtSlots() >= (isStuck ? 1 : LooksWhileBusy))
-            Volatile.Write(ref StarvedLooksLeft, LooksWhileStarved);
+        if (CheckSlots() >= (isStuck ? 1 : ChecksWhileBusy))
+            Volatile.Write(ref StarvedChecksLeft, ChecksWhileStarved);
         else if (IsStarved && !(isStuck && ThreadPool.PendingWorkItemCount > 0))
-            Volatile.Write(ref StarvedLooksLeft, StarvedLooksLeft - 1);
+            Volatile.Write(ref StarvedChecksLeft, StarvedChecksLeft - 1);
         if (IsStarved)
             Waiting.ForEach(StandbyThread.Enqueue);
         ProbePool();
@@ -75,26 +75,26 @@ internal static class StarvationMonitor
     {
         if (Volatile.Read(ref IsProbeQueued))
         {
-            if (++ProbeLooks == LooksUntilReport)
+            if (++ProbeChecks == ChecksUntilReport)
                 StandbyThread.Enqueue(new Report());
         }
         else if (IsStarved)
         {
-            (ProbeLooks, IsProbeQueued) = (0, true);
+            (ProbeChecks, IsProbeQueued) = (0, true);
             ThreadPool.UnsafeQueueUserWorkItem(static _ => Volatile.Write(ref IsProbeQueued, false), null);
         }
     }
 
     /// <summary>Drops the empty slots, and returns the number of intervals for which the oldest work has waited.</summary>
-    private static int LookAtSlots()
+    private static int CheckSlots()
     {
         for (var count = Added.Count; count > 0 && Added.TryDequeue(out var item); count--)
             Waiting.Add(item);
         var (kept, oldest) = (0, 0);
         for (var i = 0; i < Waiting.Count; i++)
         {
-            if (Waiting[i].Look() is { } looks)
-                (Waiting[kept++], oldest) = (Waiting[i], Math.Max(oldest, looks));
+            if (Waiting[i].Check() is { } checks)
+                (Waiting[kept++], oldest) = (Waiting[i], Math.Max(oldest, checks));
         }
 
         Waiting.RemoveRange(kept, Waiting.Count - kept);

@@ -6,7 +6,7 @@ namespace Mosaik.Waiting;
 /// </summary>
 internal static class TimerThread
 {
-    private static readonly TimeSpan LongestSleep = TimeSpan.FromHours(1);
+    private static readonly TimeSpan MaxSleep = TimeSpan.FromHours(1);
     private static readonly long Epoch = TimeProvider.System.GetTimestamp();
 
     // A binary min-heap of the scheduled entries, and the lock of all state.
@@ -74,7 +74,7 @@ internal static class TimerThread
             for (var now = Now; Heap.Count == 0 || Heap[0].Due > now; now = Now)
             {
                 // The thread keeps a wake-up whose entry was cancelled. Otherwise each of many short waits with a timeout would wake it.
-                var next = Heap.Count > 0 && Heap[0].Due - now < LongestSleep ? Heap[0].Due : now + LongestSleep;
+                var next = Heap.Count > 0 && Heap[0].Due - now < MaxSleep ? Heap[0].Due : now + MaxSleep;
                 WakesAt = WakesAt > now && WakesAt < next ? WakesAt : next;
                 Monitor.Wait(Heap, (int)Math.Ceiling((WakesAt - now).TotalMilliseconds));
             }

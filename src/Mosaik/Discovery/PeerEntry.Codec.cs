@@ -72,7 +72,7 @@ public sealed partial class PeerEntry
         reader.TryReadRaw(PeerId.Length, out _);
         var addresses = new List<TransportAddress>();
         // Cannot fail: the bytes were validated as canonical, so every relay is a valid URL.
-        EndpointAddress.TryWalk(ref reader, addresses);
+        EndpointAddress.TryReadAddresses(ref reader, addresses);
         return new EndpointAddress(Id, addresses);
     }
 

@@ -34,7 +34,7 @@ public partial class Group<TCommand, TQuery, TResult>
     {
         List<Layout> layouts = [];
         await Loop.InvokeAsync(() => (layouts = [.. _driver.PeerLayouts]).Count > 0).ConfigureAwait(false);
-        return layouts.Aggregate(layouts.FirstOrDefault(), static (all, next) => all?.FindConflict(next) is null ? all?.Remember(next) : null);
+        return layouts.Aggregate(layouts.FirstOrDefault(), static (all, next) => all?.FindConflict(next) is null ? all?.Merge(next) : null);
     }
 
     /// <summary>

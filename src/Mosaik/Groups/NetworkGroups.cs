@@ -368,7 +368,7 @@ public sealed class NetworkGroups
     {
         var id = listing.Definition.Id;
         if ((options.Collection is { } collection ? collection.Name : options.Name ?? machine.GetType().Name.Split('`')[0]) is { } name)
-            RecentNames.Note(id, name);
+            RecentNames.Add(id, name);
         var context = new GroupContext(Context, key, listing.Definition, options, new GroupMetrics(Context.Meter, Context.NetworkId, id))
         {
             RequiresExtendedPeers = machine.RequiresExtendedPeers,

@@ -63,5 +63,5 @@ internal static class OptionCheck
 
     /// <summary>Requires a valid display name or null.</summary>
     public static void Name(string? name, string property) => Require(
-        name is null || RecentNames.IsName(name), property, $"must have 1 to {RecentNames.MaxLength} characters, none of them invisible");
+        name is null || RecentNames.IsValidName(name), property, $"must have 1 to {RecentNames.MaxLength} characters, none of them invisible");
 }

@@ -48,7 +48,7 @@ public abstract record RelayMode
     internal abstract IReadOnlyList<string> Urls { get; }
 
     /// <summary>Returns the canonical URL that nodes exchange. An invalid URL is returned unchanged, and fails options validation.</summary>
-    private static string ToCanonical(string url) => url is null ? url! : RelayUrl.Canonical(url) ?? url; // null also fails validation
+    private static string ToCanonical(string url) => url is null ? url! : RelayUrl.Canonicalize(url) ?? url; // null also fails validation
 
     internal sealed record PublicRelays : RelayMode
     {

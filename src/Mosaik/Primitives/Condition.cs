@@ -58,7 +58,7 @@ public sealed class Condition
     {
         if (cancellationToken.IsCancellationRequested)
             return ValueTask.FromCanceled(cancellationToken);
-        var state = _source.Look();
+        var state = _source.GetSnapshot();
         if (_isLevel)
         {
             return state.Met == _wanted
@@ -103,7 +103,7 @@ public sealed class Condition
     /// <returns>True for each change to met, and false for each change to not met.</returns>
     public IAsyncEnumerable<bool> TransitionsAsync(CancellationToken cancellationToken = default) =>
         // Take the snapshot now, so that changes between this call and the start of the enumeration are included.
-        EnumerateAsync(_source.Look(), cancellationToken);
+        EnumerateAsync(_source.GetSnapshot(), cancellationToken);
 
     private async IAsyncEnumerable<bool> EnumerateAsync(
         ConditionSource.Snapshot state, [EnumeratorCancellation] CancellationToken cancellationToken)
@@ -120,7 +120,7 @@ public sealed class Condition
                 yield return value;
             }
             await NextChangeAsync(state, cancellationToken).ConfigureAwait(false);
-            state = _source.Look();
+            state = _source.GetSnapshot();
         }
     }
 
@@ -130,7 +130,7 @@ public sealed class Condition
         do
         {
             await NextChangeAsync(state, cancellationToken).ConfigureAwait(false);
-            state = _source.Look();
+            state = _source.GetSnapshot();
         }
         while (!TryDeliver(state, delivered));
     }

@@ -77,7 +77,7 @@ internal sealed class ConditionSource
     }
 
     /// <summary>Atomically reads the state, together with a signal for its next change.</summary>
-    public Snapshot Look()
+    public Snapshot GetSnapshot()
     {
         lock (_lock)
         {

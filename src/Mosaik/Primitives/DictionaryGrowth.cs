@@ -5,22 +5,22 @@ namespace Mosaik.Primitives;
 /// </summary>
 internal static class DictionaryGrowth
 {
-    private const int Share = 4;
+    private const int GrowthDivisor = 4;
 
     /// <summary>Grows a full dictionary by 25 % instead of letting it double. Call it before adding a key.</summary>
-    public static void GrowFrugally<TKey, TValue>(this Dictionary<TKey, TValue> dictionary)
+    public static void GrowIfFull<TKey, TValue>(this Dictionary<TKey, TValue> dictionary)
         where TKey : notnull
     {
         var capacity = dictionary.EnsureCapacity(0);
         if (dictionary.Count == capacity)
-            dictionary.EnsureCapacity(capacity + (capacity / Share) + 1);
+            dictionary.EnsureCapacity(capacity + (capacity / GrowthDivisor) + 1);
     }
 
     /// <summary>Grows a full set by 25 %. Call it before adding an element.</summary>
-    public static void GrowFrugally<T>(this HashSet<T> set)
+    public static void GrowIfFull<T>(this HashSet<T> set)
     {
         var capacity = set.EnsureCapacity(0);
         if (set.Count == capacity)
-            set.EnsureCapacity(capacity + (capacity / Share) + 1);
+            set.EnsureCapacity(capacity + (capacity / GrowthDivisor) + 1);
     }
 }

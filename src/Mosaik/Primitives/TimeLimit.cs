@@ -21,10 +21,10 @@ internal static class TimeLimit
             ArgumentOutOfRangeException.ThrowIfGreaterThan(timeout, TimeSpan.FromDays(49)); // the maximum delay of a timer
         }
 
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var waiting = wait(end.Token); // started before the timer, which may fire immediately
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        var waiting = wait(linked.Token); // started before the timer, which may fire immediately
         using var limit = new CancellationTokenSource(timeout, time);
-        using var ending = limit.Token.UnsafeRegister(static end => ((CancellationTokenSource)end!).Cancel(), end); // the state is not null
+        using var registration = limit.Token.UnsafeRegister(static linked => ((CancellationTokenSource)linked!).Cancel(), linked); // the state is not null
         try
         {
             await waiting.ConfigureAwait(false);

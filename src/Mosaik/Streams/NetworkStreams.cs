@@ -288,7 +288,7 @@ public sealed partial class NetworkStreams
     {
         try
         {
-            return id == DefaultIdOf<T>() && WireNames.InRust(typeof(T)) is { } name
+            return id == DefaultIdOf<T>() && WireNames.GetRustName(typeof(T)) is { } name
                 ? StreamId.From(name)
                 : default(StreamId?); // a plain null would be implicitly converted from string to an id
         }

@@ -1,4 +1,4 @@
-using Mosaik.Discovery.Protocol;
+using Mosaik.Discovery.Protocol.Rust;
 using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Discovery;

@@ -117,7 +117,7 @@ public sealed class ChangedCommandTests : IDisposable
         Assert.Null(other.FindGap(new LayoutClaim(own.Data, LocalProgress.None, 1)));
 
         // A member that only remembers the additions does not know them.
-        foreach (var layout in new[] { other.Data, other.Data.Remember(own.Data) })
+        foreach (var layout in new[] { other.Data, other.Data.Merge(own.Data) })
         {
             var gap = own.FindGap(new LayoutClaim(layout, LocalProgress.None, 1))!;
             string? Unknown(NewCommand command) => gap.FindIn(codec.Converter.Encode(command));

@@ -136,7 +136,7 @@ public sealed class EndpointAddressTests
             Assert.Equal(decoded, again);
             // What a canonical reader accepts is exactly what would be written.
             var reader = new PostcardReader(mutated.AsSpan(PeerId.Length), PostcardForm.Canonical);
-            if (EndpointAddress.TryWalk(ref reader, null))
+            if (EndpointAddress.TryReadAddresses(ref reader, null))
                 Assert.True(mutated.AsSpan(0, PeerId.Length + reader.Position).SequenceEqual(decoded.Encode()));
         }
         Assert.InRange(accepted, 1000, 119_999);

@@ -14,7 +14,7 @@ public sealed class NameTableTests
         var others = 0;
         for (var round = 0; round < 2 * Generation; round++) // each round starts at another position in the generation
         {
-            _table.Note(Prices, "prices");
+            _table.Add(Prices, "prices");
             NoteOthers(Generation);
             Assert.Equal("prices", _table.Find(Prices));
             NoteOthers(Generation);
@@ -24,15 +24,15 @@ public sealed class NameTableTests
         void NoteOthers(int count)
         {
             for (var i = 0; i < count; i++)
-                _table.Note(UniqueId.From($"other {others++}"), "other");
+                _table.Add(UniqueId.From($"other {others++}"), "other");
         }
     }
 
     [Fact]
     public void A_new_name_replaces_the_old_one()
     {
-        _table.Note(Prices, "prices");
-        _table.Note(Prices, "quotes");
+        _table.Add(Prices, "prices");
+        _table.Add(Prices, "quotes");
         Assert.Equal("quotes", _table.Find(Prices));
     }
 }

@@ -23,7 +23,7 @@ public sealed class StreamNameTests : IDisposable
     [InlineData(typeof((DateOnly, TimeOnly?)), "(chrono::naive::date::NaiveDate, core::option::Option<chrono::naive::time::NaiveTime>)")]
     [InlineData(typeof(List<int>), null)]
     [InlineData(typeof(StreamNameTests), null)]
-    public void Rust_has_names_of_its_own(Type type, string? name) => Assert.Equal(name, WireNames.InRust(type));
+    public void Rust_has_names_of_its_own(Type type, string? name) => Assert.Equal(name, WireNames.GetRustName(type));
 
     [Fact]
     public void A_consumer_finds_the_stream_by_either_id_and_is_answered_with_it() => _world.Run(async () =>

@@ -53,7 +53,7 @@ internal static class BclStructures
         {
             for (var i = 0; i < times; i++)
                 collection = change(collection, next++);
-            StructureSide.Keep(collection);
+            StructureSide.KeepAlive(collection);
         };
     }
 
@@ -69,8 +69,8 @@ internal static class BclStructures
             for (var i = 0; i < times; i++)
             {
                 change(builder, next++);
-                if (next % Keys.AtOnce == 0)
-                    StructureSide.Keep(toImmutable(builder));
+                if (next % Keys.BatchSize == 0)
+                    StructureSide.KeepAlive(toImmutable(builder));
             }
         };
     }
@@ -80,9 +80,9 @@ internal static class BclStructures
         var next = (ulong)entries;
         return times =>
         {
-            for (var i = 0; i < times; i += Keys.AtOnce)
+            for (var i = 0; i < times; i += Keys.BatchSize)
                 map = map.SetItems(Keys.Next(ref next));
-            StructureSide.Keep(map);
+            StructureSide.KeepAlive(map);
         };
     }
 
@@ -107,7 +107,7 @@ internal static class BclStructures
             var sum = 0UL;
             for (var i = 0; i < times; i++)
                 sum += list[(int)(Keys.At(next++) % (ulong)entries)];
-            StructureSide.Keep(sum == 0 ? list : null);
+            StructureSide.KeepAlive(sum == 0 ? list : null);
         };
     }
 }

@@ -16,7 +16,7 @@ internal sealed class CacheSide(string name, string role, int processes) : IWork
 
     public bool IsEncrypted => name == "mosaik";
 
-    public string? Missing { get; init; }
+    public string? UnavailableReason { get; init; }
 
     public async ValueTask StartAsync(RunPlan plan)
     {
@@ -31,9 +31,9 @@ internal sealed class CacheSide(string name, string role, int processes) : IWork
     public async ValueTask<Sample> RunAsync(RunPlan plan)
     {
         var measure = await plan.PrepareAsync(async work => (await _nodes[^1].MeasureAsync(work)).Resources);
-        var before = OtherCpuSeconds();
+        var before = ExternalCpuSeconds();
         var measured = await _nodes[^1].MeasureAsync(measure);
-        var resources = measured.Resources.Plus(new Resources(CpuSeconds: OtherCpuSeconds() - before));
+        var resources = measured.Resources.Plus(new Resources(CpuSeconds: ExternalCpuSeconds() - before));
         return new Sample(measured.Operations / measured.Seconds, "1/s", true, measured.Operations, measured.Seconds) { Resources = resources };
     }
 
@@ -43,5 +43,5 @@ internal sealed class CacheSide(string name, string role, int processes) : IWork
         _nodes.Clear();
     }
 
-    private double OtherCpuSeconds() => Brokers.CpuSeconds("redis-server") + _nodes[..^1].Sum(static node => node.Process.TotalProcessorTime.TotalSeconds);
+    private double ExternalCpuSeconds() => Brokers.CpuSeconds("redis-server") + _nodes[..^1].Sum(static node => node.Process.TotalProcessorTime.TotalSeconds);
 }

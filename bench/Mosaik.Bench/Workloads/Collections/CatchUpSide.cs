@@ -22,33 +22,33 @@ internal sealed class CatchUpSide(string name, int entries, int sources, bool ha
     /// <summary>Whether the joining node fetches the map twice beforehand, to warm up the JIT.</summary>
     public bool IsWarm { get; init; }
 
-    public async ValueTask StartAsync(RunPlan plan) => _nodes = await CollectionNodes.StartAsync(sources, entries, hasLate: true);
+    public async ValueTask StartAsync(RunPlan plan) => _nodes = await CollectionNodes.StartAsync(sources, entries, hasLateJoiner: true);
 
     public async ValueTask<Sample> RunAsync(RunPlan plan)
     {
-        var (leader, late) = (_nodes!.Leader, _nodes.Last); // set by StartAsync
+        var (leader, lateJoiner) = (_nodes!.Leader, _nodes.Last); // set by StartAsync
         for (var i = 0; IsWarm && i < 2; i++)
-            await late.MeasureAsync(CollectionMember.Extend(1));
-        var before = hasWrites ? await leader.MeasureAsync(CollectionMember.Write(2, WritesPerSecond)) : NodeMeasured.Nothing;
-        var catchUp = late.MeasureAsync(CollectionMember.Extend(1));
-        var meanwhile = new List<NodeMeasured>();
+            await lateJoiner.MeasureAsync(CollectionMember.Extend(1));
+        var before = hasWrites ? await leader.MeasureAsync(CollectionMember.Write(2, WritesPerSecond)) : MeasureResult.Empty;
+        var catchUp = lateJoiner.MeasureAsync(CollectionMember.Extend(1));
+        var duringCatchUp = new List<MeasureResult>();
         while (hasWrites && !catchUp.IsCompleted)
-            meanwhile.Add(await leader.MeasureAsync(CollectionMember.Write(0.25, WritesPerSecond)));
+            duringCatchUp.Add(await leader.MeasureAsync(CollectionMember.Write(0.25, WritesPerSecond)));
         var measured = await catchUp;
         if (measured.Operations < entries)
             throw new InvalidDataException($"{measured.Operations} of {entries} entries have arrived");
-        var leaderPeak = meanwhile.Select(static m => m.Resources.PeakResidentBytes).DefaultIfEmpty().Max();
+        var leaderPeak = duringCatchUp.Select(static m => m.Resources.PeakResidentBytes).DefaultIfEmpty().Max();
         return new Sample(
             measured.Operations * EntryBytes / measured.Seconds / MegaByte, "MB/s", true, measured.Operations, measured.Seconds)
         {
             Resources = measured.Resources,
-            Figures = new Dictionary<string, double>(StringComparer.Ordinal)
+            Details = new Dictionary<string, double>(StringComparer.Ordinal)
             {
                 ["fetchMBPerSecond"] = measured.Operations * EntryBytes / FetchSecondsOf(measured) / MegaByte,
                 ["writesPerSecondBefore"] = RateOf([before]),
-                ["writesPerSecondMeanwhile"] = RateOf(meanwhile),
+                ["writesPerSecondMeanwhile"] = RateOf(duringCatchUp),
                 ["p99UsBefore"] = before.Latency?.P99 ?? 0,
-                ["p99UsMeanwhile"] = meanwhile.Select(static m => m.Latency?.P99 ?? 0).DefaultIfEmpty().Max(),
+                ["p99UsMeanwhile"] = duringCatchUp.Select(static m => m.Latency?.P99 ?? 0).DefaultIfEmpty().Max(),
                 ["peakMBOfLeader"] = leaderPeak / MegaByte,
                 ["peakMBOfLate"] = measured.Resources.PeakResidentBytes / MegaByte,
             },
@@ -61,9 +61,9 @@ internal sealed class CatchUpSide(string name, int entries, int sources, bool ha
             await _nodes.DisposeAsync();
     }
 
-    private static double FetchSecondsOf(NodeMeasured late) =>
-        late.Figures?.GetValueOrDefault(CollectionMember.FetchSeconds) is > 0 and var seconds ? seconds : late.Seconds;
+    private static double FetchSecondsOf(MeasureResult lateJoiner) =>
+        lateJoiner.Details?.GetValueOrDefault(CollectionMember.FetchSeconds) is > 0 and var seconds ? seconds : lateJoiner.Seconds;
 
-    private static double RateOf(List<NodeMeasured> measured) =>
+    private static double RateOf(List<MeasureResult> measured) =>
         measured.Count == 0 ? 0 : measured.Sum(static m => m.Operations) / Math.Max(measured.Sum(static m => m.Seconds), 1e-9);
 }

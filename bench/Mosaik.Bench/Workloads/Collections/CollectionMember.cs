@@ -12,7 +12,7 @@ namespace Mosaik.Bench.Workloads.Collections;
 /// A replica of a map with 100-byte values. The first node fills the map and writes to it. A late joiner opens the map only when its
 /// measurement starts.
 /// </summary>
-internal sealed class CollectionMember(bool isLate) : INodeRole
+internal sealed class CollectionMember(bool joinsLate) : INodeRole
 {
     /// <summary>The name of a late joiner's result: the duration of the state transfer, excluding discovery.</summary>
     public const string FetchSeconds = "fetchSeconds";
@@ -20,29 +20,29 @@ internal sealed class CollectionMember(bool isLate) : INodeRole
     private const int ValueBytes = 100;
     private const int TickMilliseconds = 2;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(50);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(50);
 
     private Network? _network;
     private MapReader<ulong, byte[]>? _map;
     private ulong _next;
 
     /// <summary>Requests writes of 1,000 entries each, as fast as possible.</summary>
-    public static NodeMeasure Extend(double seconds) => new(0, seconds, 0);
+    public static MeasureRequest Extend(double seconds) => new(0, seconds, 0);
 
     /// <summary>Requests single-entry writes at a fixed rate (open loop).</summary>
-    public static NodeMeasure Write(double seconds, long perSecond) => new(0, seconds, perSecond);
+    public static MeasureRequest Write(double seconds, long perSecond) => new(0, seconds, perSecond);
 
     /// <summary>Starts a node, and syncs it with the nodes that precede it in the address list.</summary>
     public static async Task<Network> JoinAsync(NodeStart start)
     {
-        var own = IPEndPoint.Parse(start.Address);
+        var localEndPoint = IPEndPoint.Parse(start.Address);
         var network = await Network.StartAsync("bench", new NetworkOptions
         {
-            SecretKey = KeyOf(own),
-            BindAddresses = [own],
+            SecretKey = KeyOf(localEndPoint),
+            BindAddresses = [localEndPoint],
             Relay = RelayMode.Disabled,
         });
-        foreach (var other in start.Key.Split(' ').Select(IPEndPoint.Parse).TakeWhile(other => !other.Equals(own)))
+        foreach (var other in start.Key.Split(' ').Select(IPEndPoint.Parse).TakeWhile(other => !other.Equals(localEndPoint)))
             await network.SyncWithAsync(new EndpointAddress(KeyOf(other).PeerId, new TransportAddress.Ip(other)));
         return network;
     }
@@ -50,60 +50,60 @@ internal sealed class CollectionMember(bool isLate) : INodeRole
     public async Task<NodeReady> StartAsync(NodeStart start)
     {
         _network = await JoinAsync(start);
-        if (isLate)
+        if (joinsLate)
             return new NodeReady(start.Address, "");
         var map = _network.Collections.Map<ulong, byte[]>("bench");
         _map = map;
-        await map.When.Online().WaitAsync().AsTask().WaitAsync(Patience);
-        for (var count = start.Concurrency; count > 0; count -= Keys.AtOnce)
-            await WriteAsync(Math.Min(count, Keys.AtOnce));
+        await map.When.Online().WaitAsync().AsTask().WaitAsync(WaitTimeout);
+        for (var count = start.Concurrency; count > 0; count -= Keys.BatchSize)
+            await WriteAsync(Math.Min(count, Keys.BatchSize));
         return new NodeReady(start.Address, "");
     }
 
-    public async Task<NodeMeasured> MeasureAsync(NodeMeasure measure)
+    public async Task<MeasureResult> MeasureAsync(MeasureRequest measure)
     {
-        if (isLate && _map is not null)
+        if (joinsLate && _map is not null)
         {
             // Close the map, so that the node has to join again.
             await _map.DisposeAsync();
             _map = null;
-            await CompilerRest.WaitAsync(TimeSpan.FromSeconds(1));
+            await JitWarmUp.WaitAsync(TimeSpan.FromSeconds(1));
             GC.Collect();
         }
 
         var meter = new ResourceMeter();
         var start = Stopwatch.GetTimestamp();
-        if (isLate)
+        if (joinsLate)
         {
-            var fetching = 0.0;
-            using var listener = ListenToFetching(seconds => fetching = seconds);
+            var fetchSeconds = 0.0;
+            using var listener = ListenToSyncDuration(seconds => fetchSeconds = seconds);
             var map = _network!.Collections.MapReader<ulong, byte[]>("bench"); // set by StartAsync
             _map = map;
-            await map.When.Online().WaitAsync().AsTask().WaitAsync(Patience);
-            return Measured(map.Count) with { Figures = new Dictionary<string, double>(StringComparer.Ordinal) { [FetchSeconds] = fetching } };
+            await map.When.Online().WaitAsync().AsTask().WaitAsync(WaitTimeout);
+            return Measured(map.Count) with { Details = new Dictionary<string, double>(StringComparer.Ordinal) { [FetchSeconds] = fetchSeconds } };
         }
 
         var window = TimeSpan.FromSeconds(measure.WindowSeconds);
         return measure.MaxBytes == 0 ? Measured(await ExtendAsync(start, window)) : await WritePacedAsync(start, window, measure.MaxBytes);
 
-        NodeMeasured Measured(long operations) =>
+        MeasureResult Measured(long operations) =>
             new(operations, Stopwatch.GetElapsedTime(start).TotalSeconds, meter.Stop(), null);
 
-        async Task<NodeMeasured> WritePacedAsync(long begin, TimeSpan duration, long perSecond)
+        async Task<MeasureResult> WritePacedAsync(long begin, TimeSpan duration, long perSecond)
         {
             var latencies = new Latencies();
             var writes = new List<Task>();
-            long made = 0;
+            long started = 0;
             while (Stopwatch.GetElapsedTime(begin) < duration)
             {
-                for (; made < Stopwatch.GetElapsedTime(begin).TotalSeconds * perSecond; made++)
-                    writes.Add(OneAsync(latencies));
+                for (; started < Stopwatch.GetElapsedTime(begin).TotalSeconds * perSecond; started++)
+                    writes.Add(TimeSingleWriteAsync(latencies));
                 writes.RemoveAll(static w => w.IsCompletedSuccessfully);
                 await Task.Delay(TickMilliseconds);
             }
 
             await Task.WhenAll(writes);
-            return Measured(made) with { Latency = latencies.Summary() };
+            return Measured(started) with { Latency = latencies.Summary() };
         }
     }
 
@@ -115,7 +115,7 @@ internal sealed class CollectionMember(bool isLate) : INodeRole
             await _network.DisposeAsync();
     }
 
-    private static MeterListener ListenToFetching(Action<double> onDone)
+    private static MeterListener ListenToSyncDuration(Action<double> onDone)
     {
         var listener = new MeterListener
         {
@@ -140,14 +140,14 @@ internal sealed class CollectionMember(bool isLate) : INodeRole
         {
             while (Stopwatch.GetElapsedTime(start) < duration)
             {
-                await WriteAsync(Keys.AtOnce);
-                entries += Keys.AtOnce;
+                await WriteAsync(Keys.BatchSize);
+                entries += Keys.BatchSize;
             }
         }));
         return entries;
     }
 
-    private async Task OneAsync(Latencies latencies)
+    private async Task TimeSingleWriteAsync(Latencies latencies)
     {
         var start = Stopwatch.GetTimestamp();
         await WriteAsync(1);

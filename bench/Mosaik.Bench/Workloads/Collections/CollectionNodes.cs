@@ -13,10 +13,10 @@ internal sealed class CollectionNodes : IAsyncDisposable
     public NodeProcess Last => _nodes[^1];
 
     /// <summary>Starts the members one at a time, so that the first becomes the leader.</summary>
-    public static async Task<CollectionNodes> StartAsync(int members, int entries, bool hasLate)
+    public static async Task<CollectionNodes> StartAsync(int members, int entries, bool hasLateJoiner)
     {
         var started = new CollectionNodes();
-        var addresses = ClusterSide.FreeAddresses(members + (hasLate ? 1 : 0));
+        var addresses = ClusterSide.FreeAddresses(members + (hasLateJoiner ? 1 : 0));
         for (var i = 0; i < addresses.Length; i++)
         {
             var node = NodeProcess.Launch(i < members ? "collection-member" : "collection-late", core: null);

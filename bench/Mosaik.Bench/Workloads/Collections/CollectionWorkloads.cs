@@ -14,8 +14,8 @@ internal static class CollectionWorkloads
 
     public static INodeRole? CreateRole(string name) => name switch
     {
-        "collection-member" => new CollectionMember(isLate: false),
-        "collection-late" => new CollectionMember(isLate: true),
+        "collection-member" => new CollectionMember(joinsLate: false),
+        "collection-late" => new CollectionMember(joinsLate: true),
         "map-member" => new MapMember(),
         "cache-node" => new CacheNode(),
         "redis-cache-client" => new RedisCacheClient(),
@@ -31,9 +31,9 @@ internal static class CollectionWorkloads
     {
         QuickVariants = ["insert,entries=1000000", "get,entries=1000000"],
         Ours = static variant => Split(variant) is (var operation, "entries", var entries)
-            ? new StructureSide("mosaik", () => OwnStructures.Prepare(operation, entries))
+            ? new StructureSide("mosaik", () => MosaikStructures.Prepare(operation, entries))
             : new ExtendSide(Split(variant).Number),
-        Peers = static variant => Split(variant).Unit == "entries" ? OfBaseClassLibrary(variant) : [static () => new RedisSetSide()],
+        Peers = static variant => Split(variant).Unit == "entries" ? BclPeers(variant) : [static () => new RedisSetSide()],
         // "At most k times the peer's time" is stored as a ratio of at least 1/k.
         Targets = static (variant, _) => variant switch
         {
@@ -52,8 +52,8 @@ internal static class CollectionWorkloads
             "register-exchange,entries=1",
         ], 1, [Placement.Free])
     {
-        Ours = static variant => new StructureSide("mosaik", () => OwnStructures.Prepare(Split(variant).Operation, Split(variant).Number)),
-        Peers = static variant => OfBaseClassLibrary(variant),
+        Ours = static variant => new StructureSide("mosaik", () => MosaikStructures.Prepare(Split(variant).Operation, Split(variant).Number)),
+        Peers = static variant => BclPeers(variant),
         Targets = static (variant, _) => variant.StartsWith("vec-push", StringComparison.Ordinal) ? new Target(4, null) : null,
     };
 
@@ -68,7 +68,7 @@ internal static class CollectionWorkloads
         Ours = static variant => CatchUp("mosaik", variant),
         Peers = static variant => variant.Contains("sources=1", StringComparison.Ordinal)
             ? [static () => Catalog.OneStream("quic-stream")]
-            : [static () => Catalog.OneStream("quic-stream"), () => CatchUp(OneSource, OfOneSource(variant))],
+            : [static () => Catalog.OneStream("quic-stream"), () => CatchUp(OneSource, WithOneSource(variant))],
         Targets = static (variant, peer) => (variant, peer) switch
         {
             ("idle,sources=1,entries=1000000", "quic-stream") => new Target(0.3, 0.5),
@@ -82,13 +82,13 @@ internal static class CollectionWorkloads
         "C4", "a map with JSON values on three nodes: writes and linearizable reads of 128 callers on a follower", "rate",
         ["write", "read"], 2, [Placement.Free])
     {
-        Ours = static variant => MapOfThree("mosaik", variant, ",json"),
+        Ours = static variant => ThreeNodeMap("mosaik", variant, ",json"),
         Peers = static variant =>
         [
-            () => MapOfThree("postcard", variant, ""),
+            () => ThreeNodeMap("postcard", variant, ""),
             () => new ClusterSide("etcd", "etcd-client", PlanOf(variant), 1, "1/s", Catalog.CreateRole)
             {
-                Missing = Brokers.WhyMissing("etcd"),
+                UnavailableReason = Brokers.GetUnavailableReason("etcd"),
                 HasLongWarmUp = true,
             },
         ],
@@ -100,7 +100,7 @@ internal static class CollectionWorkloads
         },
     };
 
-    private static ClusterSide MapOfThree(string name, string variant, string format) =>
+    private static ClusterSide ThreeNodeMap(string name, string variant, string format) =>
         new(name, "map-member", PlanOf(variant) + format, 3, "1/s", Catalog.CreateRole) { IsEncrypted = true, HasLongWarmUp = true };
 
     private static string PlanOf(string variant) => variant == "read" ? "inflight=128,read" : "inflight=128";
@@ -111,7 +111,7 @@ internal static class CollectionWorkloads
     {
         QuickVariants = ["get,callers=64", "set,callers=64", "set,callers=64,first"],
         Ours = static _ => new CacheSide("mosaik", "cache-node", processes: 3),
-        Peers = static _ => [static () => new CacheSide("redis", "redis-cache-client", processes: 1) { Missing = Brokers.WhyMissing("redis") }],
+        Peers = static _ => [static () => new CacheSide("redis", "redis-cache-client", processes: 1) { UnavailableReason = Brokers.GetUnavailableReason("redis") }],
         Targets = static (variant, _) => variant switch
         {
             "get,callers=64" => new Target(16, null),
@@ -121,7 +121,7 @@ internal static class CollectionWorkloads
         },
     };
 
-    private static IReadOnlyList<Func<IWorkloadSide>> OfBaseClassLibrary(string variant)
+    private static IReadOnlyList<Func<IWorkloadSide>> BclPeers(string variant)
     {
         var (operation, _, entries) = Split(variant);
         return BclStructures.NameOf(operation) is { } name
@@ -135,7 +135,7 @@ internal static class CollectionWorkloads
         return (parts[0], parts[^2], int.Parse(parts[^1], CultureInfo.InvariantCulture));
     }
 
-    private static string OfOneSource(string variant) =>
+    private static string WithOneSource(string variant) =>
         $"{variant.Split(',')[0]},sources=1,entries={Split(variant).Number.ToString(CultureInfo.InvariantCulture)}";
 
     private static CatchUpSide CatchUp(string name, string variant)

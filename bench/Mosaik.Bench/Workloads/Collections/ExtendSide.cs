@@ -12,7 +12,7 @@ internal sealed class ExtendSide(int members) : IWorkloadSide
 
     public bool IsEncrypted => true;
 
-    public async ValueTask StartAsync(RunPlan plan) => _nodes = await CollectionNodes.StartAsync(members, entries: 0, hasLate: false);
+    public async ValueTask StartAsync(RunPlan plan) => _nodes = await CollectionNodes.StartAsync(members, entries: 0, hasLateJoiner: false);
 
     public async ValueTask<Sample> RunAsync(RunPlan plan)
     {
@@ -20,7 +20,7 @@ internal sealed class ExtendSide(int members) : IWorkloadSide
         await leader.MeasureAsync(CollectionMember.Extend(plan.WarmUp.TotalSeconds));
 
         // Pause the load, because the JIT postpones optimization while all cores are busy.
-        await leader.MeasureAsync(new NodeMeasure(1, 0, 0));
+        await leader.MeasureAsync(new MeasureRequest(1, 0, 0));
         var measured = await leader.MeasureAsync(CollectionMember.Extend(plan.Window.TotalSeconds));
         return new Sample(Nanoseconds * measured.Seconds / measured.Operations, "ns/op", false, measured.Operations, measured.Seconds)
         {

@@ -3,17 +3,17 @@ namespace Mosaik.Bench.Workloads.Collections;
 /// <summary>Generates the keys for all compared collections: distinct, unordered and as long as typical ids.</summary>
 internal static class Keys
 {
-    private const ulong Odd = 0x9e3779b97f4a7c15;
+    private const ulong OddMultiplier = 0x9e3779b97f4a7c15;
 
     /// <summary>The number of entries in a batch write.</summary>
-    public const int AtOnce = 1000;
+    public const int BatchSize = 1000;
 
-    public static ulong At(ulong index) => index * Odd;
+    public static ulong At(ulong index) => index * OddMultiplier;
 
     /// <summary>Returns the entries for the next batch write.</summary>
     public static KeyValuePair<ulong, ulong>[] Next(ref ulong index)
     {
-        var entries = new KeyValuePair<ulong, ulong>[AtOnce];
+        var entries = new KeyValuePair<ulong, ulong>[BatchSize];
         foreach (ref var entry in entries.AsSpan())
             entry = KeyValuePair.Create(At(index), index++);
         return entries;

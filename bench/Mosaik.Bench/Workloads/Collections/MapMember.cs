@@ -21,17 +21,17 @@ internal sealed class MapMember : ConsensusMember
 
     private Map<string, Order> Map => _map ?? throw new InvalidOperationException("The map has not been opened.");
 
-    protected override async Task OpenAsync(IPEndPoint own, IPEndPoint[] all)
+    protected override async Task OpenAsync(IPEndPoint localEndPoint, IPEndPoint[] all)
     {
-        _hasCallers = own.Equals(all[^1]);
-        _network = await BenchGroup.StartNodeAsync(own, dataDirectory: null);
+        _hasCallers = localEndPoint.Equals(all[^1]);
+        _network = await BenchGroup.StartNodeAsync(localEndPoint, dataDirectory: null);
         _map = _network.Collections.Map<string, Order>("bench", new CollectionOptions
         {
             Safety = Safety.Majority(all.Length),
             Format = Plan.IsJson ? DatumFormat.Json() : DatumFormat.Postcard,
             Preference = _hasCallers ? LeadershipPreference.Reluctant() : default,
         });
-        await BenchGroup.IntroduceAsync(_network, all.Where(other => !other.Equals(own)));
+        await BenchGroup.SyncWithPeersAsync(_network, all.Where(other => !other.Equals(localEndPoint)));
         await _map.When.Online();
         if (_hasCallers)
             await _map.SetManyAsync(_keys.Select(key => KeyValuePair.Create(key, _order)));

@@ -11,7 +11,7 @@ internal sealed class StructureSide(string name, Func<Action<int>> prepare) : IW
     private static readonly TimeSpan Window = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(0.25);
 
-    private static object? Kept;
+    private static object? LastResult;
     private Action<int>? _runMany;
 
     public string Name => name;
@@ -30,11 +30,11 @@ internal sealed class StructureSide(string name, Func<Action<int>> prepare) : IW
 
     public ValueTask StopAsync()
     {
-        (_runMany, Kept) = (null, null);
+        (_runMany, LastResult) = (null, null);
         return ValueTask.CompletedTask;
     }
 
     /// <summary>Keeps a result alive, so that the JIT cannot eliminate the operation.</summary>
     [MethodImpl(MethodImplOptions.NoInlining)]
-    public static void Keep(object? value) => Kept = value;
+    public static void KeepAlive(object? value) => LastResult = value;
 }

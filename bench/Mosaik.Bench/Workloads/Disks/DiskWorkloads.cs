@@ -28,7 +28,7 @@ internal static class DiskWorkloads
             new ClusterSide("mosaik", "group-member", variant + ",disk", 3, "1/s", Catalog.CreateRole) { IsEncrypted = true, HasLongWarmUp = true },
         Peers = static variant =>
         [
-            () => new ClusterSide(Etcd, "etcd-client", variant + ",disk", 1, "1/s", Catalog.CreateRole) { Missing = Brokers.WhyMissing(Etcd), HasLongWarmUp = true },
+            () => new ClusterSide(Etcd, "etcd-client", variant + ",disk", 1, "1/s", Catalog.CreateRole) { UnavailableReason = Brokers.GetUnavailableReason(Etcd), HasLongWarmUp = true },
             () => new ClusterSide("dotnext-disk", "dotnext-member", variant + ",log,disk", 3, "1/s", Catalog.CreateRole) { HasLongWarmUp = true },
         ],
         Targets = static (variant, peer) => (variant, peer) is ("n=3,inflight=128", Etcd) ? new Target(3, null) : null,
@@ -59,7 +59,7 @@ internal static class DiskWorkloads
             HasLongWarmUp = true,
         },
         Peers = static variant =>
-            [() => new ClusterSide(Etcd, "etcd-client", variant + ",disk", 1, "1/s", Catalog.CreateRole) { Missing = Brokers.WhyMissing(Etcd) }],
+            [() => new ClusterSide(Etcd, "etcd-client", variant + ",disk", 1, "1/s", Catalog.CreateRole) { UnavailableReason = Brokers.GetUnavailableReason(Etcd) }],
         Targets = static (variant, _) => variant == "inflight=64,size=1024" ? new Target(5, 8) : new Target(3, 4),
     };
 

@@ -20,8 +20,8 @@ internal sealed class GroupFlushSide : IWorkloadSide
 
     public async ValueTask StartAsync(RunPlan plan)
     {
-        var own = IPEndPoint.Parse(ClusterSide.FreeAddresses(1)[0]);
-        _member = await BenchGroup.StartAsync(own, [own], ConsensusPlan.Parse("n=1,disk"));
+        var localEndPoint = IPEndPoint.Parse(ClusterSide.FreeAddresses(1)[0]);
+        _member = await BenchGroup.StartAsync(localEndPoint, [localEndPoint], ConsensusPlan.Parse("n=1,disk"));
     }
 
     public async ValueTask<Sample> RunAsync(RunPlan plan)
@@ -44,7 +44,7 @@ internal sealed class GroupFlushSide : IWorkloadSide
             throw new InvalidDataException("no flush was counted");
         return new Sample((double)microseconds / flushes, "us", IsHigherBetter: false, flushes, time.TotalSeconds)
         {
-            Figures = new Dictionary<string, double>(StringComparer.Ordinal)
+            Details = new Dictionary<string, double>(StringComparer.Ordinal)
             {
                 ["usPerCommand"] = time.TotalMicroseconds / commands,
                 ["flushesPerCommand"] = (double)flushes / commands,

@@ -46,7 +46,7 @@ internal sealed class SnapshotPauseSide(int entries) : IWorkloadSide
         return new Sample(during.Longest, "ms", IsHigherBetter: false, written - first, Stopwatch.GetElapsedTime(start).TotalSeconds)
         {
             Resources = meter.Stop(),
-            Figures = new Dictionary<string, double>(StringComparer.Ordinal)
+            Details = new Dictionary<string, double>(StringComparer.Ordinal)
             {
                 ["gcMsOfLongest"] = during.GcPause,
                 ["lastBlockingGcMs"] = GC.GetGCMemoryInfo(GCKind.FullBlocking).PauseDurations[0].TotalMilliseconds,

@@ -21,16 +21,16 @@ internal sealed class StoredMapMember : ConsensusMember
     private byte[]? _value;
     private int _next;
 
-    protected override IReadOnlyDictionary<string, double> Figures =>
+    protected override IReadOnlyDictionary<string, double> Details =>
         new Dictionary<string, double>(StringComparer.Ordinal) { [Term] = Map.Shared.Group.LogPosition.Term.Value };
 
     private Map<string, byte[]> Map => _map ?? throw new InvalidOperationException("The map has not been opened.");
 
-    protected override async Task OpenAsync(IPEndPoint own, IPEndPoint[] all)
+    protected override async Task OpenAsync(IPEndPoint localEndPoint, IPEndPoint[] all)
     {
-        _network = await BenchGroup.StartNodeAsync(own, _folder.Path);
+        _network = await BenchGroup.StartNodeAsync(localEndPoint, _folder.Path);
         _map = _network.Collections.Map<string, byte[]>("bench", new CollectionOptions { Safety = Safety.Majority(all.Length) });
-        await BenchGroup.IntroduceAsync(_network, all.Where(other => !other.Equals(own)));
+        await BenchGroup.SyncWithPeersAsync(_network, all.Where(other => !other.Equals(localEndPoint)));
         await _map.When.Online();
     }
 

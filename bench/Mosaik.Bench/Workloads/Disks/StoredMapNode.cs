@@ -17,13 +17,13 @@ internal sealed class StoredMapNode : INodeRole
 
     private const int ValueBytes = 100;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(50);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(50);
 
     private NodeStart _start = new("", "", 0, 0);
 
     public Task<NodeReady> StartAsync(NodeStart start) => Task.FromResult(new NodeReady((_start = start).Address, ""));
 
-    public async Task<NodeMeasured> MeasureAsync(NodeMeasure measure)
+    public async Task<MeasureResult> MeasureAsync(MeasureRequest measure)
     {
         var (entries, heap, meter, began) = (_start.Concurrency, GC.GetTotalMemory(forceFullCollection: true), new ResourceMeter(), Stopwatch.GetTimestamp());
         await using var network = await Network.StartAsync(
@@ -32,17 +32,17 @@ internal sealed class StoredMapNode : INodeRole
         if (_start.Variant == Fill)
         {
             await FillAsync(map, entries);
-            return NodeMeasured.Nothing;
+            return MeasureResult.Empty;
         }
 
-        using var patience = new CancellationTokenSource(Patience);
+        using var deadline = new CancellationTokenSource(WaitTimeout);
         for (var updated = map.When.Updated(); map.Count < entries; updated = map.When.Updated())
-            await updated.WaitAsync(patience.Token);
+            await updated.WaitAsync(deadline.Token);
         var (readable, resources) = (Stopwatch.GetElapsedTime(began), meter.Stop());
-        await map.When.Online().WaitAsync(patience.Token);
-        return new NodeMeasured(entries, readable.TotalSeconds, resources, null)
+        await map.When.Online().WaitAsync(deadline.Token);
+        return new MeasureResult(entries, readable.TotalSeconds, resources, null)
         {
-            Figures = new Dictionary<string, double>(StringComparer.Ordinal)
+            Details = new Dictionary<string, double>(StringComparer.Ordinal)
             {
                 ["msUntilWritable"] = Stopwatch.GetElapsedTime(began).TotalMilliseconds,
                 ["heapBytesPerEntry"] = (double)(GC.GetTotalMemory(forceFullCollection: true) - heap) / entries,
@@ -54,8 +54,8 @@ internal sealed class StoredMapNode : INodeRole
 
     public static async Task FillAsync(Map<ulong, byte[]> map, int entries)
     {
-        await map.When.Online().WaitAsync().AsTask().WaitAsync(Patience);
-        foreach (var indexes in Enumerable.Range(0, entries).Chunk(Keys.AtOnce))
+        await map.When.Online().WaitAsync().AsTask().WaitAsync(WaitTimeout);
+        foreach (var indexes in Enumerable.Range(0, entries).Chunk(Keys.BatchSize))
             await map.SetManyAsync(indexes.Select(static index => KeyValuePair.Create(Keys.At((ulong)index), new byte[ValueBytes])));
     }
 }

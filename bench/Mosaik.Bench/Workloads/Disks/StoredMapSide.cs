@@ -20,7 +20,7 @@ internal sealed class StoredMapSide(int entries) : IWorkloadSide
         return new Sample(opened.Seconds * 1000, "ms", IsHigherBetter: false, entries, opened.Seconds)
         {
             Resources = opened.Resources,
-            Figures = new Dictionary<string, double>(opened.Figures!, StringComparer.Ordinal) // the role reports them
+            Details = new Dictionary<string, double>(opened.Details!, StringComparer.Ordinal) // the role reports them
             {
                 ["diskBytesPerEntry"] = (double)bytes / entries,
                 ["peakBytesPerEntry"] = (double)opened.Resources.PeakResidentBytes / entries,
@@ -30,10 +30,10 @@ internal sealed class StoredMapSide(int entries) : IWorkloadSide
 
     public ValueTask StopAsync() => ValueTask.CompletedTask;
 
-    private async Task<NodeMeasured> RunAsync(DiskFolder folder, string variant)
+    private async Task<MeasureResult> RunAsync(DiskFolder folder, string variant)
     {
         await using var node = NodeProcess.Launch(StoredMapNode.Role, core: null);
         await node.StartAsync(new NodeStart(folder.Path, "", entries, 0) { Variant = variant });
-        return await node.MeasureAsync(new NodeMeasure(0, 1, 0));
+        return await node.MeasureAsync(new MeasureRequest(0, 1, 0));
     }
 }

@@ -12,7 +12,7 @@ namespace Mosaik.Bench.Workloads.Groups;
 /// </summary>
 internal sealed class BenchGroup : IAsyncDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(50);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(50);
 
     private readonly Network _network;
     private readonly DiskFolder? _folder;
@@ -22,17 +22,17 @@ internal sealed class BenchGroup : IAsyncDisposable
     public Group<byte[], Unit, long> Group { get; }
 
     /// <summary>Starts the member, and waits until the group has a leader and all its voters.</summary>
-    /// <param name="own">The member's address. If it is not in <paramref name="all"/>, the node joins as a non-voting client.</param>
+    /// <param name="localEndPoint">The member's address. If it is not in <paramref name="all"/>, the node joins as a non-voting client.</param>
     /// <param name="all">The addresses of the members.</param>
     /// <param name="plan">The settings.</param>
-    public static async Task<BenchGroup> StartAsync(IPEndPoint own, IPEndPoint[] all, ConsensusPlan plan)
+    public static async Task<BenchGroup> StartAsync(IPEndPoint localEndPoint, IPEndPoint[] all, ConsensusPlan plan)
     {
         var folder = plan.IsOnDisk ? new DiskFolder() : null;
-        var network = await StartNodeAsync(own, folder?.Path);
+        var network = await StartNodeAsync(localEndPoint, folder?.Path);
         var options = plan.IsAvailable ? new GroupOptions() : GroupOptions.Replicas(all.Length) with
         {
-            VoterReplacementDelay = plan.HasDefaults ? TimeSpan.FromSeconds(2) : ElectionTimes.Longest,
-            Role = all.Contains(own) ? GroupRole.Voter : GroupRole.Learner,
+            VoterReplacementDelay = plan.HasDefaults ? TimeSpan.FromSeconds(2) : ElectionTimes.MaxTimeout,
+            Role = all.Contains(localEndPoint) ? GroupRole.Voter : GroupRole.Learner,
         };
         var group = network.Groups.Join(GroupKey.FromSecret("bench"), new CountingMachine(), plan.HasDefaults ? options : options with
         {
@@ -40,20 +40,20 @@ internal sealed class BenchGroup : IAsyncDisposable
             {
                 HeartbeatInterval = ElectionTimes.Heartbeat,
                 HeartbeatJitter = TimeSpan.Zero,
-                ElectionTimeout = ElectionTimes.Shortest,
-                ElectionTimeoutJitter = ElectionTimes.Longest - ElectionTimes.Shortest,
+                ElectionTimeout = ElectionTimes.MinTimeout,
+                ElectionTimeoutJitter = ElectionTimes.MaxTimeout - ElectionTimes.MinTimeout,
                 BootstrapDelay = TimeSpan.FromSeconds(1),
             },
         });
         var started = new BenchGroup(network, group, folder);
         try
         {
-            await started.MeetAsync(own, all).WaitAsync(Patience);
+            await started.WaitForMembersAsync(localEndPoint, all).WaitAsync(WaitTimeout);
         }
         catch (TimeoutException)
         {
             throw new TimeoutException(
-                $"not complete after {Patience.TotalSeconds} s: {network.Discovery.Catalog.SignedPeersCount} peers, "
+                $"not complete after {WaitTimeout.TotalSeconds} s: {network.Discovery.Catalog.SignedPeersCount} peers, "
                 + $"{group.Bonds.Count} bonds leader {group.Leader?.ToString() ?? "none"}, {group.Voters.Count} voters, committed {group.Committed}, log {group.LogPosition}");
         }
 
@@ -61,16 +61,16 @@ internal sealed class BenchGroup : IAsyncDisposable
     }
 
     /// <summary>Starts a node whose identity key is derived from its address.</summary>
-    public static async Task<Network> StartNodeAsync(IPEndPoint own, string? dataDirectory) => await Network.StartAsync("bench", new NetworkOptions
+    public static async Task<Network> StartNodeAsync(IPEndPoint localEndPoint, string? dataDirectory) => await Network.StartAsync("bench", new NetworkOptions
     {
-        SecretKey = KeyOf(own),
+        SecretKey = KeyOf(localEndPoint),
         DataDirectory = dataDirectory,
-        BindAddresses = [own],
+        BindAddresses = [localEndPoint],
         Relay = RelayMode.Disabled,
     });
 
     /// <summary>Contacts nodes that start at the same time as this one.</summary>
-    public static Task IntroduceAsync(Network network, IEnumerable<IPEndPoint> others) => Task.WhenAll(others.Select(async other =>
+    public static Task SyncWithPeersAsync(Network network, IEnumerable<IPEndPoint> others) => Task.WhenAll(others.Select(async other =>
     {
         try
         {
@@ -91,10 +91,10 @@ internal sealed class BenchGroup : IAsyncDisposable
 
     private static SecretKey KeyOf(IPEndPoint address) => SecretKey.FromText($"bench {address}");
 
-    private async Task MeetAsync(IPEndPoint own, IPEndPoint[] all)
+    private async Task WaitForMembersAsync(IPEndPoint localEndPoint, IPEndPoint[] all)
     {
-        var others = all.Where(a => !a.Equals(own)).ToList();
-        await IntroduceAsync(_network, others);
+        var others = all.Where(a => !a.Equals(localEndPoint)).ToList();
+        await SyncWithPeersAsync(_network, others);
         await Group.Bonds.WhenAny(b => b.Count >= others.Count);
         await Group.When.RosterComplete();
     }

@@ -12,14 +12,14 @@ internal sealed class GroupBenchMember : ConsensusMember
     private byte[] _command = [];
 
     /// <summary>In feed mode, commands are counted when they are committed, not when they are submitted.</summary>
-    protected override long Done =>
-        Plan.IsFeed && _member is { } member ? (long)member.Group.Committed.Value : base.Done;
+    protected override long CompletedCount =>
+        Plan.IsFeed && _member is { } member ? (long)member.Group.Committed.Value : base.CompletedCount;
 
-    protected override async Task OpenAsync(IPEndPoint own, IPEndPoint[] all)
+    protected override async Task OpenAsync(IPEndPoint localEndPoint, IPEndPoint[] all)
     {
         // Subtract the length prefix, so that the encoded command has the requested size.
         _command = new byte[Plan.Size - (Plan.Size <= 128 ? 1 : 2)];
-        _member = await BenchGroup.StartAsync(own, all, Plan);
+        _member = await BenchGroup.StartAsync(localEndPoint, all, Plan);
     }
 
     // OpenAsync sets _member before the methods below run.

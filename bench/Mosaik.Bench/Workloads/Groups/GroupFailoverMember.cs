@@ -12,15 +12,15 @@ internal sealed class GroupFailoverMember : INodeRole
     /// <summary>
     /// Asks whether this member is the leader. The response is sent once the group has all its voters, and has 1 operation for yes.
     /// </summary>
-    public static readonly NodeMeasure WhoLeads = new(0, 1, 1);
+    public static readonly MeasureRequest IsLeaderRequest = new(0, 1, 1);
 
     /// <summary>
     /// Requests writes until one commits under a new leader. The response's seconds are the machine-wide stopwatch time of that commit.
     /// </summary>
-    public static readonly NodeMeasure WriteUntilNext = new(0, 1, 2);
+    public static readonly MeasureRequest WriteUntilFailoverRequest = new(0, 1, 2);
 
     private const int CommandSize = 63;
-    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(1);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(1);
 
     private readonly byte[] _command = new byte[CommandSize];
     private BenchGroup? _member;
@@ -32,13 +32,13 @@ internal sealed class GroupFailoverMember : INodeRole
         return new NodeReady(start.Address, "");
     }
 
-    public async Task<NodeMeasured> MeasureAsync(NodeMeasure measure)
+    public async Task<MeasureResult> MeasureAsync(MeasureRequest measure)
     {
         var group = _member!.Group; // set by StartAsync
-        if (measure == WriteUntilNext)
-            return new NodeMeasured(1, await NextCommitAsync(group), new Resources(), null);
+        if (measure == WriteUntilFailoverRequest)
+            return new MeasureResult(1, await NextCommitAsync(group), new Resources(), null);
         await group.When.RosterComplete();
-        return new NodeMeasured(group.IsLeader ? 1 : 0, 1, new Resources(), null);
+        return new MeasureResult(group.IsLeader ? 1 : 0, 1, new Resources(), null);
     }
 
     public ValueTask DisposeAsync() => _member?.DisposeAsync() ?? ValueTask.CompletedTask;
@@ -56,7 +56,7 @@ internal sealed class GroupFailoverMember : INodeRole
             }
             catch (GroupOfflineException)
             {
-                await Task.Delay(Pause);
+                await Task.Delay(RetryDelay);
             }
         }
     }

@@ -26,11 +26,11 @@ internal sealed class GroupFailoverSide(string variant) : FailoverSide("mosaik")
 
     protected override async Task<TimeSpan> KillLeaderAsync()
     {
-        var answers = await Task.WhenAll(_members.Select(static m => m.Node.MeasureAsync(GroupFailoverMember.WhoLeads)));
-        var leader = _members[Array.FindIndex(answers, static a => a.Operations > 0) is >= 0 and var i
+        var responses = await Task.WhenAll(_members.Select(static m => m.Node.MeasureAsync(GroupFailoverMember.IsLeaderRequest)));
+        var leader = _members[Array.FindIndex(responses, static a => a.Operations > 0) is >= 0 and var i
             ? i
             : throw new InvalidDataException("there is no leader")];
-        var survivors = _members.Where(m => m != leader).Select(static m => m.Node.MeasureAsync(GroupFailoverMember.WriteUntilNext)).ToList();
+        var survivors = _members.Where(m => m != leader).Select(static m => m.Node.MeasureAsync(GroupFailoverMember.WriteUntilFailoverRequest)).ToList();
         await Task.Delay(TimeSpan.FromMilliseconds(50)); // let the survivors start writing
         var killedAt = Stopwatch.GetTimestamp() / (double)Stopwatch.Frequency;
         Fail(leader.Node.Process);
@@ -44,9 +44,9 @@ internal sealed class GroupFailoverSide(string variant) : FailoverSide("mosaik")
     protected override async Task RestoreAsync()
     {
         var killed = _killed ?? throw new InvalidOperationException("no member was killed");
-        var again = new Member(Launch(), killed.Start);
-        _members[_members.IndexOf(killed)] = again;
-        await again.Node.StartAsync(again.Start);
+        var restarted = new Member(Launch(), killed.Start);
+        _members[_members.IndexOf(killed)] = restarted;
+        await restarted.Node.StartAsync(restarted.Start);
     }
 
     private static NodeProcess Launch() => NodeProcess.Launch("group-failover", core: null);

@@ -10,12 +10,12 @@ namespace Mosaik.Bench.Workloads.Groups;
 /// </summary>
 internal sealed class GroupMemorySide(string variant) : IWorkloadSide
 {
-    private const long AtOnce = 500_000;
+    private const long BatchSize = 500_000;
     private const double MegaByte = 1e6;
 
     private readonly (int Megabytes, long Commands) _plan = Parse(variant);
     private NodeProcess? _leader;
-    private NodeProcess? _late;
+    private NodeProcess? _lateJoiner;
 
     public string Name => "mosaik";
 
@@ -33,38 +33,38 @@ internal sealed class GroupMemorySide(string variant) : IWorkloadSide
         var addresses = ClusterSide.FreeAddresses(2);
         _leader = NodeProcess.Launch("group-state", core: null);
         await _leader.StartAsync(new NodeStart(addresses[0], "", _plan.Megabytes, 0));
-        _late = NodeProcess.Launch("group-state-late", core: null);
-        await _late.StartAsync(new NodeStart(addresses[1], addresses[0], _plan.Megabytes, 0));
+        _lateJoiner = NodeProcess.Launch("group-state-late", core: null);
+        await _lateJoiner.StartAsync(new NodeStart(addresses[1], addresses[0], _plan.Megabytes, 0));
     }
 
     public async ValueTask<Sample> RunAsync(RunPlan plan)
     {
         var (done, seconds, resources) = (0L, 0.0, new Resources());
-        for (var left = _plan.Commands; left > 0; left -= AtOnce)
+        for (var left = _plan.Commands; left > 0; left -= BatchSize)
         {
-            var part = await _leader!.MeasureAsync(StateMember.Feed(Math.Min(left, AtOnce))); // set by StartAsync
+            var part = await _leader!.MeasureAsync(StateMember.Feed(Math.Min(left, BatchSize))); // set by StartAsync
             (done, seconds) = (part.Operations, seconds + part.Seconds);
             resources = part.Resources.Plus(resources) with { PeakResidentBytes = part.Resources.PeakResidentBytes };
         }
 
-        var late = await _late!.MeasureAsync(StateMember.Feed(0)); // set by StartAsync
-        var (source, receiver) = (resources.PeakResidentBytes / MegaByte, late.Resources.PeakResidentBytes / MegaByte);
+        var lateJoiner = await _lateJoiner!.MeasureAsync(StateMember.Feed(0)); // set by StartAsync
+        var (source, receiver) = (resources.PeakResidentBytes / MegaByte, lateJoiner.Resources.PeakResidentBytes / MegaByte);
         return new Sample(Math.Max(source, receiver), "MB", IsHigherBetter: false, done, seconds)
         {
             Resources = resources,
-            Figures = new Dictionary<string, double>(StringComparer.Ordinal)
+            Details = new Dictionary<string, double>(StringComparer.Ordinal)
             {
                 ["commandsPerSecond"] = done / seconds,
                 ["peakMBOfSource"] = source,
                 ["peakMBOfLate"] = receiver,
-                ["secondsOfLate"] = late.Seconds,
+                ["secondsOfLate"] = lateJoiner.Seconds,
             },
         };
     }
 
     public async ValueTask StopAsync()
     {
-        foreach (var node in (NodeProcess?[])[_late, _leader])
+        foreach (var node in (NodeProcess?[])[_lateJoiner, _leader])
         {
             if (node is not null)
                 await node.DisposeAsync();

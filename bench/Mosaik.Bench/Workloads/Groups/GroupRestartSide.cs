@@ -7,7 +7,7 @@ namespace Mosaik.Bench.Workloads.Groups;
 /// <summary>Benchmark R5: measures the longest write of a client on a separate node during a rolling restart of all members.</summary>
 internal sealed class GroupRestartSide(string variant) : IWorkloadSide
 {
-    private static readonly TimeSpan Rest = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan RestartInterval = TimeSpan.FromMilliseconds(500);
 
     private readonly List<NodeProcess> _members = [];
     private string[] _addresses = [];
@@ -33,23 +33,23 @@ internal sealed class GroupRestartSide(string variant) : IWorkloadSide
     {
         var client = _client!; // set by StartAsync
         await Task.Delay(plan.WarmUp);
-        var before = await client.MeasureAsync(RollingMember.SinceLast);
+        var before = await client.MeasureAsync(RollingMember.LatencyRequest);
         var start = Stopwatch.GetTimestamp();
         for (var i = 0; i < _members.Count; i++)
         {
             await _members[i].DisposeAsync();
             _members[i] = NodeProcess.Launch("group-rolling", core: null);
             await _members[i].StartAsync(StartOf(_addresses[i]));
-            await Task.Delay(Rest);
+            await Task.Delay(RestartInterval);
         }
 
         var seconds = Stopwatch.GetElapsedTime(start).TotalSeconds;
-        var measured = await client.MeasureAsync(RollingMember.SinceLast);
+        var measured = await client.MeasureAsync(RollingMember.LatencyRequest);
         var latency = measured.Latency ?? throw new InvalidDataException("the client has written nothing");
         return new Sample(latency.Max / 1000, "ms", IsHigherBetter: false, measured.Operations, seconds)
         {
             Latency = latency,
-            Figures = new Dictionary<string, double>(StringComparer.Ordinal)
+            Details = new Dictionary<string, double>(StringComparer.Ordinal)
             {
                 ["longestMsBefore"] = (before.Latency?.Max ?? 0) / 1000,
                 ["writesPerSecond"] = measured.Operations / seconds,

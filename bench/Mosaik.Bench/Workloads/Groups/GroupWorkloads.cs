@@ -25,8 +25,8 @@ internal static class GroupWorkloads
         "group-failover" => new GroupFailoverMember(),
         "group-rolling" => new RollingMember(isClient: false),
         "group-rolling-client" => new RollingMember(isClient: true),
-        "group-state" => new StateMember(isLate: false),
-        "group-state-late" => new StateMember(isLate: true),
+        "group-state" => new StateMember(joinsLate: false),
+        "group-state-late" => new StateMember(joinsLate: true),
         _ => null,
     };
 
@@ -69,7 +69,7 @@ internal static class GroupWorkloads
     {
         QuickVariants = ["size=32"],
         Ours = static variant => Ours(variant + FeedVariant, Rate),
-        Peers = static variant => [DotNext("dotnext", WithoutProfile(variant) + ",inflight=128", Rate)],
+        Peers = static variant => [DotNext("dotnext", WithoutSafetyMode(variant) + ",inflight=128", Rate)],
         Targets = static (variant, _) => variant == "size=32" ? new Target(2, null) : null,
     };
 
@@ -80,11 +80,11 @@ internal static class GroupWorkloads
         Peers = static _ =>
         [
             // The maximum election timeout plus a margin.
-            static () => new FixedLimit("election-limit", ElectionTimes.Longest.TotalMilliseconds + 300, "ms"),
-            static () => new EtcdFailoverSide(Brokers.EtcdPorts) { Missing = Brokers.WhyMissing("etcd") },
+            static () => new FixedLimit("election-limit", ElectionTimes.MaxTimeout.TotalMilliseconds + 300, "ms"),
+            static () => new EtcdFailoverSide(Brokers.EtcdPorts) { UnavailableReason = Brokers.GetUnavailableReason("etcd") },
         ],
         // The limit applies to the 99th percentile of 100 kills, so every round must meet it.
-        JudgesWorstRound = true,
+        ChecksWorstRound = true,
         Targets = static (_, peer) => peer == "election-limit" ? new Target(1, null) : new Target(0, 1),
     };
 
@@ -95,7 +95,7 @@ internal static class GroupWorkloads
         QuickVariants = ["n=3"],
         Ours = static variant => new GroupRestartSide(variant),
         Peers = static _ => [static () => new FixedLimit("restart-limit", 100, "ms")],
-        JudgesWorstRound = true,
+        ChecksWorstRound = true,
         Targets = static (_, _) => new Target(1, null),
     };
 
@@ -106,21 +106,21 @@ internal static class GroupWorkloads
         QuickVariants = ["state=64,commands=1000000"],
         Ours = static variant => new GroupMemorySide(variant),
         Peers = static variant => [() => new FixedLimit("memory-limit", GroupMemorySide.LimitOf(variant), "MB")],
-        JudgesWorstRound = true,
+        ChecksWorstRound = true,
         Targets = static (_, _) => new Target(1, null),
     };
 
     private static Workload R7() => new(
         "R7", "groups with default timeouts, the leader is killed or frozen: time to the next commit", "p50", ["killed", "silent"], 2, [Placement.Free])
     {
-        Ours = static variant => new GroupFailoverSide("n=3,defaults") { IsEncrypted = true, IsSilent = variant == "silent", ReportsMedian = true },
+        Ours = static variant => new GroupFailoverSide("n=3,defaults") { IsEncrypted = true, FreezesLeader = variant == "silent", ReportsMedian = true },
         Peers = static variant =>
         [
             .. variant == "killed" ? [static () => new FixedLimit("crash-limit", 500, "ms")] : Array.Empty<Func<IWorkloadSide>>(),
             () => new EtcdFailoverSide(Brokers.EtcdDefaultsPorts)
             {
-                Missing = Brokers.WhyMissing("etcd-defaults"),
-                IsSilent = variant == "silent",
+                UnavailableReason = Brokers.GetUnavailableReason("etcd-defaults"),
+                FreezesLeader = variant == "silent",
                 ReportsMedian = true,
             },
         ],
@@ -135,14 +135,14 @@ internal static class GroupWorkloads
 
     private static List<Func<IWorkloadSide>> Peers(string variant, string metric, params IEnumerable<string> dotNext)
     {
-        var plain = WithoutProfile(variant);
+        var plain = WithoutSafetyMode(variant);
         List<Func<IWorkloadSide>> peers = [.. dotNext.Select(name => DotNext(name, plain, metric))];
         // bench/peers.sh starts three members.
         if (ConsensusPlan.Parse(variant).Members == 3)
         {
             peers.Add(() => new ClusterSide("etcd", "etcd-client", plain, 1, metric, Catalog.CreateRole)
             {
-                Missing = Brokers.WhyMissing("etcd"),
+                UnavailableReason = Brokers.GetUnavailableReason("etcd"),
             });
         }
 
@@ -153,5 +153,5 @@ internal static class GroupWorkloads
         name, "dotnext-member", name == "dotnext-log" ? variant + ",log" : variant, ConsensusPlan.Parse(variant).Members, metric,
         Catalog.CreateRole);
 
-    private static string WithoutProfile(string variant) => variant.Replace(",available", "", StringComparison.Ordinal);
+    private static string WithoutSafetyMode(string variant) => variant.Replace(",available", "", StringComparison.Ordinal);
 }

@@ -12,12 +12,12 @@ namespace Mosaik.Bench.Workloads.Groups;
 internal sealed class RollingMember(bool isClient) : INodeRole
 {
     /// <summary>Requests the client's latencies since the previous request.</summary>
-    public static readonly NodeMeasure SinceLast = new(0, 1, 0);
+    public static readonly MeasureRequest LatencyRequest = new(0, 1, 0);
 
     private const int Writers = 16;
     private const int CommandSize = 63;
 
-    private readonly CancellationTokenSource _end = new();
+    private readonly CancellationTokenSource _stop = new();
     private readonly Latencies _latencies = new();
     private readonly byte[] _command = new byte[CommandSize];
     private BenchGroup? _member;
@@ -32,29 +32,29 @@ internal sealed class RollingMember(bool isClient) : INodeRole
         return new NodeReady(start.Address, "");
     }
 
-    public Task<NodeMeasured> MeasureAsync(NodeMeasure measure)
+    public Task<MeasureResult> MeasureAsync(MeasureRequest measure)
     {
         var latency = _latencies.Summary();
         _latencies.Reset();
-        return Task.FromResult(new NodeMeasured(latency.Samples, 1, new Resources(), latency));
+        return Task.FromResult(new MeasureResult(latency.Samples, 1, new Resources(), latency));
     }
 
     public async ValueTask DisposeAsync()
     {
-        await _end.CancelAsync();
+        await _stop.CancelAsync();
         await _writing;
         if (_member is not null)
             await _member.DisposeAsync();
-        _end.Dispose();
+        _stop.Dispose();
     }
 
     /// <summary>Executes commands one at a time. Each latency includes all retries until the commit.</summary>
     private async Task WriteAsync(Group<byte[], Unit, long> group)
     {
-        while (!_end.IsCancellationRequested)
+        while (!_stop.IsCancellationRequested)
         {
             var start = Stopwatch.GetTimestamp();
-            while (!await TryWriteAsync(group) && !_end.IsCancellationRequested)
+            while (!await TryWriteAsync(group) && !_stop.IsCancellationRequested)
                 await WaitForLeaderAsync(group);
             _latencies.Record(start);
         }
@@ -62,7 +62,7 @@ internal sealed class RollingMember(bool isClient) : INodeRole
 
     /// <summary>Waits as the documentation recommends. A busy retry loop would take CPU time from the election.</summary>
     private async Task WaitForLeaderAsync(Group<byte[], Unit, long> group) =>
-        await group.When.Online().WaitAsync(_end.Token).AsTask().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await group.When.Online().WaitAsync(_stop.Token).AsTask().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     private async Task<bool> TryWriteAsync(Group<byte[], Unit, long> group)
     {

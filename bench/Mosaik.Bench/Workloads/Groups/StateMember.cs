@@ -11,10 +11,10 @@ namespace Mosaik.Bench.Workloads.Groups;
 /// A node in benchmark R6, which reports its peak memory. The first node leads a group with a large state and submits the requested number
 /// of commands. The late joiner joins when its measurement starts.
 /// </summary>
-internal sealed class StateMember(bool isLate) : INodeRole
+internal sealed class StateMember(bool joinsLate) : INodeRole
 {
-    private const int AtOnce = 4096;
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(55);
+    private const int BatchSize = 4096;
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(55);
 
     private readonly Random _random = new(1);
     private Network? _network;
@@ -22,19 +22,19 @@ internal sealed class StateMember(bool isLate) : INodeRole
     private int _megabytes;
 
     /// <summary>Requests that the leader submit <paramref name="commands"/> commands, or that the late joiner join.</summary>
-    public static NodeMeasure Feed(long commands) => new(0, 1, commands);
+    public static MeasureRequest Feed(long commands) => new(0, 1, commands);
 
     public async Task<NodeReady> StartAsync(NodeStart start)
     {
-        var own = IPEndPoint.Parse(start.Address);
+        var localEndPoint = IPEndPoint.Parse(start.Address);
         _megabytes = start.Concurrency;
         _network = await Network.StartAsync("bench", new NetworkOptions
         {
-            SecretKey = KeyOf(own),
-            BindAddresses = [own],
+            SecretKey = KeyOf(localEndPoint),
+            BindAddresses = [localEndPoint],
             Relay = RelayMode.Disabled,
         });
-        if (isLate)
+        if (joinsLate)
         {
             var other = IPEndPoint.Parse(start.Key);
             await _network.SyncWithAsync(new EndpointAddress(KeyOf(other).PeerId, new TransportAddress.Ip(other)));
@@ -47,17 +47,17 @@ internal sealed class StateMember(bool isLate) : INodeRole
         return new NodeReady(start.Address, "");
     }
 
-    public async Task<NodeMeasured> MeasureAsync(NodeMeasure measure)
+    public async Task<MeasureResult> MeasureAsync(MeasureRequest measure)
     {
         var meter = new ResourceMeter();
         var start = Stopwatch.GetTimestamp();
-        if (isLate)
+        if (joinsLate)
             await JoinAsync(_network!); // set by StartAsync
-        for (var left = isLate ? 0 : measure.MaxBytes; left > 0; left -= AtOnce)
-            await _group!.FeedManyAsync(Next((int)Math.Min(left, AtOnce))); // set by JoinAsync
+        for (var left = joinsLate ? 0 : measure.MaxBytes; left > 0; left -= BatchSize)
+            await _group!.FeedManyAsync(Next((int)Math.Min(left, BatchSize))); // set by JoinAsync
         var group = _group!;
         await group.When.Committed().Reaches(group.LogPosition.Index);
-        return new NodeMeasured((long)group.Committed.Value, Stopwatch.GetElapsedTime(start).TotalSeconds, meter.Stop(), null);
+        return new MeasureResult((long)group.Committed.Value, Stopwatch.GetElapsedTime(start).TotalSeconds, meter.Stop(), null);
     }
 
     public async ValueTask DisposeAsync()
@@ -73,7 +73,7 @@ internal sealed class StateMember(bool isLate) : INodeRole
     private async Task JoinAsync(Network network)
     {
         _group = network.Groups.Join(GroupKey.FromSecret("bench"), new BlockMachine(_megabytes));
-        await _group.When.Online().WaitAsync().AsTask().WaitAsync(Patience);
+        await _group.When.Online().WaitAsync().AsTask().WaitAsync(WaitTimeout);
     }
 
     private ulong[] Next(int count)

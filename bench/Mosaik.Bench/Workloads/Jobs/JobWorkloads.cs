@@ -25,5 +25,5 @@ internal static class JobWorkloads
     ];
 
     private static ClusterSide Broker(string name, string variant) =>
-        new(name, $"{name}-client", variant, 1, "1/s", Catalog.CreateRole) { Missing = Brokers.WhyMissing(name), HasLongWarmUp = true };
+        new(name, $"{name}-client", variant, 1, "1/s", Catalog.CreateRole) { UnavailableReason = Brokers.GetUnavailableReason(name), HasLongWarmUp = true };
 }

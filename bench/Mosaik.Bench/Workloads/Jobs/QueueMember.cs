@@ -20,14 +20,14 @@ internal sealed class QueueMember : QueueClient
     private Task _worker = Task.CompletedTask;
 
     /// <summary>Counts the completions that are committed.</summary>
-    protected override long Done => _queue.GetStatistics().ConsumerGroups.Sum(static group => group.Completed);
+    protected override long CompletedCount => _queue.GetStatistics().ConsumerGroups.Sum(static group => group.Completed);
 
-    protected override async Task OpenAsync(IPEndPoint own, IPEndPoint[] all)
+    protected override async Task OpenAsync(IPEndPoint localEndPoint, IPEndPoint[] all)
     {
         (_folder, _payload) = (new DiskFolder(), new string('x', Plan.Size - "\"\"".Length));
-        _network = await BenchGroup.StartNodeAsync(own, _folder.Path);
+        _network = await BenchGroup.StartNodeAsync(localEndPoint, _folder.Path);
         _queue = _network.Jobs.WorkQueue<string>("bench", new() { Safety = Safety.Majority(all.Length) });
-        await BenchGroup.IntroduceAsync(_network, all.Where(other => !other.Equals(own)));
+        await BenchGroup.SyncWithPeersAsync(_network, all.Where(other => !other.Equals(localEndPoint)));
         await _queue.When.RosterComplete();
     }
 

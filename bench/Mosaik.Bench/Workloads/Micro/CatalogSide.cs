@@ -23,7 +23,7 @@ internal sealed class CatalogSide(string name, int peers) : IWorkloadSide
     private static readonly TimeSpan QuickWindow = TimeSpan.FromSeconds(0.4);
     private static readonly NetworkId Network = NetworkId.From("bench");
     private static readonly PeerId Self = PeerId.FromRawUnchecked(UniqueId.From("self").AsSpan());
-    private static object? Kept;
+    private static object? LastResult;
 
     private readonly ArrayBufferWriter<byte> _snapshot = new();
     private DiscoveryTime _now;
@@ -42,7 +42,7 @@ internal sealed class CatalogSide(string name, int peers) : IWorkloadSide
         _entries = new CatalogEntries(peers, Network, _now.WallMs);
         _order = [.. Enumerable.Range(0, peers)];
         new Random(1).Shuffle(_order);
-        _core = Filled();
+        _core = CreateFilledCore();
         return ValueTask.CompletedTask;
     }
 
@@ -59,7 +59,7 @@ internal sealed class CatalogSide(string name, int peers) : IWorkloadSide
             "upsert" => Time(plan, peers, () => Prepare(peers, i => _entries.Changed(_order[i])), Offer),
             "sync-send" => Time(plan, peers, () => encode[0] = CatalogSnapshot.Of([.. state.Signed.Values]), () => Write(encode[0])),
             "sync-known" => Time(plan, peers, () => Write(CatalogSnapshot.Of([.. state.Signed.Values])), ScanKnown),
-            "sync-merge" => Time(plan, peers, PrepareMerge, MergeAtOnce),
+            "sync-merge" => Time(plan, peers, PrepareMerge, MergeAll),
             _ => throw new ArgumentOutOfRangeException(nameof(plan), plan.Variant, "unknown variant"),
         });
     }
@@ -83,17 +83,17 @@ internal sealed class CatalogSide(string name, int peers) : IWorkloadSide
 
     private void AfterInput()
     {
-        Kept = _core.State.PeersCountAt(_now.WallMs);
+        LastResult = _core.State.PeersCountAt(_now.WallMs);
         _core.Effects.Clear();
         _core.HandleTimeout(_now);
         _core.Effects.Clear();
-        Kept = _core.NextTimeout(_now);
+        LastResult = _core.NextTimeout(_now);
     }
 
     private void Lookup(CatalogState state)
     {
         foreach (var i in _order)
-            Keep(state.GetSigned(_entries.IdOf(i), _now.WallMs) ?? throw new InvalidDataException("a peer is missing"));
+            KeepAlive(state.GetSigned(_entries.IdOf(i), _now.WallMs) ?? throw new InvalidDataException("a peer is missing"));
     }
 
     private void Iterate(CatalogState state)
@@ -121,11 +121,11 @@ internal sealed class CatalogSide(string name, int peers) : IWorkloadSide
     private void PrepareMerge()
     {
         Prepare(peers, _entries.KeepAlive);
-        _core = Online();
+        _core = CreateOnlineCore();
     }
 
     // Models a joining node, which receives all entries in one batch.
-    private void MergeAtOnce()
+    private void MergeAll()
     {
         _core.Offer(_offered, EntrySource.OutboundSync(0), _now);
         AfterInput();
@@ -140,7 +140,7 @@ internal sealed class CatalogSide(string name, int peers) : IWorkloadSide
             _offered[i] = make(i);
     }
 
-    private DiscoveryCore Online()
+    private DiscoveryCore CreateOnlineCore()
     {
         var core = new DiscoveryCore(Network, Self, new DiscoveryOptions(), RandomSource.Cryptographic);
         core.GoOnline(_now);
@@ -148,9 +148,9 @@ internal sealed class CatalogSide(string name, int peers) : IWorkloadSide
         return core;
     }
 
-    private DiscoveryCore Filled()
+    private DiscoveryCore CreateFilledCore()
     {
-        var core = Online();
+        var core = CreateOnlineCore();
         for (var i = 0; i < peers; i++)
         {
             core.Offer([_entries.KeepAlive(i)], EntrySource.Feed, _now);
@@ -165,13 +165,13 @@ internal sealed class CatalogSide(string name, int peers) : IWorkloadSide
     private static Sample Time(RunPlan plan, int perBatch, Action prepare, Action run)
     {
         var begin = System.Diagnostics.Stopwatch.GetTimestamp();
-        var rest = new CompilerRest();
+        var jitWarmUp = new JitWarmUp();
         do
         {
             prepare();
             run();
         }
-        while (!rest.IsReached() || System.Diagnostics.Stopwatch.GetElapsedTime(begin) < WarmUp);
+        while (!jitWarmUp.IsComplete() || System.Diagnostics.Stopwatch.GetElapsedTime(begin) < WarmUp);
 
         var window = plan.IsQuick ? QuickWindow : Window;
         var times = new List<double>();
@@ -198,5 +198,5 @@ internal sealed class CatalogSide(string name, int peers) : IWorkloadSide
 
     // Keeps the result alive, so that the JIT cannot eliminate the read.
     [MethodImpl(MethodImplOptions.NoInlining)]
-    private static void Keep(object? value) => Kept = value;
+    private static void KeepAlive(object? value) => LastResult = value;
 }

@@ -20,10 +20,10 @@ internal sealed class PostcardCodec() : CodecSide("mosaik")
 {
     protected override Action<int> Prepare(string variant) => variant switch
     {
-        "order" => Make(MakeOrder()),
-        "order-hand" => MakeByHand(MakeOrder()),
-        "entry" => Make(MakeEntry()),
-        _ => Make(Numbers(variant)),
+        "order" => CreateLoop(MakeOrder()),
+        "order-hand" => CreateHandwrittenLoop(MakeOrder()),
+        "entry" => CreateLoop(MakeEntry()),
+        _ => CreateLoop(Numbers(variant)),
     };
 
     private static Order MakeOrder()
@@ -38,7 +38,7 @@ internal sealed class PostcardCodec() : CodecSide("mosaik")
         return new(e.Key, e.Version, e.Started, e.Name, e.Addresses, e.Tags);
     }
 
-    private static Action<int> Make<T>(T value)
+    private static Action<int> CreateLoop<T>(T value)
     {
         var output = new ArrayBufferWriter<byte>(16_384);
         var serializer = PostcardSerializer.Default;
@@ -50,12 +50,12 @@ internal sealed class PostcardCodec() : CodecSide("mosaik")
                 serializer.Encode(output, value);
                 if (!serializer.TryDecode<T>(output.WrittenSpan, out var read).IsSuccess)
                     throw new InvalidDataException("Decoding failed.");
-                Keep(read);
+                KeepAlive(read);
             }
         };
     }
 
-    private static Action<int> MakeByHand(Order value)
+    private static Action<int> CreateHandwrittenLoop(Order value)
     {
         var output = new byte[256];
         return times =>
@@ -67,7 +67,7 @@ internal sealed class PostcardCodec() : CodecSide("mosaik")
                 var reader = new PostcardReader(writer.Written);
                 if (!TryRead(ref reader, out var read))
                     throw new InvalidDataException("Decoding failed.");
-                Keep(read);
+                KeepAlive(read);
             }
         };
     }

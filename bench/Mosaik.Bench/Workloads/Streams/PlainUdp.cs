@@ -15,7 +15,7 @@ internal sealed class PlainUdpConsumers : MessageConsumers
     private readonly Socket _socket = NativeSocket();
     private Task _loop = Task.CompletedTask;
 
-    protected override bool MayLose => true;
+    protected override bool AllowsLoss => true;
 
     public override async ValueTask DisposeAsync()
     {

@@ -15,12 +15,12 @@ internal sealed class StreamConsumers : MessageConsumers
     private RelayServer? _relay;
 
     /// <summary>Must exceed the interval between messages at the lowest rate.</summary>
-    private static readonly TimeSpan Awake = TimeSpan.FromMilliseconds(3);
+    private static readonly TimeSpan BusyPollingTime = TimeSpan.FromMilliseconds(3);
 
     /// <summary>Starts a node on loopback or, if <paramref name="relay"/> is given, a node that is reachable only through that relay.</summary>
-    public static ValueTask<Network> StartNodeAsync(bool staysAwake = false, string? relay = null) => Network.StartAsync("bench", new NetworkOptions
+    public static ValueTask<Network> StartNodeAsync(bool usesBusyPolling = false, string? relay = null) => Network.StartAsync("bench", new NetworkOptions
     {
-        BusyPolling = staysAwake ? Awake : default,
+        BusyPolling = usesBusyPolling ? BusyPollingTime : default,
         BindAddresses = relay is null ? [new IPEndPoint(IPAddress.Loopback, 0)] : [],
         Relay = relay is null ? RelayMode.Disabled : RelayMode.Custom(relay),
         RelayOnly = relay is not null,
@@ -40,7 +40,7 @@ internal sealed class StreamConsumers : MessageConsumers
         if (Plan.UsesRelay)
             _relay = await RelayServer.StartAsync(new RelayServerOptions { Listen = [new IPEndPoint(IPAddress.Loopback, 0)], AddressPort = null });
         var relay = _relay is null ? null : $"http://{_relay.EndPoints[0]}/";
-        _network = await StartNodeAsync(Plan.StaysAwake, relay);
+        _network = await StartNodeAsync(Plan.UsesBusyPolling, relay);
         for (var i = 0; i < Plan.Consumers; i++)
         {
             var consumer = _network.Streams.Consume<byte[]>(new ConsumerOptions<byte[]> { StreamId = "bench" });
@@ -57,7 +57,7 @@ internal sealed class StreamConsumers : MessageConsumers
             while (consumer.TryRead(out var message))
             {
                 OnMessage(index, message);
-                if (Plan.StopsOne && index == 0 && StopOf(index) is { Ticks: > 0 } stop)
+                if (Plan.PausesFirstConsumer && index == 0 && RemainingPause(index) is { Ticks: > 0 } stop)
                     await Task.Delay(stop);
             }
 

@@ -10,18 +10,18 @@ namespace Mosaik.Bench.Workloads.Streams;
 /// <summary>The senders of benchmarks S1 to S7. Each producer is a separate node, and all run in one process.</summary>
 internal sealed class StreamProducers : MessageProducers
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(20);
 
-    private const int PatientBuffer = 8 * 1024;
+    private const int LargeBufferSize = 8 * 1024;
 
     private readonly List<Network> _networks = [];
     private Producer<byte[]>[] _producers = [];
 
-    public override async Task<NodeMeasured> MeasureAsync(NodeMeasure measure)
+    public override async Task<MeasureResult> MeasureAsync(MeasureRequest measure)
     {
         var before = _producers.Length > 0 ? _producers[0].Consumers : [];
         var measured = await base.MeasureAsync(measure);
-        if (Plan.StopsOne && measure is { IsWarmUp: false } && !before.Any(static c => c.CloseReason == CloseCode.TooSlow))
+        if (Plan.PausesFirstConsumer && measure is { IsWarmUp: false } && !before.Any(static c => c.CloseReason == CloseCode.TooSlow))
             throw new InvalidDataException("the consumer that stopped reading was not reported as too slow");
         return measured;
     }
@@ -42,7 +42,7 @@ internal sealed class StreamProducers : MessageProducers
         }
 
         foreach (var producer in _producers)
-            await producer.When.Subscribed().AtLeast(Plan.Consumers).WaitAsync().AsTask().WaitAsync(Patience);
+            await producer.When.Subscribed().AtLeast(Plan.Consumers).WaitAsync().AsTask().WaitAsync(WaitTimeout);
         return new NodeReady("", "");
     }
 
@@ -50,8 +50,8 @@ internal sealed class StreamProducers : MessageProducers
     /// Throughput runs must not drop messages, so the slowest consumer applies backpressure. The paused-consumer benchmark uses the default
     /// lag policy instead, with a buffer large enough to absorb the other consumers' scheduling delays.
     /// </summary>
-    private static ProducerOptions<byte[]> OptionsOf(MessagePlan plan) => plan.SparesOne
-        ? new ProducerOptions<byte[]> { StreamId = "bench", BufferSize = PatientBuffer }
+    private static ProducerOptions<byte[]> OptionsOf(MessagePlan plan) => plan.ExcludesFirstConsumer
+        ? new ProducerOptions<byte[]> { StreamId = "bench", BufferSize = LargeBufferSize }
         : new ProducerOptions<byte[]> { StreamId = "bench", Lagging = LagPolicy.SlowProducer };
 
     protected override ValueTask SendAsync(int producer, byte[] message) => _producers[producer].WriteAsync(message);

@@ -7,7 +7,7 @@ namespace Mosaik.Bench.Workloads.Streams;
 internal static class StreamWorkloads
 {
     private const double MegaByte = 1e6;
-    private const string Encrypted = "datapath-x10";
+    private const string EncryptedDatapath = "datapath-x10";
 
     public static IReadOnlyList<Workload> All { get; } = [S1(), S2(), S3(), S4(), S5(), S6(), S7()];
 
@@ -34,7 +34,7 @@ internal static class StreamWorkloads
             ("size=64", "redis") => new Target(1.5, null),
             _ => null,
         },
-        Floor = Encrypted,
+        Floor = EncryptedDatapath,
     };
 
     private static Workload S2() => new(
@@ -55,7 +55,7 @@ internal static class StreamWorkloads
             ("size=1200", "sslstream") => new Target(1.5, null),
             _ => null,
         },
-        Floor = Encrypted,
+        Floor = EncryptedDatapath,
     };
 
     private static Workload S3() => new(
@@ -65,7 +65,7 @@ internal static class StreamWorkloads
         Ours = static variant => Ours(variant),
         Peers = static variant => [Peer("nats", variant)],
         Targets = static (variant, peer) => variant == "1to8" ? new Target(1, null) : null,
-        Floor = Encrypted,
+        Floor = EncryptedDatapath,
     };
 
     private static Workload S4() => new(
@@ -128,7 +128,7 @@ internal static class StreamWorkloads
         {
             IsEncrypted = false,
             MeasuresLatency = latency,
-            Missing = Brokers.WhyMissing(peer),
+            UnavailableReason = Brokers.GetUnavailableReason(peer),
         };
 
     private static int MessageSize(string variant) => Contracts.Messaging.MessagePlan.Parse(variant).Size;

@@ -15,12 +15,12 @@ internal sealed record BenchTable(DiskFolder Folder, Network Network, Table<stri
 {
     public static string Value { get; } = new('v', 64);
 
-    public static async Task<BenchTable> OpenAsync(IPEndPoint own, IPEndPoint[] all)
+    public static async Task<BenchTable> OpenAsync(IPEndPoint localEndPoint, IPEndPoint[] all)
     {
-        var (folder, hasCallers) = (new DiskFolder(), own.Equals(all[^1]));
-        var network = await BenchGroup.StartNodeAsync(own, folder.Path);
+        var (folder, hasCallers) = (new DiskFolder(), localEndPoint.Equals(all[^1]));
+        var network = await BenchGroup.StartNodeAsync(localEndPoint, folder.Path);
         var table = network.Collections.Table<string, string>("bench", new CollectionOptions { Safety = Safety.Majority(all.Length) });
-        await BenchGroup.IntroduceAsync(network, all.Where(other => !other.Equals(own)));
+        await BenchGroup.SyncWithPeersAsync(network, all.Where(other => !other.Equals(localEndPoint)));
         await table.Shared.Group.When.RosterComplete();
         if (hasCallers)
             await table.Shared.Group.StepDownAsync();

@@ -26,13 +26,13 @@ internal sealed class ExpirySide : IWorkloadSide
 
     public async ValueTask<Sample> RunAsync(RunPlan plan)
     {
-        var (cold, warm) = (await _nodes[^1].MeasureAsync(new NodeMeasure(0, 1, 0)), await _nodes[^1].MeasureAsync(new NodeMeasure(0, 1, 0)));
+        var (cold, warm) = (await _nodes[^1].MeasureAsync(new MeasureRequest(0, 1, 0)), await _nodes[^1].MeasureAsync(new MeasureRequest(0, 1, 0)));
         return new Sample(warm.Seconds * 1000, "ms", IsHigherBetter: false, warm.Operations, warm.Seconds)
         {
-            Figures = new Dictionary<string, double>(warm.Figures!, StringComparer.Ordinal) // the role reports them
+            Details = new Dictionary<string, double>(warm.Details!, StringComparer.Ordinal) // the role reports them
             {
                 ["coldLagMs"] = cold.Seconds * 1000,
-                ["coldSlowestWriteMs"] = cold.Figures!["slowestWriteMs"], // the role reports them
+                ["coldSlowestWriteMs"] = cold.Details!["slowestWriteMs"], // the role reports them
             },
         };
     }
@@ -53,7 +53,7 @@ internal sealed class ExpiryMember : INodeRole
         return new NodeReady(start.Address, "");
     }
 
-    public async Task<NodeMeasured> MeasureAsync(NodeMeasure measure)
+    public async Task<MeasureResult> MeasureAsync(MeasureRequest measure)
     {
         var member = _member ?? throw new InvalidOperationException("The table has not been opened.");
         var (first, meter, writes) = (DateTimeOffset.UtcNow.AddSeconds(6), new ResourceMeter(), new List<double>());
@@ -75,9 +75,9 @@ internal sealed class ExpiryMember : INodeRole
         }
 
         writes.Sort();
-        return new NodeMeasured(Rows, (DateTimeOffset.UtcNow - first.AddSeconds(1)).TotalSeconds, meter.Stop(), null)
+        return new MeasureResult(Rows, (DateTimeOffset.UtcNow - first.AddSeconds(1)).TotalSeconds, meter.Stop(), null)
         {
-            Figures = new Dictionary<string, double>(StringComparer.Ordinal)
+            Details = new Dictionary<string, double>(StringComparer.Ordinal)
             {
                 ["medianWriteMs"] = writes[writes.Count / 2],
                 ["slowestWriteMs"] = writes[^1],

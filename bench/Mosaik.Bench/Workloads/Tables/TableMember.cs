@@ -12,9 +12,9 @@ internal sealed class TableMember : ConsensusMember
 
     private BenchTable Member => _member ?? throw new InvalidOperationException("The table has not been opened.");
 
-    protected override async Task OpenAsync(IPEndPoint own, IPEndPoint[] all)
+    protected override async Task OpenAsync(IPEndPoint localEndPoint, IPEndPoint[] all)
     {
-        _member = await BenchTable.OpenAsync(own, all);
+        _member = await BenchTable.OpenAsync(localEndPoint, all);
         if (Plan.IsRead && Member.HasCallers)
             await Member.FillAsync(TableKeys.Rows, static () => default);
     }

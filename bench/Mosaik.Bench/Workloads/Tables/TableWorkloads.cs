@@ -13,8 +13,8 @@ internal static class TableWorkloads
 
     public static IReadOnlyList<Workload> All { get; } =
     [
-        BesideEtcd("T1", "table, transactions of two conditions and two writes", "inflight=128", target: 4),
-        BesideEtcd("T2", "table, a range of 100 among a million rows", "inflight=1,read", target: 50),
+        ComparedWithEtcd("T1", "table, transactions of two conditions and two writes", "inflight=128", target: 4),
+        ComparedWithEtcd("T2", "table, a range of 100 among a million rows", "inflight=1,read", target: 50),
         new("T3", "table, the lag of 100,000 rows that expire within one second", "time", ["rows=100000"], 2, [Placement.Free])
         {
             Ours = static _ => new ExpirySide(),
@@ -31,11 +31,11 @@ internal static class TableWorkloads
         _ => null,
     };
 
-    private static Workload BesideEtcd(string id, string title, string only, int target) => new(id, title, "rate", [only], 2, [Placement.Free])
+    private static Workload ComparedWithEtcd(string id, string title, string onlyVariant, int target) => new(id, title, "rate", [onlyVariant], 2, [Placement.Free])
     {
         Ours = static variant => new ClusterSide("mosaik", "table-member", variant, 3, "1/s", Catalog.CreateRole) { IsEncrypted = true, HasLongWarmUp = true },
         Peers = static variant =>
-            [() => new ClusterSide(Etcd, "etcd-table", variant, 1, "1/s", Catalog.CreateRole) { Missing = Brokers.WhyMissing(Etcd), HasLongWarmUp = true }],
+            [() => new ClusterSide(Etcd, "etcd-table", variant, 1, "1/s", Catalog.CreateRole) { UnavailableReason = Brokers.GetUnavailableReason(Etcd), HasLongWarmUp = true }],
         Targets = (_, _) => new Target(target, null),
     };
 }

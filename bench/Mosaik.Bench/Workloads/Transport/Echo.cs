@@ -8,7 +8,7 @@ internal static class Echo
     public const int Length = 64;
 
     /// <returns>False if the stream ended before the message was complete.</returns>
-    public static async Task<bool> AnswerAsync(QuicConnection connection, CancellationToken stopping)
+    public static async Task<bool> RespondAsync(QuicConnection connection, CancellationToken stopping)
     {
         var stream = await connection.AcceptStreamAsync(QuicStreamDirection.Bidirectional, stopping);
         var buffer = new byte[Length];
@@ -20,7 +20,7 @@ internal static class Echo
         return true;
     }
 
-    public static async Task AskAsync(QuicConnection connection, byte[] buffer, CancellationToken stopping)
+    public static async Task RequestAsync(QuicConnection connection, byte[] buffer, CancellationToken stopping)
     {
         var stream = await connection.OpenStreamAsync(QuicStreamDirection.Bidirectional, stopping);
         await stream.WriteAsync(buffer, stopping);

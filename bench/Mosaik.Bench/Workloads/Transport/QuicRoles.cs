@@ -23,17 +23,17 @@ internal abstract class QuicRole : INodeRole
 
     public async Task<NodeReady> StartAsync(NodeStart start)
     {
-        Endpoint = QuicEndpoint.Bind(Adjust(new QuicOptions
+        Endpoint = QuicEndpoint.Bind(Configure(new QuicOptions
         {
             IdentitySeed = RandomNumberGenerator.GetBytes(QuicOptions.KeyLength),
             AcceptedAlpn = Alpn,
             BindEndPoints = [new IPEndPoint(IPAddress.Loopback, 0)],
         }));
-        await BeginAsync(start);
+        await StartLoopsAsync(start);
         return new NodeReady(Endpoint.LocalEndPoints[0].ToString(), Convert.ToHexString(Endpoint.PublicKey.Span));
     }
 
-    public async Task<NodeMeasured> MeasureAsync(NodeMeasure measure)
+    public async Task<MeasureResult> MeasureAsync(MeasureRequest measure)
     {
         var measured = await MeasureWindowAsync(measure);
         // Rethrow any loop's failure, because it invalidates the measured rate.
@@ -61,11 +61,11 @@ internal abstract class QuicRole : INodeRole
         stop.Dispose();
     }
 
-    protected abstract Task BeginAsync(NodeStart start);
+    protected abstract Task StartLoopsAsync(NodeStart start);
 
-    protected virtual QuicOptions Adjust(QuicOptions options) => options;
+    protected virtual QuicOptions Configure(QuicOptions options) => options;
 
-    protected virtual Task<NodeMeasured> MeasureWindowAsync(NodeMeasure measure) => Window.MeasureAsync(measure);
+    protected virtual Task<MeasureResult> MeasureWindowAsync(MeasureRequest measure) => Window.MeasureAsync(measure);
 
     protected ValueTask<QuicConnection> ConnectAsync(NodeStart start) =>
         Endpoint!.ConnectAsync(IPEndPoint.Parse(start.Address), Convert.FromHexString(start.Key), Alpn, Stopping);
@@ -74,7 +74,7 @@ internal abstract class QuicRole : INodeRole
 /// <summary>Counts the bytes received on one stream of the first connection (benchmark Q1).</summary>
 internal class QuicSink : QuicRole
 {
-    protected override Task BeginAsync(NodeStart start)
+    protected override Task StartLoopsAsync(NodeStart start)
     {
         Loops.Add(ReadAsync());
         return Task.CompletedTask;
@@ -93,7 +93,7 @@ internal class QuicSink : QuicRole
 /// <summary>Counts the bytes received on many connections (Q5).</summary>
 internal sealed class QuicSinks : QuicSink
 {
-    protected override Task BeginAsync(NodeStart start)
+    protected override Task StartLoopsAsync(NodeStart start)
     {
         for (var i = 0; i < start.Concurrency; i++)
             Loops.Add(ReadAsync());
@@ -104,7 +104,7 @@ internal sealed class QuicSinks : QuicSink
 /// <summary>Sends continuously on one stream (Q1).</summary>
 internal class QuicSource : QuicRole
 {
-    protected override async Task BeginAsync(NodeStart start) => Loops.Add(WriteAsync(await OpenAsync(start), start.WriteSize));
+    protected override async Task StartLoopsAsync(NodeStart start) => Loops.Add(WriteAsync(await OpenAsync(start), start.WriteSize));
 
     protected async Task<QuicStream> OpenAsync(NodeStart start)
     {
@@ -126,7 +126,7 @@ internal class QuicSource : QuicRole
 /// <summary>Sends continuously on many connections (Q5).</summary>
 internal sealed class QuicSources : QuicSource
 {
-    protected override async Task BeginAsync(NodeStart start)
+    protected override async Task StartLoopsAsync(NodeStart start)
     {
         // Open all connections before writing, so that no handshake competes with bulk data.
         var streams = new List<QuicStream>();
@@ -139,7 +139,7 @@ internal sealed class QuicSources : QuicSource
 /// <summary>Accepts connections and echoes one message on each (Q2).</summary>
 internal sealed class QuicEchoServer : QuicRole
 {
-    protected override Task BeginAsync(NodeStart start)
+    protected override Task StartLoopsAsync(NodeStart start)
     {
         Loops.Add(AcceptAsync());
         return Task.CompletedTask;
@@ -154,7 +154,7 @@ internal sealed class QuicEchoServer : QuicRole
     private async Task EchoAsync(QuicConnection connection)
     {
         await using var owned = connection;
-        if (await Echo.AnswerAsync(connection, Stopping))
+        if (await Echo.RespondAsync(connection, Stopping))
             Window.Add(1);
     }
 }
@@ -164,10 +164,10 @@ internal sealed class QuicEchoClients : QuicRole
 {
     private readonly Latencies _latencies = new();
 
-    protected override Task<NodeMeasured> MeasureWindowAsync(NodeMeasure measure) =>
+    protected override Task<MeasureResult> MeasureWindowAsync(MeasureRequest measure) =>
         Window.MeasureAsync(measure, _latencies.Summary, _latencies.Reset);
 
-    protected override Task BeginAsync(NodeStart start)
+    protected override Task StartLoopsAsync(NodeStart start)
     {
         for (var i = 0; i < start.Concurrency; i++)
             Loops.Add(LoopAsync(start));
@@ -181,7 +181,7 @@ internal sealed class QuicEchoClients : QuicRole
         {
             var begin = Stopwatch.GetTimestamp();
             await using var connection = await ConnectAsync(start);
-            await Echo.AskAsync(connection, buffer, Stopping);
+            await Echo.RequestAsync(connection, buffer, Stopping);
             await connection.CloseAsync(0);
             _latencies.Record(begin);
             Window.Add(1);

@@ -12,7 +12,7 @@ internal sealed class QuinnSide(int mebibytes) : IWorkloadSide
 {
     private const string Variable = "MOSAIK_BENCH_QUINN";
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
     private static readonly string Program = Path.GetFullPath(
         Environment.GetEnvironmentVariable(Variable) ?? Path.Combine("artifacts", "quinn", "release", "quinn-bulk"));
 
@@ -24,7 +24,7 @@ internal sealed class QuinnSide(int mebibytes) : IWorkloadSide
 
     public bool IsEncrypted => true;
 
-    public string? Missing => File.Exists(Program) ? null : $"{Program} does not exist; build bench/quinn, or set its path in {Variable}";
+    public string? UnavailableReason => File.Exists(Program) ? null : $"{Program} does not exist; build bench/quinn, or set its path in {Variable}";
 
     public async ValueTask StartAsync(RunPlan plan)
     {
@@ -67,5 +67,5 @@ internal sealed class QuinnSide(int mebibytes) : IWorkloadSide
     }
 
     private async Task<string> ReadLineAsync() =>
-        await _processes[0].StandardOutput.ReadLineAsync().WaitAsync(Patience) ?? throw new EndOfStreamException("The quinn server exited.");
+        await _processes[0].StandardOutput.ReadLineAsync().WaitAsync(WaitTimeout) ?? throw new EndOfStreamException("The quinn server exited.");
 }

@@ -11,7 +11,7 @@ internal sealed class RequestPipe(Func<Memory<byte>, ValueTask<int>> read, Func<
     private const int BufferLength = 64 * 1024;
 
     /// <summary>Echoes requests until the client closes the stream.</summary>
-    public async Task AnswerAsync()
+    public async Task RespondAsync()
     {
         var buffer = new byte[BufferLength];
         while (await read(buffer) is > 0 and var length)
@@ -20,19 +20,19 @@ internal sealed class RequestPipe(Func<Memory<byte>, ValueTask<int>> read, Func<
 
     /// <summary>Keeps <paramref name="count"/> requests in flight, sending a new one for each response.</summary>
     /// <param name="count">The number of requests, which must fit in the buffer.</param>
-    /// <param name="onAnswered">Called with the number of responses that each read completes.</param>
-    public async Task AskAsync(int count, Action<int> onAnswered)
+    /// <param name="onResponses">Called with the number of responses that each read completes.</param>
+    public async Task RequestAsync(int count, Action<int> onResponses)
     {
-        var answers = new byte[BufferLength];
+        var responses = new byte[BufferLength];
         var requests = new byte[count * Length];
         var partial = 0;
         await write(requests);
-        while (await read(answers) is > 0 and var length)
+        while (await read(responses) is > 0 and var length)
         {
             (var answered, partial) = Math.DivRem(partial + length, Length);
             if (answered == 0)
                 continue;
-            onAnswered(answered);
+            onResponses(answered);
             await write(requests.AsMemory(0, answered * Length));
         }
     }

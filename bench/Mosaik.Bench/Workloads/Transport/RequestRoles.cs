@@ -16,7 +16,7 @@ internal static class RequestVariants
 /// <summary>Answers the requests of one connection (Q4).</summary>
 internal sealed class QuicRequestServer : QuicRole
 {
-    protected override Task BeginAsync(NodeStart start)
+    protected override Task StartLoopsAsync(NodeStart start)
     {
         Loops.Add(ServeAsync(start));
         return Task.CompletedTask;
@@ -28,14 +28,14 @@ internal sealed class QuicRequestServer : QuicRole
         if (start.Variant is RequestVariants.OneStream)
         {
             var stream = await connection.AcceptStreamAsync(QuicStreamDirection.Bidirectional, Stopping);
-            await new RequestPipe(b => stream.ReadAsync(b, Stopping), b => stream.WriteAsync(b, Stopping)).AnswerAsync();
+            await new RequestPipe(b => stream.ReadAsync(b, Stopping), b => stream.WriteAsync(b, Stopping)).RespondAsync();
             return;
         }
 
-        await Task.WhenAll(Enumerable.Range(0, start.Concurrency).Select(_ => AnswerAsync(connection)));
+        await Task.WhenAll(Enumerable.Range(0, start.Concurrency).Select(_ => RespondAsync(connection)));
     }
 
-    private async Task AnswerAsync(QuicConnection connection)
+    private async Task RespondAsync(QuicConnection connection)
     {
         var buffer = new byte[RequestStream.BufferLength];
         while (true)
@@ -50,22 +50,22 @@ internal sealed class QuicRequestServer : QuicRole
 /// <summary>Keeps a fixed number of requests in flight on one connection, and counts the responses (Q4).</summary>
 internal sealed class QuicRequestClient : QuicRole
 {
-    protected override async Task BeginAsync(NodeStart start)
+    protected override async Task StartLoopsAsync(NodeStart start)
     {
         var connection = await ConnectAsync(start);
         if (start.Variant is RequestVariants.OneStream)
         {
             var stream = await connection.OpenStreamAsync(QuicStreamDirection.Bidirectional, Stopping);
             var pipe = new RequestPipe(b => stream.ReadAsync(b, Stopping), b => stream.WriteAsync(b, Stopping));
-            Loops.Add(pipe.AskAsync(start.Concurrency, n => Window.Add(n)));
+            Loops.Add(pipe.RequestAsync(start.Concurrency, n => Window.Add(n)));
             return;
         }
 
         for (var i = 0; i < start.Concurrency; i++)
-            Loops.Add(AskAsync(connection));
+            Loops.Add(RequestAsync(connection));
     }
 
-    private async Task AskAsync(QuicConnection connection)
+    private async Task RequestAsync(QuicConnection connection)
     {
         var buffer = new byte[RequestStream.BufferLength];
         while (!Stopping.IsCancellationRequested)

@@ -23,11 +23,11 @@ internal abstract class SslRole : INodeRole
 
     public async Task<NodeReady> StartAsync(NodeStart start)
     {
-        await BeginAsync(start);
+        await StartLoopsAsync(start);
         return new NodeReady(_listener.LocalEndPoint!.ToString()!, ""); // the listener is bound
     }
 
-    public async Task<NodeMeasured> MeasureAsync(NodeMeasure measure)
+    public async Task<MeasureResult> MeasureAsync(MeasureRequest measure)
     {
         var measured = await Window.MeasureAsync(measure);
         // Rethrow any loop's failure, because it invalidates the measured rate.
@@ -54,13 +54,13 @@ internal abstract class SslRole : INodeRole
         _stop.Dispose();
     }
 
-    protected abstract Task BeginAsync(NodeStart start);
+    protected abstract Task StartLoopsAsync(NodeStart start);
 
-    protected async Task<SslStream> ConnectAsync(NodeStart start) => Keep(await SslPeer.ConnectAsync(IPEndPoint.Parse(start.Address)));
+    protected async Task<SslStream> ConnectAsync(NodeStart start) => Track(await SslPeer.ConnectAsync(IPEndPoint.Parse(start.Address)));
 
-    protected async Task<SslStream> AcceptAsync() => Keep(await SslPeer.ServeAsync(await _listener.AcceptAsync(Stopping)));
+    protected async Task<SslStream> AcceptAsync() => Track(await SslPeer.ServeAsync(await _listener.AcceptAsync(Stopping)));
 
-    private SslStream Keep(SslStream stream)
+    private SslStream Track(SslStream stream)
     {
         lock (_streams)
             _streams.Add(stream);
@@ -71,7 +71,7 @@ internal abstract class SslRole : INodeRole
 /// <summary>Answers the requests of one connection (Q4).</summary>
 internal sealed class SslRequestServer : SslRole
 {
-    protected override Task BeginAsync(NodeStart start)
+    protected override Task StartLoopsAsync(NodeStart start)
     {
         Loops.Add(ServeAsync());
         return Task.CompletedTask;
@@ -80,25 +80,25 @@ internal sealed class SslRequestServer : SslRole
     private async Task ServeAsync()
     {
         var stream = await AcceptAsync();
-        await new RequestPipe(b => stream.ReadAsync(b, Stopping), b => stream.WriteAsync(b, Stopping)).AnswerAsync();
+        await new RequestPipe(b => stream.ReadAsync(b, Stopping), b => stream.WriteAsync(b, Stopping)).RespondAsync();
     }
 }
 
 /// <summary>Keeps a fixed number of requests in flight on one connection, and counts the responses (Q4).</summary>
 internal sealed class SslRequestClient : SslRole
 {
-    protected override async Task BeginAsync(NodeStart start)
+    protected override async Task StartLoopsAsync(NodeStart start)
     {
         var stream = await ConnectAsync(start);
         var pipe = new RequestPipe(b => stream.ReadAsync(b, Stopping), b => stream.WriteAsync(b, Stopping));
-        Loops.Add(pipe.AskAsync(start.Concurrency, n => Window.Add(n)));
+        Loops.Add(pipe.RequestAsync(start.Concurrency, n => Window.Add(n)));
     }
 }
 
 /// <summary>Counts the bytes received on many connections (Q5).</summary>
 internal sealed class SslSinks : SslRole
 {
-    protected override Task BeginAsync(NodeStart start)
+    protected override Task StartLoopsAsync(NodeStart start)
     {
         for (var i = 0; i < start.Concurrency; i++)
             Loops.Add(ReadAsync());
@@ -117,7 +117,7 @@ internal sealed class SslSinks : SslRole
 /// <summary>Sends continuously on many connections (Q5).</summary>
 internal sealed class SslSources : SslRole
 {
-    protected override async Task BeginAsync(NodeStart start)
+    protected override async Task StartLoopsAsync(NodeStart start)
     {
         // Open all connections before writing, as QuicSources does.
         var streams = new List<SslStream>();

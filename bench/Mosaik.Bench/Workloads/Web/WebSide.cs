@@ -19,7 +19,7 @@ internal sealed class WebSide(string server, string? load, int count, bool usesR
 
     public bool IsEncrypted => !usesRedis;
 
-    public string? Missing => usesRedis ? Brokers.WhyMissing("redis") : null;
+    public string? UnavailableReason => usesRedis ? Brokers.GetUnavailableReason("redis") : null;
 
     public async ValueTask StartAsync(RunPlan plan)
     {
@@ -32,9 +32,9 @@ internal sealed class WebSide(string server, string? load, int count, bool usesR
 
     public async ValueTask<Sample> RunAsync(RunPlan plan)
     {
-        var measure = await plan.PrepareAsync(async work => (await AllAsync(work)).Aggregate(new Resources(), static (sum, m) => sum.Plus(m.Resources)));
+        var measure = await plan.PrepareAsync(async work => (await MeasureAllAsync(work)).Aggregate(new Resources(), static (sum, m) => sum.Plus(m.Resources)));
         var before = Brokers.CpuSeconds("redis-server");
-        var measured = await AllAsync(measure);
+        var measured = await MeasureAllAsync(measure);
         var broker = new Resources(CpuSeconds: Brokers.CpuSeconds("redis-server") - before);
         var operations = measured.Sum(static m => m.Operations);
         return operations == 0
@@ -53,13 +53,13 @@ internal sealed class WebSide(string server, string? load, int count, bool usesR
 
     private NodeProcess Launch(string role)
     {
-        var own = new DirectoryInfo(AppContext.BaseDirectory);
-        var program = Path.Combine(own.FullName, "..", "..", Program, own.Name, Program + ".dll");
+        var baseDirectory = new DirectoryInfo(AppContext.BaseDirectory);
+        var program = Path.Combine(baseDirectory.FullName, "..", "..", Program, baseDirectory.Name, Program + ".dll");
         _nodes.Add(File.Exists(program)
-            ? NodeProcess.LaunchOther(program, role)
+            ? NodeProcess.LaunchAssembly(program, role)
             : throw new FileNotFoundException($"build bench/{Program} in the same configuration first", program));
         return _nodes[^1];
     }
 
-    private Task<NodeMeasured[]> AllAsync(NodeMeasure measure) => Task.WhenAll(_nodes.Select(node => node.MeasureAsync(measure)));
+    private Task<MeasureResult[]> MeasureAllAsync(MeasureRequest measure) => Task.WhenAll(_nodes.Select(node => node.MeasureAsync(measure)));
 }

@@ -8,19 +8,19 @@ internal static class WebWorkloads
 {
     public static IReadOnlyList<Workload> All { get; } =
     [
-        Row("W1", "SignalR on three servers: 100 bytes to all clients, deliveries", ["clients=30", "clients=3"], "hub-server", "hub-clients", must: 1.7),
-        Row("W2", "rate limits of three servers: decisions, with concurrent callers on each", ["callers=20", "callers=200", "callers=1", "callers=20,first"],
-            "limit-server", null, must: 2),
+        Create("W1", "SignalR on three servers: 100 bytes to all clients, deliveries", ["clients=30", "clients=3"], "hub-server", "hub-clients", target: 1.7),
+        Create("W2", "rate limits of three servers: decisions, with concurrent callers on each", ["callers=20", "callers=200", "callers=1", "callers=20,first"],
+            "limit-server", null, target: 2),
     ];
 
     /// <summary>Creates a benchmark whose target applies only to the first variant.</summary>
-    private static Workload Row(string id, string title, string[] variants, string server, string? load, double must) =>
+    private static Workload Create(string id, string title, string[] variants, string server, string? load, double target) =>
         new(id, title, "rate", variants, 2, [Placement.Free])
         {
             QuickVariants = [variants[0]],
             Ours = variant => new WebSide(server, load, CountOf(variant), usesRedis: false),
             Peers = variant => [() => new WebSide(server, load, CountOf(variant), usesRedis: true)],
-            Targets = (variant, _) => variant == variants[0] ? new Target(must, null) : null,
+            Targets = (variant, _) => variant == variants[0] ? new Target(target, null) : null,
         };
 
     private static int CountOf(string variant) => int.Parse(variant.Split('=', ',')[1], CultureInfo.InvariantCulture);

@@ -87,7 +87,7 @@ internal sealed class ReceiveLoop : IDisposable
             }
 
             // Run the reader before sending. This lowers its latency, and lets the ACK share a packet with the reader's response.
-            var isStillReceiver = PoolTurn.EndCollecting() is not { } continuation || _supervisor.Run(generation, continuation);
+            var isStillReceiver = ContinuationChain.EndCollecting() is not { } continuation || _supervisor.Run(generation, continuation);
             if (datagrams > 0)
                 _receiver.OnDrained();
             if (!isStillReceiver)
@@ -121,7 +121,7 @@ internal sealed class ReceiveLoop : IDisposable
         if (count == 0)
             return datagrams == 0 || !_isClosing; // closing the socket can look like an empty datagram
         if (_supervisor.CanRunInline)
-            PoolTurn.BeginCollecting();
+            ContinuationChain.BeginCollecting();
         _receiver.OnReceivedBatch(_batch.AsSpan(0, count));
         return true;
     }

@@ -75,7 +75,7 @@ internal sealed class ReceiveSupervisor : IDisposable
         if (!Volatile.Read(ref _isWatching))
             WakeWatchdog();
         var start = Elapsed;
-        PoolTurn.Run(work);
+        ContinuationChain.Run(work);
         var end = Elapsed;
         Volatile.Write(ref _cooldownUntil, (end + ArrivalPolicy.CooldownAfter(RemainingCooldown(end), end - start)).Ticks);
         return TryResumeReceiving(running, idle);

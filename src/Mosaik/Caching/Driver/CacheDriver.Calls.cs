@@ -202,7 +202,7 @@ internal sealed partial class CacheDriver
         if (_isSenderAwake || !_core.HasMessage)
             return;
         _isSenderAwake = true;
-        _sendSignal.SetBehind();
+        _sendSignal.SetDeferred();
     }
 
     /// <summary>A large write also waits for its chunks, in a separate queue so that it does not delay later writes.</summary>

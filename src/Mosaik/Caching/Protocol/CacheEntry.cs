@@ -7,7 +7,7 @@ namespace Mosaik.Caching.Protocol;
 /// that this node does not have.
 /// </summary>
 /// <remarks>Readers call <see cref="IsLiveAt"/> and <see cref="RecordRead"/> without a lock. A race only undercounts the reads.</remarks>
-internal sealed class CacheEntry(byte[] key, CacheVersion version, byte[]? value) : IChained<CacheEntry>
+internal sealed class CacheEntry(byte[] key, CacheVersion version, byte[]? value) : IIntrusiveNode<CacheEntry>
 {
     /// <summary>The bytes used by the entry object, its array headers and its dictionary node.</summary>
     public const int Overhead = 224;

@@ -19,7 +19,7 @@ internal sealed class CacheTable
     private readonly ConcurrentDictionary<byte[], CacheEntry>.AlternateLookup<ReadOnlySpan<byte>> _bySpan;
     private readonly long _maxBytes;
     private readonly Action<CacheVersion> _onDropped;
-    private Chain<CacheEntry> _values, _tombstones;
+    private IntrusiveList<CacheEntry> _values, _tombstones;
     private CacheEntry? _nextSwept;
     private long _tombstoneBytes;
     private long _staleUpTo = -1;
@@ -175,7 +175,7 @@ internal sealed class CacheTable
         UpdateTotals(entry, -1);
     }
 
-    private ref Chain<CacheEntry> QueueOf(CacheEntry entry) => ref entry.Value is null ? ref _tombstones : ref _values;
+    private ref IntrusiveList<CacheEntry> QueueOf(CacheEntry entry) => ref entry.Value is null ? ref _tombstones : ref _values;
 
     private void UpdateTotals(CacheEntry entry, int sign)
     {

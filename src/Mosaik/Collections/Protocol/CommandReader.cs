@@ -25,7 +25,7 @@ internal ref struct CommandReader
     private bool _isRewritten;
 
     /// <summary>Creates a reader for applying a command.</summary>
-    /// <param name="command">The command. Items may keep its memory, so that must never change.</param>
+    /// <param name="command">The command. Items may keep its buffer, so that must never change.</param>
     public CommandReader(ReadOnlyMemory<byte> command)
         : this(command.Span, validateOnly: false) => _ = MemoryMarshal.TryGetArray(command, out _command);
 

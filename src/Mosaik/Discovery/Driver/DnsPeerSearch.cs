@@ -112,7 +112,7 @@ internal sealed partial class DnsPeerSearch(
         IPAddress[] found;
         try
         {
-            found = IPAddress.TryParse(name.Host, out var literal) ? [literal] : await lookUp(name.Host, cancellationToken).OrLeaveAsync(cancellationToken).ConfigureAwait(false);
+            found = IPAddress.TryParse(name.Host, out var literal) ? [literal] : await lookUp(name.Host, cancellationToken).WaitOrAbandonAsync(cancellationToken).ConfigureAwait(false);
         }
         catch (Exception error) when (error is SocketException or ArgumentException)
         {

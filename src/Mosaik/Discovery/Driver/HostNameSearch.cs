@@ -85,7 +85,7 @@ internal sealed partial class HostNameSearch(
         var problem = "the name has no addresses";
         try
         {
-            found = await lookUp(host.At.Host, cancellationToken).OrLeaveAsync(cancellationToken).ConfigureAwait(false);
+            found = await lookUp(host.At.Host, cancellationToken).WaitOrAbandonAsync(cancellationToken).ConfigureAwait(false);
         }
         catch (SocketException error)
         {

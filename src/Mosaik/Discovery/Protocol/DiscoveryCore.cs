@@ -1,6 +1,7 @@
 using Mosaik.Discovery.Protocol.Announcing;
 using Mosaik.Discovery.Protocol.Catalog;
 using Mosaik.Discovery.Protocol.Entries;
+using Mosaik.Discovery.Protocol.Rust;
 using Mosaik.Discovery.Protocol.Syncing;
 using Mosaik.Primitives;
 using Mosaik.Quic;

@@ -105,7 +105,7 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     public void MoveTo(GroupId id, Safety safety)
     {
         if (Definition.Id.Name is { } name)
-            RecentNames.Note(id, name);
+            RecentNames.Add(id, name);
         Volatile.Write(ref _joined, new Resolution(id, safety));
         Statistics.Group = id;
         Metrics.MoveTo(id);

@@ -33,7 +33,7 @@ internal sealed class PeerNameCache(LocalNode node)
             return;
         lock (_lock)
             Put(report.Peer, report.Name);
-        report.Peer.Call(report.Name);
+        report.Peer.SetDisplayName(report.Name);
     }
 
     /// <summary>Requests a peer's name in the background, unless it was requested recently.</summary>

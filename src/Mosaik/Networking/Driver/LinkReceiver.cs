@@ -204,7 +204,7 @@ internal sealed class LinkReceiver : IDisposable
                 }
 
                 var read = await State.Stream.ReadAsync(memory, token).ConfigureAwait(false);
-                PoolTurn.QueueNext(); // if reads keep completing synchronously, a waiter that the caller has woken needs another thread
+                ContinuationChain.QueueNext(); // if reads keep completing synchronously, a waiter that the caller has woken needs another thread
                 if (read == 0)
                     throw AbortUnexpectedFin();
                 _frames.Advance(read);

@@ -86,7 +86,7 @@ internal sealed class LinkSender : IDisposable
         }
         catch (OutputLimitException e)
         {
-            throw DiscardTooLarge($"at least {e.LeastBytes}");
+            throw DiscardTooLarge($"at least {e.MinimumBytes}");
         }
         catch (Exception e)
         {

@@ -53,7 +53,7 @@ public sealed partial class EndpointAddress
         if (!PeerId.TryFromRaw(raw, out var id))
             return reader.Fail(PostcardError.InvalidValue, start);
         var addresses = new List<TransportAddress>();
-        if (!TryWalk(ref reader, addresses))
+        if (!TryReadAddresses(ref reader, addresses))
             return false;
         value = new EndpointAddress(id, addresses);
         return true;
@@ -63,7 +63,7 @@ public sealed partial class EndpointAddress
     /// Reads the address set, and allocates address objects only if <paramref name="collected"/> is not null. A canonical reader also
     /// requires strictly ascending order and canonical relay URLs.
     /// </summary>
-    internal static bool TryWalk(scoped ref PostcardReader reader, List<TransportAddress>? collected)
+    internal static bool TryReadAddresses(scoped ref PostcardReader reader, List<TransportAddress>? collected)
     {
         if (!reader.TryReadCount(RawTransportAddress.MinimumSize, out var count))
             return false;
@@ -73,13 +73,13 @@ public sealed partial class EndpointAddress
             var start = reader.Position;
             if (!RawTransportAddress.TryRead(ref reader, out var address))
                 return false;
-            if (reader.IsCanonical && ((i > 0 && previous.Order(address) >= 0) || !address.IsCanonical))
+            if (reader.IsCanonical && ((i > 0 && previous.Compare(address) >= 0) || !address.IsCanonical))
                 return reader.Fail(PostcardError.NotCanonical, start);
             if (collected is not null)
             {
-                if (address.ToAddress() is not { } made)
+                if (address.ToAddress() is not { } created)
                     return reader.Fail(PostcardError.InvalidValue, start);
-                collected.Add(made);
+                collected.Add(created);
             }
             previous = address;
         }

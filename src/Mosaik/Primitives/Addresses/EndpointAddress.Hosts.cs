@@ -29,7 +29,7 @@ public sealed partial class EndpointAddress
             try
             {
                 var found = await Dns.GetHostAddressesAsync(host.Host, cancellationToken)
-                    .OrLeaveAsync(cancellationToken).ConfigureAwait(false);
+                    .WaitOrAbandonAsync(cancellationToken).ConfigureAwait(false);
                 addresses.AddRange(found.Select(address => new TransportAddress.Ip(address, host.Port)));
             }
             catch (SocketException error)
@@ -68,7 +68,7 @@ public sealed partial class EndpointAddress
         [NotNullWhen(false)] out string? problem)
     {
         (addresses, hosts, problem) = ([], [], null);
-        if (!TryCut(text, out id, out var parts, out problem))
+        if (!TrySplitId(text, out id, out var parts, out problem))
             return false;
         foreach (var part in parts)
         {

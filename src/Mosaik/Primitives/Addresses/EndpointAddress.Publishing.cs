@@ -38,10 +38,10 @@ public sealed partial class EndpointAddress
     /// </summary>
     private static IEnumerable<TransportAddress> Choose(TransportAddress.Ip[] addresses)
     {
-        TransportAddress.Ip[] open = [.. addresses.Where(static a => !IsPrivate(a.Address))];
-        TransportAddress.Ip[] local = [.. addresses.Where(static a => IsPrivate(a.Address))];
+        TransportAddress.Ip[] publicAddresses = [.. addresses.Where(static a => !IsPrivate(a.Address))];
+        TransportAddress.Ip[] privateAddresses = [.. addresses.Where(static a => IsPrivate(a.Address))];
         const int half = MaxPublishedEndPoints / 2;
-        return open.Take(half).Concat(local.Take(half)).Concat(open.Skip(half)).Concat(local.Skip(half)).Take(MaxPublishedEndPoints);
+        return publicAddresses.Take(half).Concat(privateAddresses.Take(half)).Concat(publicAddresses.Skip(half)).Concat(privateAddresses.Skip(half)).Take(MaxPublishedEndPoints);
     }
 
     private static TransportAddress.Ip? Sanitize(TransportAddress.Ip ip)

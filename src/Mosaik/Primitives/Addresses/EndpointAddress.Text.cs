@@ -37,7 +37,7 @@ public sealed partial class EndpointAddress
     {
         ArgumentNullException.ThrowIfNull(text);
         (address, problem) = (null, null);
-        if (!TryCut(text, out var id, out var parts, out problem))
+        if (!TrySplitId(text, out var id, out var parts, out problem))
             return false;
 
         var addresses = new List<TransportAddress>();
@@ -57,7 +57,7 @@ public sealed partial class EndpointAddress
     }
 
     /// <summary>Parses the id, and splits the rest of the string into trimmed addresses.</summary>
-    private static bool TryCut(string text, out PeerId id, out string[] parts, [NotNullWhen(false)] out string? problem)
+    private static bool TrySplitId(string text, out PeerId id, out string[] parts, [NotNullWhen(false)] out string? problem)
     {
         var at = text.IndexOf('@', StringComparison.Ordinal);
         var name = SettingText.Trim(at < 0 ? text : text[..at]);
@@ -66,7 +66,7 @@ public sealed partial class EndpointAddress
             parts = parts[..^1];
         if (!PeerId.TryParse(name.ToLowerInvariant(), null, out id))
             problem = $"'{SettingText.Visible(name)}' is not a peer id, which must be the 64 hexadecimal digits of an Ed25519 public key";
-        else if (parts.Length > 0 && Array.TrueForAll(parts, IsEveryAddress))
+        else if (parts.Length > 0 && Array.TrueForAll(parts, IsWildcard))
             problem = $"'{parts[0]}' is a wildcard address, which can be bound but not connected to. Use the IP "
                 + "address or name of the peer's host";
         else
@@ -75,8 +75,8 @@ public sealed partial class EndpointAddress
     }
 
     private static TransportAddress? ParsePart(string part) =>
-        TransportAddress.TryParse(RelayUrl.Canonical(part) ?? part, out var address) ? address : null;
+        TransportAddress.TryParse(RelayUrl.Canonicalize(part) ?? part, out var address) ? address : null;
 
-    private static bool IsEveryAddress(string part) =>
+    private static bool IsWildcard(string part) =>
         ParsePart(part) is TransportAddress.Ip { Address: var ip } && (ip.Equals(IPAddress.Any) || ip.Equals(IPAddress.IPv6Any));
 }

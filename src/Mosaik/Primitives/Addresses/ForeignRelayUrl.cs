@@ -26,22 +26,22 @@ internal static class ForeignRelayUrl
             return true;
         var scheme = url.IndexOf("://", StringComparison.Ordinal) + 3;
         var path = scheme < 3 ? -1 : url.IndexOf('/', scheme);
-        if (path < 0 || !TryCut(ref url, '#', "\"<>`", path) || !TryCut(ref url, '?', "\"<>'#", path))
+        if (path < 0 || !TryRemoveSuffix(ref url, '#', "\"<>`", path) || !TryRemoveSuffix(ref url, '?', "\"<>'#", path))
             return false;
         var host = url[scheme..path];
         var at = host.LastIndexOf('@');
-        if (at >= 0 && !IsUser(host.AsSpan(0, at)))
+        if (at >= 0 && !IsUserInfo(host.AsSpan(0, at)))
             return false;
         host = Replace(host[(at + 1)..], OnlyInHosts).Replace("xn--", "aaaa", StringComparison.Ordinal);
         return RelayUrl.IsCanonical(url[..scheme] + host + Replace(url[path..], OnlyInPaths));
     }
 
     /// <summary>
-    /// Removes the query or fragment that starts at <paramref name="mark"/>. Returns false if it has characters that must be escaped.
+    /// Removes the query or fragment that starts at <paramref name="delimiter"/>. Returns false if it has characters that must be escaped.
     /// </summary>
-    private static bool TryCut(ref string url, char mark, string escaped, int from)
+    private static bool TryRemoveSuffix(ref string url, char delimiter, string escaped, int from)
     {
-        var start = url.IndexOf(mark, from);
+        var start = url.IndexOf(delimiter, from);
         if (start < 0)
             return true;
         var part = url.AsSpan(start + 1);
@@ -50,7 +50,7 @@ internal static class ForeignRelayUrl
     }
 
     /// <summary>Accepts a name, a password or both. A serializer never writes an empty password or empty user info.</summary>
-    private static bool IsUser(ReadOnlySpan<char> user)
+    private static bool IsUserInfo(ReadOnlySpan<char> user)
     {
         var colon = user.IndexOf(':');
         ReadOnlySpan<char> name = colon < 0 ? user : user[..colon], password = colon < 0 ? default : user[(colon + 1)..];

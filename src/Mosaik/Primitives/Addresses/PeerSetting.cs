@@ -8,14 +8,14 @@ internal static class PeerSetting
     private const string Prefix = "dns:";
 
     /// <summary>Whether the string has the <c>dns:</c> prefix. <c>dns:7001</c> does not: it is a host named "dns" with a port.</summary>
-    public static bool HasPrefix(string text) => SettingText.Trim(text) is var meant
-        && meant.StartsWith(Prefix, StringComparison.OrdinalIgnoreCase) && meant.AsSpan(Prefix.Length).ContainsAnyExceptInRange('0', '9');
+    public static bool HasPrefix(string text) => SettingText.Trim(text) is var trimmed
+        && trimmed.StartsWith(Prefix, StringComparison.OrdinalIgnoreCase) && trimmed.AsSpan(Prefix.Length).ContainsAnyExceptInRange('0', '9');
 
     /// <summary>Parses <c>dns:HOST:PORT</c>, where the host may be an IP address. Returns null for any other string.</summary>
     public static DnsEndPoint? HostOf(string text) => HasPrefix(text) ? ParseHost(SettingText.Trim(text)[Prefix.Length..]) : null;
 
     /// <summary>Returns an error message, or null if the string is valid.</summary>
-    public static string? ProblemOf(string text)
+    public static string? Validate(string text)
     {
         if (HasPrefix(text))
             return HostOf(text) is null ? $"'{SettingText.Visible(text)}' is not dns:HOST:PORT" : null;
@@ -24,7 +24,7 @@ internal static class PeerSetting
             : $"{problem}. To connect to any node at that address without knowing its id, write {Prefix}{SettingText.Trim(text)}";
     }
 
-    private static DnsEndPoint? ParseHost(string text) => IPEndPoint.TryParse(text, out var at)
-        ? at.Port == 0 || at.Address.Equals(IPAddress.Any) || at.Address.Equals(IPAddress.IPv6Any) ? null : new DnsEndPoint(at.Address.ToString(), at.Port)
+    private static DnsEndPoint? ParseHost(string text) => IPEndPoint.TryParse(text, out var endPoint)
+        ? endPoint.Port == 0 || endPoint.Address.Equals(IPAddress.Any) || endPoint.Address.Equals(IPAddress.IPv6Any) ? null : new DnsEndPoint(endPoint.Address.ToString(), endPoint.Port)
         : EndpointAddress.TryParseHost(text);
 }

@@ -52,7 +52,7 @@ internal ref struct RawTransportAddress
     }
 
     /// <summary>Compares by kind (relay &lt; IP &lt; custom), then by fields. This differs from the order of the encoded bytes.</summary>
-    public readonly int Order(in RawTransportAddress other)
+    public readonly int Compare(in RawTransportAddress other)
     {
         if (_kind != other._kind)
             return _kind.CompareTo(other._kind);

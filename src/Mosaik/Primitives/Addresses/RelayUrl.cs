@@ -35,7 +35,7 @@ internal static class RelayUrl
     }
 
     /// <summary>Normalizes a URL, for example by adding its trailing slash. Returns null if it has no canonical form.</summary>
-    public static string? Canonical(string url) =>
+    public static string? Canonicalize(string url) =>
         IsCanonical(url) ? url
         : Uri.TryCreate(url, UriKind.Absolute, out var parsed) && IsCanonical(parsed.AbsoluteUri) ? parsed.AbsoluteUri
         : null;

@@ -20,8 +20,8 @@ internal sealed class ComparedMembers
         var (isFramework, isCollection) = (MemberStorage.IsFramework(type), type.IsAssignableTo(typeof(IEnumerable)));
         IsOpaque = type.IsEnum || type == typeof(string) || (isFramework && !type.IsGenericType && !isCollection);
         var all = IsOpaque ? [] : MemberStorage.MembersOf(type).Where(member => !isCollection || !MemberStorage.IsFramework(member.DeclaringType)).ToArray();
-        var shown = Array.FindAll(all, static member => member is FieldInfo { IsPublic: true } or PropertyInfo { GetMethod.IsPublic: true });
-        var stored = shown.Where(static member => !MemberStorage.IsIgnored(member) && MemberStorage.IsStored(member));
+        var publicMembers = Array.FindAll(all, static member => member is FieldInfo { IsPublic: true } or PropertyInfo { GetMethod.IsPublic: true });
+        var stored = publicMembers.Where(static member => !MemberStorage.IsIgnored(member) && MemberStorage.IsStored(member));
         if (isCollection)
         {
             // Other properties, such as a capacity, describe how the elements are held.
@@ -31,18 +31,18 @@ internal sealed class ComparedMembers
         }
 
         var properties = contract?.Properties ?? [];
-        var explained = shown.Concat(all.Where(MemberStorage.IsIgnored)).Concat(properties.Select(static property => property.AttributeProvider as MemberInfo))
+        var coveredFields = publicMembers.Concat(all.Where(MemberStorage.IsIgnored)).Concat(properties.Select(static property => property.AttributeProvider as MemberInfo))
             .Select(MemberStorage.FieldOf).OfType<FieldInfo>().Select(static field => (field.DeclaringType, field.Name)).ToHashSet();
         Hidden = [.. all.OfType<FieldInfo>()
-            .Where(field => !isFramework && !explained.Contains((field.DeclaringType, field.Name)) && !field.FieldType.IsAssignableTo(typeof(Delegate)))
+            .Where(field => !isFramework && !coveredFields.Contains((field.DeclaringType, field.Name)) && !field.FieldType.IsAssignableTo(typeof(Delegate)))
             .Select(static field => Of(field, $"Expose the field as a property, mark it with [JsonInclude], {Omit}"))];
         if (contract is null)
         {
             // Only scalar computed properties are compared, because others could return new objects indefinitely.
-            var scalars = shown.Where(static member => member is PropertyInfo property && Type.GetTypeCode(property.PropertyType) != TypeCode.Object && !MemberStorage.IsIgnored(member));
+            var scalars = publicMembers.Where(static member => member is PropertyInfo property && Type.GetTypeCode(property.PropertyType) != TypeCode.Object && !MemberStorage.IsIgnored(member));
             Stored = [.. stored.Where(static member => member is PropertyInfo { CanWrite: true } || !MemberStorage.IsIgnored(MemberStorage.FieldOf(member) ?? member))
                 .Select(static member => Of(member, Include))];
-            Computed = Hidden.Length == 0 ? [] : [.. scalars.Except(stored).Where(member => !ShowsIgnored(member)).Select(static member => Of(member, Include))];
+            Computed = Hidden.Length == 0 ? [] : [.. scalars.Except(stored).Where(member => !ReadsIgnoredMember(member)).Select(static member => Of(member, Include))];
             return;
         }
 
@@ -58,10 +58,10 @@ internal sealed class ComparedMembers
         // Private fields are invisible under Native AOT, so any getter may expose one. Skip types with ignored members, which it may expose
         // instead.
         if (Hidden.Length > 0 || (!RuntimeFeature.IsDynamicCodeSupported && !properties.Any(contract.Ignores)))
-            Computed = [.. written[false].Where(property => !ShowsIgnored(property.AttributeProvider)).Select(static property => Of(property, isRead: false))];
+            Computed = [.. written[false].Where(property => !ReadsIgnoredMember(property.AttributeProvider)).Select(static property => Of(property, isRead: false))];
 
         // A property that reads an ignored member is expected to differ in the copy.
-        bool ShowsIgnored(ICustomAttributeProvider? member) => Array.Exists(all, other =>
+        bool ReadsIgnoredMember(ICustomAttributeProvider? member) => Array.Exists(all, other =>
             MemberStorage.IsIgnored(other) && MemberStorage.IsStored(other) && MemberStorage.Uses((member as PropertyInfo)?.GetMethod, other));
     }
 

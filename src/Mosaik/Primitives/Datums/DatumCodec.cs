@@ -26,12 +26,12 @@ public static class DatumCodec
 
     /// <summary>Returns the type's own codec if it implements <see cref="IDatum{TSelf}"/>, and otherwise the postcard codec.</summary>
     internal static IDatumCodec<T> Default<T>() =>
-        typeof(T).IsAssignableTo(typeof(IDatum<T>)) ? CreateOwn<T>() : new PostcardDatumCodec<T>();
+        typeof(T).IsAssignableTo(typeof(IDatum<T>)) ? CreateSelfCodec<T>() : new PostcardDatumCodec<T>();
 
     [UnconditionalSuppressMessage("AOT", "IL3050", Justification = "Guarded by IsDynamicCodeSupported.")]
     [UnconditionalSuppressMessage("Trimming", "IL2026", Justification = "The codec's constructor is kept by Of.")]
     [UnconditionalSuppressMessage("Trimming", "IL2071", Justification = "T implements IDatum<T>: checked by the caller.")]
-    private static IDatumCodec<T> CreateOwn<T>()
+    private static IDatumCodec<T> CreateSelfCodec<T>()
     {
         if (!RuntimeFeature.IsDynamicCodeSupported)
             throw new NotSupportedException(

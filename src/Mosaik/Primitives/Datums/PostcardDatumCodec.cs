@@ -33,7 +33,7 @@ internal sealed class PostcardDatumCodec<T>(PostcardSerializer serializer) : IDa
         _converter.TryDecode(payload, out datum, Form).IsSuccess;
 
     /// <summary>Returns the reason why a payload failed to decode.</summary>
-    internal string Explain(ReadOnlySpan<byte> payload)
+    internal string DescribeFailure(ReadOnlySpan<byte> payload)
     {
         try
         {

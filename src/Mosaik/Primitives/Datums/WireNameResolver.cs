@@ -15,13 +15,13 @@ internal sealed partial class WireNameResolver(ILogger logger)
     {
         var derived = new List<Type>();
         var name = WireNames.Of(type, derived);
-        foreach (var one in derived)
+        foreach (var derivedType in derived)
         {
             bool first;
             lock (_lock)
-                first = _warned.Add(one);
+                first = _warned.Add(derivedType);
             if (first)
-                LogDerivedName(one, WireNames.Of(one));
+                LogDerivedName(derivedType, WireNames.Of(derivedType));
         }
         return name;
     }

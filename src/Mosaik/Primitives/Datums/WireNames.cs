@@ -122,7 +122,7 @@ public static class WireNames
     internal static string Of(Type type, ICollection<Type>? derived) => Of(type, new Naming(derived, IsRust: false));
 
     /// <summary>Returns the type's Rust name if it differs from the wire name, and otherwise null.</summary>
-    internal static string? InRust(Type type)
+    internal static string? GetRustName(Type type)
     {
         var name = Of(type, new Naming(null, IsRust: true));
         return name == Of(type) ? null : name;
@@ -161,9 +161,9 @@ public static class WireNames
             AppendDerived(name, type, arguments, naming);
     }
 
-    private static void AppendGeneric(StringBuilder name, string own, Type[] arguments, Naming naming)
+    private static void AppendGeneric(StringBuilder name, string baseName, Type[] arguments, Naming naming)
     {
-        name.Append(own);
+        name.Append(baseName);
         if (arguments.Length == 0)
             return;
         name.Append('<');
@@ -228,11 +228,11 @@ public static class WireNames
     private static void AppendDerived(StringBuilder name, Type type, Type[] arguments, Naming naming)
     {
         naming.Derived?.Add(type);
-        var own = new StringBuilder();
+        var baseName = new StringBuilder();
         if (!string.IsNullOrEmpty(type.Namespace))
-            own.Append(type.Namespace).Replace(".", "::").Append("::");
-        AppendEnclosing(own, type);
-        AppendGeneric(name, own.ToString(), arguments, naming);
+            baseName.Append(type.Namespace).Replace(".", "::").Append("::");
+        AppendEnclosing(baseName, type);
+        AppendGeneric(name, baseName.ToString(), arguments, naming);
     }
 
     private static void AppendEnclosing(StringBuilder name, Type type)

@@ -6,7 +6,7 @@ namespace Mosaik.Primitives;
 internal static class Base58
 {
     private const string Alphabet = "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz";
-    private const int MaxText = 64; // longer than any encoded id
+    private const int MaxTextLength = 64; // longer than any encoded id
 
     public static string Encode(ReadOnlySpan<byte> bytes)
     {
@@ -22,7 +22,7 @@ internal static class Base58
     /// <summary>Returns null if the string has invalid characters or is too long for an id.</summary>
     public static byte[]? Decode(string text)
     {
-        if (text.Length > MaxText)
+        if (text.Length > MaxTextLength)
             return null;
         var number = BigInteger.Zero;
         foreach (var letter in text)

@@ -13,7 +13,7 @@ internal sealed class NameTable(int generationSize)
     private volatile ConcurrentDictionary<UniqueId, string> _current = new(), _previous = new();
     private int _count;
 
-    public void Note(UniqueId id, string text)
+    public void Add(UniqueId id, string text)
     {
         if (_current.TryGetValue(id, out var known) && known == text)
             return;

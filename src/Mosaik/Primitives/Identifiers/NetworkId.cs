@@ -13,5 +13,5 @@ public readonly partial record struct NetworkId
     /// <returns>The new id. Other nodes can join the network by using its string form.</returns>
     public static NetworkId Random() => new(UniqueId.Random(RandomSource.Cryptographic));
 
-    static partial void OnNamed(UniqueId id, string text) => RecentNames.Note(id, text);
+    static partial void OnNamed(UniqueId id, string text) => RecentNames.Add(id, text);
 }

@@ -45,11 +45,11 @@ public readonly partial record struct PeerId : IComparable<PeerId>, ISpanFormatt
         id = default;
         if (bytes.Length != Length)
             return false;
-        if (!KnownPoints.Contains(bytes))
+        if (!ValidatedKeyCache.Contains(bytes))
         {
             if (!Ed25519Strict.IsValidPoint(bytes))
                 return false;
-            KnownPoints.Add(bytes);
+            ValidatedKeyCache.Add(bytes);
         }
 
         id = new PeerId(bytes);
@@ -64,7 +64,7 @@ public readonly partial record struct PeerId : IComparable<PeerId>, ISpanFormatt
     public ReadOnlySpan<byte> AsSpan() => _id.AsSpan();
 
     /// <summary>Sets the name under which this process shows the node in messages.</summary>
-    internal void Call(string name) => RecentNames.Note(_id, name);
+    internal void SetDisplayName(string name) => RecentNames.Add(_id, name);
 
     /// <inheritdoc cref="Parse(string, IFormatProvider)"/>
     public static PeerId Parse(string s) => Parse(s, null);

@@ -17,11 +17,11 @@ internal static class RecentNames
     private static readonly NameTable Names = new(generationSize: 16 * 1024);
 
     /// <summary>Records the text that an id was derived from, or a name that it was given. The id's own digits are not a name.</summary>
-    public static void Note(UniqueId id, string text)
+    public static void Add(UniqueId id, string text)
     {
         if (text.Length == 2 * UniqueId.Length && text.All(char.IsAsciiHexDigit))
             return;
-        Names.Note(id, text);
+        Names.Add(id, text);
     }
 
     /// <summary>Returns the name, escaped for a log, or null if none is known.</summary>
@@ -31,5 +31,5 @@ internal static class RecentNames
     public static string Describe(UniqueId id) => Find(id) is { } name ? $"{name} ({id:S})" : id.ToString("S", null);
 
     /// <summary>Whether a string is a valid node or group name.</summary>
-    public static bool IsName(string text) => text.Length <= MaxLength && !string.IsNullOrWhiteSpace(text) && SettingText.Visible(text) == text;
+    public static bool IsValidName(string text) => text.Length <= MaxLength && !string.IsNullOrWhiteSpace(text) && SettingText.Visible(text) == text;
 }

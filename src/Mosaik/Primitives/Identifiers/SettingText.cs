@@ -18,10 +18,10 @@ namespace Mosaik.Primitives;
 public static class SettingText
 {
     /// <summary>The range of digit counts in which a string is assumed to be a mistyped key.</summary>
-    private const int FewestDigits = 60, MostDigits = 68;
+    private const int MinDigits = 60, MaxDigits = 68;
 
     /// <summary>The length at which <see cref="Visible"/> truncates a string.</summary>
-    private const int MostShown = 120;
+    private const int MaxDisplayLength = 120;
 
     private const string Quotes = "\"'`“”„‟‘’‚‛«»‹›";
 
@@ -40,24 +40,24 @@ public static class SettingText
     public static string Read(string text)
     {
         ArgumentNullException.ThrowIfNull(text);
-        var meant = Meant(text);
-        if (meant.IsEmpty)
+        var trimmed = TrimInvisible(text);
+        if (trimmed.IsEmpty)
             throw new FormatException("The value is empty.");
-        if (meant.Length > 1 && Quotes.Contains(meant[0], StringComparison.Ordinal) && Quotes.Contains(meant[^1], StringComparison.Ordinal))
+        if (trimmed.Length > 1 && Quotes.Contains(trimmed[0], StringComparison.Ordinal) && Quotes.Contains(trimmed[^1], StringComparison.Ordinal))
         {
             throw new FormatException(
                 "The value is enclosed in quotation marks, which would become part of it. Remove them. Environment files for containers, "
                 + "for example, do not strip quotation marks.");
         }
 
-        if (DigitsOfNearlyAKey(meant) is { } digits)
+        if (CountMistypedKeyDigits(trimmed) is { } digits)
         {
             throw new FormatException(
                 $"The value looks like a key or an id, which must be exactly 64 hexadecimal digits, but it has {digits} digits in "
-                + $"{meant.Length} characters. Copy it again.");
+                + $"{trimmed.Length} characters. Copy it again.");
         }
 
-        return meant.Length == text.Length ? text : meant.ToString();
+        return trimmed.Length == text.Length ? text : trimmed.ToString();
     }
 
     /// <summary>
@@ -69,10 +69,10 @@ public static class SettingText
     public static string Trim(string text)
     {
         ArgumentNullException.ThrowIfNull(text);
-        return Meant(text).ToString();
+        return TrimInvisible(text).ToString();
     }
 
-    private static ReadOnlySpan<char> Meant(ReadOnlySpan<char> text)
+    private static ReadOnlySpan<char> TrimInvisible(ReadOnlySpan<char> text)
     {
         while (!text.IsEmpty && IsInvisible(text[0]))
             text = text[1..];
@@ -90,7 +90,7 @@ public static class SettingText
         var shown = new StringBuilder();
         foreach (var rune in text.EnumerateRunes())
         {
-            if (shown.Length >= MostShown)
+            if (shown.Length >= MaxDisplayLength)
                 return shown.Append('…').ToString();
             if (rune.IsBmp && rune.Value != ' ' && IsInvisible((char)rune.Value))
                 shown.Append(CultureInfo.InvariantCulture, $"\\u{rune.Value:X4}");
@@ -108,14 +108,14 @@ public static class SettingText
     /// Returns the digit count of a string that looks like a mistyped key: it has a 0x prefix, separators, or a few digits too many or too
     /// few. Returns null for a valid key and for any other string.
     /// </summary>
-    private static int? DigitsOfNearlyAKey(ReadOnlySpan<char> text)
+    private static int? CountMistypedKeyDigits(ReadOnlySpan<char> text)
     {
         var digits = 0;
-        var isWhole = true;
+        var hasOnlyDigits = true;
         if (text.StartsWith("0x", StringComparison.OrdinalIgnoreCase))
         {
             text = text[2..];
-            isWhole = false;
+            hasOnlyDigits = false;
         }
 
         foreach (var c in text)
@@ -123,11 +123,11 @@ public static class SettingText
             if (Hex.Contains(c))
                 digits++;
             else if (char.IsWhiteSpace(c) || c is ':' or '-' or '_' || Quotes.Contains(c, StringComparison.Ordinal))
-                isWhole = false;
+                hasOnlyDigits = false;
             else
                 return null;
         }
 
-        return digits is >= FewestDigits and <= MostDigits && !(isWhole && digits == 2 * UniqueId.Length) ? digits : null;
+        return digits is >= MinDigits and <= MaxDigits && !(hasOnlyDigits && digits == 2 * UniqueId.Length) ? digits : null;
     }
 }

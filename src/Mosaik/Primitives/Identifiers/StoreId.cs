@@ -7,5 +7,5 @@ namespace Mosaik.Primitives;
 /// </remarks>
 public readonly partial record struct StoreId
 {
-    static partial void OnNamed(UniqueId id, string text) => RecentNames.Note(id, text);
+    static partial void OnNamed(UniqueId id, string text) => RecentNames.Add(id, text);
 }

@@ -16,9 +16,9 @@ public readonly partial record struct UniqueId
     /// <returns>The identifier.</returns>
     public static UniqueId FromUInt16(ushort value)
     {
-        Span<byte> image = stackalloc byte[sizeof(ushort)];
-        BinaryPrimitives.WriteUInt16LittleEndian(image, value);
-        return FromLittleEndian(image);
+        Span<byte> encoded = stackalloc byte[sizeof(ushort)];
+        BinaryPrimitives.WriteUInt16LittleEndian(encoded, value);
+        return FromLittleEndian(encoded);
     }
 
     /// <summary>Creates an id whose last 4 bytes are the value in little-endian order. The value is not hashed.</summary>
@@ -26,9 +26,9 @@ public readonly partial record struct UniqueId
     /// <returns>The identifier.</returns>
     public static UniqueId FromUInt32(uint value)
     {
-        Span<byte> image = stackalloc byte[sizeof(uint)];
-        BinaryPrimitives.WriteUInt32LittleEndian(image, value);
-        return FromLittleEndian(image);
+        Span<byte> encoded = stackalloc byte[sizeof(uint)];
+        BinaryPrimitives.WriteUInt32LittleEndian(encoded, value);
+        return FromLittleEndian(encoded);
     }
 
     /// <summary>Creates an id whose last 8 bytes are the value in little-endian order. The value is not hashed.</summary>
@@ -36,9 +36,9 @@ public readonly partial record struct UniqueId
     /// <returns>The identifier.</returns>
     public static UniqueId FromUInt64(ulong value)
     {
-        Span<byte> image = stackalloc byte[sizeof(ulong)];
-        BinaryPrimitives.WriteUInt64LittleEndian(image, value);
-        return FromLittleEndian(image);
+        Span<byte> encoded = stackalloc byte[sizeof(ulong)];
+        BinaryPrimitives.WriteUInt64LittleEndian(encoded, value);
+        return FromLittleEndian(encoded);
     }
 
     /// <summary>Creates an id whose last 16 bytes are the value in little-endian order. The value is not hashed.</summary>
@@ -46,9 +46,9 @@ public readonly partial record struct UniqueId
     /// <returns>The identifier.</returns>
     public static UniqueId FromUInt128(UInt128 value)
     {
-        Span<byte> image = stackalloc byte[16];
-        BinaryPrimitives.WriteUInt128LittleEndian(image, value);
-        return FromLittleEndian(image);
+        Span<byte> encoded = stackalloc byte[16];
+        BinaryPrimitives.WriteUInt128LittleEndian(encoded, value);
+        return FromLittleEndian(encoded);
     }
 
     /// <summary>Creates an id like <see cref="FromUInt64"/>, using 8 bytes on every platform.</summary>
@@ -86,11 +86,11 @@ public readonly partial record struct UniqueId
     /// <returns>The identifier.</returns>
     public static UniqueId FromIntPtr(nint value) => FromInt64(value);
 
-    private static UniqueId FromLittleEndian(ReadOnlySpan<byte> image)
+    private static UniqueId FromLittleEndian(ReadOnlySpan<byte> encoded)
     {
         Span<byte> raw = stackalloc byte[Length];
         raw.Clear();
-        image.CopyTo(raw[(Length - image.Length)..]);
+        encoded.CopyTo(raw[(Length - encoded.Length)..]);
         return new UniqueId(raw);
     }
 }

@@ -27,7 +27,7 @@ internal sealed class MessageCodec<T>(IDatumCodec<T>? codec) : IFrameCodec<T>
             error = default;
             if (_codec.TryDecode(payload, out value))
                 return true;
-            problem = (_codec as PostcardDatumCodec<T>)?.Explain(payload) ?? $"The codec could not decode the message as {typeof(T).Name}.";
+            problem = (_codec as PostcardDatumCodec<T>)?.DescribeFailure(payload) ?? $"The codec could not decode the message as {typeof(T).Name}.";
         }
         catch (Exception e) when (e is not OutOfMemoryException)
         {

@@ -26,7 +26,7 @@ internal static class DatumFrames
         }
         catch (OutputLimitException error)
         {
-            throw DatumTooLargeException.AtLeast(error.LeastBytes, maxBytes);
+            throw DatumTooLargeException.AtLeast(error.MinimumBytes, maxBytes);
         }
         catch (Exception error) when (error is not (OutOfMemoryException or DatumTooLargeException))
         {

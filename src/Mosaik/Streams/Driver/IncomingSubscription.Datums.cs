@@ -161,7 +161,7 @@ internal sealed partial class IncomingSubscription<T>
     /// <summary>Decodes a message and the buffered messages after it, up to the queue's free space.</summary>
     private void DecodeBatch(LinkReceiver receiver, ChannelInfo channel, ReadOnlyMemory<byte> payload)
     {
-        var (limit, count, bytes) = (Math.Min(MaxBatch, _consumer.Queue.Room), 0, 0L);
+        var (limit, count, bytes) = (Math.Min(MaxBatch, _consumer.Queue.FreeCapacity), 0, 0L);
         try
         {
             do
@@ -240,7 +240,7 @@ internal sealed partial class IncomingSubscription<T>
     private string ReasonOf(Exception? failure, ReadOnlySpan<byte> payload) =>
         failure is not null ? $"the codec failed with {failure.GetType().Name}: {failure.Message}"
         : _consumer.Codec is PostcardDatumCodec<T> postcard
-            ? $"{postcard.Explain(payload)} The producer and the consumer probably have incompatible versions of the type."
+            ? $"{postcard.DescribeFailure(payload)} The producer and the consumer probably have incompatible versions of the type."
         : _consumer.Codec is JsonDatumCodec<T> json && json.Decode(payload, out _) is { } error ? error.Message
         : $"{_consumer.Codec.GetType().Name} could not decode it.";
 

@@ -31,7 +31,7 @@ internal readonly record struct StreamFormat<T>(StreamId Id, IDatumCodec<T>? Cod
             return stream;
         var id = StreamId.FromRaw([.. stream.AsSpan()[..^FormatBytes], .. UniqueId.From(name).AsSpan()[..FormatBytes]]);
         if (stream.Name is { } text)
-            RecentNames.Note(id, text);
+            RecentNames.Add(id, text);
         return id;
     }
 }

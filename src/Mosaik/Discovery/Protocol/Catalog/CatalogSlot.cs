@@ -6,7 +6,7 @@ namespace Mosaik.Discovery.Protocol.Catalog;
 /// <summary>
 /// The catalog's mutable state for one peer. It is a single object to save memory, since every node in a process has one per peer.
 /// </summary>
-internal sealed class CatalogSlot(PeerId id) : IChained<CatalogSlot>
+internal sealed class CatalogSlot(PeerId id) : IIntrusiveNode<CatalogSlot>
 {
     public PeerId Id { get; } = id;
 

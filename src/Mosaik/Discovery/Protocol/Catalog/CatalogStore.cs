@@ -276,7 +276,7 @@ internal sealed class CatalogStore
     {
         if (_slotById.TryGetValue(id, out var slot))
             return slot;
-        _slots.GrowFrugally();
+        _slots.GrowIfFull();
         slot = new CatalogSlot(id);
         _slots.Add(slot);
         return slot;

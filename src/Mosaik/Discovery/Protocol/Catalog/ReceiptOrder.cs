@@ -5,7 +5,7 @@ namespace Mosaik.Discovery.Protocol.Catalog;
 /// <summary>Peers in the order in which their entries were last received.</summary>
 internal sealed class ReceiptOrder
 {
-    private Chain<CatalogSlot> _slots;
+    private IntrusiveList<CatalogSlot> _slots;
 
     /// <summary>Records a receipt and moves the slot to the end. The slot must not be in another list.</summary>
     public void Touch(CatalogSlot slot, long nowMs)

@@ -73,7 +73,7 @@ internal readonly record struct PeerEntryLayout
     public static bool TryReadRest(ref PostcardReader reader, ref PeerEntryLayout layout)
     {
         var start = reader.Position - layout.AddressStart - PeerId.Length;
-        if (!EndpointAddress.TryWalk(ref reader, null)
+        if (!EndpointAddress.TryReadAddresses(ref reader, null)
             || !TryReadIds(ref reader, start, out var tags)
             || !TryReadIds(ref reader, start, out var streams)
             || !TryReadIds(ref reader, start, out var groups)

@@ -229,7 +229,7 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
     {
         if (ShouldSkip(reason))
         {
-            _skipped.GrowFrugally();
+            _skipped.GrowIfFull();
             _skipped.Add(id);
             return;
         }

@@ -150,7 +150,7 @@ internal sealed partial class BondConnection
         if (bytes > MaxBatchBytes)
             _work.Set();
         else if (bytes > 0 && expectsMore)
-            _work.SetBehind();
+            _work.SetDeferred();
         else if (bytes > 0)
             _work.SetInline();
     }

@@ -26,6 +26,6 @@ internal static class VotersFile
             || Convert.FromHexString(hex, id, out _, out _) != OperationStatus.Done)
             return null;
         var member = new GroupMember(PeerId.FromRawUnchecked(id[..PeerId.Length]), Incarnation.FromRaw(id[PeerId.Length..]));
-        return new VoterRecord(member, RecentNames.IsName(name) ? name : null, storage is "disk");
+        return new VoterRecord(member, RecentNames.IsValidName(name) ? name : null, storage is "disk");
     }
 }

@@ -196,7 +196,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
                     && BinaryPrimitives.ReadInt32LittleEndian(value) is > 0 and < int.MaxValue and var voters:
                     profile = profile with { DesiredVoters = voters };
                     break;
-                case NameType when Encoding.UTF8.GetString(value) is var name && RecentNames.IsName(name):
+                case NameType when Encoding.UTF8.GetString(value) is var name && RecentNames.IsValidName(name):
                     profile = profile with { Name = name };
                     break;
                 case LevelsType when value is [var max, > 0 and var active, ..] && active <= max:

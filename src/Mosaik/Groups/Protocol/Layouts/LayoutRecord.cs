@@ -17,7 +17,7 @@ internal sealed record LayoutRecord(Layout Layout)
     /// Merges a compatible layout into the record. Returns this instance if there is nothing to add or the result would be too large.
     /// </summary>
     public LayoutRecord With(Layout other) =>
-        Layout.Remember(other) is var merged && !merged.Equals(Layout)
+        Layout.Merge(other) is var merged && !merged.Equals(Layout)
         && merged.Encoded.Length <= GroupLayouts.MaxBytes && Layout.Decode(merged.Encoded.Span) is not null
             ? new LayoutRecord(merged)
             : this;

@@ -113,7 +113,7 @@ internal sealed class AddressProbe(TransportOptions options)
     {
         try
         {
-            var addresses = await Dns.GetHostAddressesAsync(host, stop).OrLeaveAsync(stop).ConfigureAwait(false);
+            var addresses = await Dns.GetHostAddressesAsync(host, stop).WaitOrAbandonAsync(stop).ConfigureAwait(false);
             return addresses.OrderBy(static a => a.AddressFamily != AddressFamily.InterNetwork).FirstOrDefault();
         }
         catch (SocketException)

@@ -1,0 +1,142 @@
+using Microsoft.Extensions.Logging;
+using Mosaik.Discovery.Protocol.Bootstrap;
+using Mosaik.Discovery.Protocol.Rust;
+using Mosaik.Mainline;
+using Mosaik.Mainline.Driver;
+using Mosaik.Mainline.Protocol;
+using Mosaik.Networking;
+using Mosaik.Networking.Driver;
+using Mosaik.Primitives;
+
+namespace Mosaik.Discovery.Driver.Rust;
+
+/// <summary>
+/// DHT discovery through the 16 slots of Rust <c>mosaik</c> (<see cref="SlotRecord"/>): contacts the nodes in them, and claims a slot that
+/// is empty or whose node does not respond.
+/// </summary>
+internal sealed class SlotSearch : DhtSearch
+{
+    private static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan RecordLifetime = TimeSpan.FromSeconds(600);
+    private static readonly TimeSpan ConflictRetryDelay = TimeSpan.FromSeconds(1);
+
+    /// <summary>The delay before rereading a slot, to see which of two concurrent writers won.</summary>
+    private static readonly TimeSpan VerifyDelay = TimeSpan.FromSeconds(5);
+
+    private readonly SlotRecord[] _slots;
+    private readonly DhtPollBackoff _backoff;
+    private Publication? _published;
+
+    public SlotSearch(LocalNode node, DiscoveryDriver discovery, DhtOptions options, ILogger logger)
+        : base(node, discovery, options, logger)
+    {
+        _slots = SlotRecord.Of(node.NetworkId);
+        _backoff = new DhtPollBackoff(discovery.Options.DhtPollInterval, options.Random.NextDouble);
+    }
+
+    /// <inheritdoc/>
+    protected override async Task SearchAsync(DhtNode dht)
+    {
+        while (true)
+        {
+            var (claimable, isPublished, hasFound) = await ScanAsync(dht).ConfigureAwait(false);
+            WarnIfUnreachable(dht);
+            var mayPublish = !isPublished && !Discovery.Options.IsObserver && (_published is not { } last || Node.Now - last.At >= RecordLifetime);
+            var pause = _backoff.Next(IsIsolated, hasFound);
+            if (mayPublish && claimable.Count > 0 && !Node.Address.Addresses.IsEmpty
+                && await PublishAsync(dht, claimable[Options.Random.NextBelow(claimable.Count)]).ConfigureAwait(false) is { } rescanDelay)
+            {
+                pause = rescanDelay * (1 + (2 * Options.Random.NextDouble()));
+            }
+
+            await PauseAsync(pause).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Reads all slots and pings the nodes in them.</summary>
+    /// <returns>The slots that can be claimed, whether a slot has this node's current address, and whether a peer responded.</returns>
+    private async ValueTask<(List<SlotState> Places, bool IsThere, bool HasFound)> ScanAsync(DhtNode dht)
+    {
+        var slots = await Task.WhenAll(_slots.Select(s => ReadAsync(dht, s).AsTask())).ConfigureAwait(false);
+        if (_published is { } mine && Array.Exists(slots, s => s?.Slot == mine.Slot && s.Item?.Sequence > mine.Sequence))
+            _published = null; // another node claimed the slot concurrently
+        if (slots.FirstOrDefault(s => s?.Node?.Id == Node.Id) is { } own)
+        {
+            var isCurrent = own.Slot.Write(Node.Address).AsSpan().SequenceEqual(own.Item!.Value.Span); // not null: Node was parsed from it
+            if (!isCurrent)
+                _published = null;
+            await ContactAllAsync(slots).ConfigureAwait(false);
+            return (isCurrent ? [] : [own], isCurrent, false);
+        }
+
+        var answered = await ContactAllAsync(slots).ConfigureAwait(false);
+        return ([.. slots.OfType<SlotState>().Where(s => s.Node is null || !answered.Contains(s.Node.Id))], false, answered.Count > 0);
+    }
+
+    private async ValueTask<SlotState?> ReadAsync(DhtNode dht, SlotRecord slot)
+    {
+        using var limit = new Deadline(Options.TimeProvider, ReadTimeout, "Reading a DHT slot", null, null, ShutdownToken);
+        try
+        {
+            var item = await dht.GetMostRecentAsync(slot.Key.PeerId.ToByteArray(), limit.Token).ConfigureAwait(false);
+            return new SlotState(slot, item, item is null ? null : slot.Read(item.Value.Span));
+        }
+        catch (OperationCanceledException) when (limit.IsExpired)
+        {
+            return null; // the slot's state is unknown
+        }
+    }
+
+    /// <summary>
+    /// Pings the nodes in the slots. Reports those that respond to discovery, with their current addresses, and returns their ids.
+    /// </summary>
+    private async ValueTask<HashSet<PeerId>> ContactAllAsync(IEnumerable<SlotState?> slots)
+    {
+        var pings = slots.Select(static s => s?.Node).OfType<EndpointAddress>().Where(n => n.Id != Node.Id).DistinctBy(static n => n.Id)
+            .Select(async node => await IsAliveAsync(node).ConfigureAwait(false) ? node.Id : (PeerId?)null);
+        return [.. (await Task.WhenAll(pings).ConfigureAwait(false)).OfType<PeerId>()];
+    }
+
+    private async ValueTask<bool> IsAliveAsync(EndpointAddress node)
+    {
+        if (Discovery.State.Signed.ContainsKey(node.Id))
+            return true; // the catalog is more reliable than a single ping
+        try
+        {
+            var answer = await Ping.RunAsync(Discovery, node, ShutdownToken).ConfigureAwait(false);
+            Contact(answer.Entry.Entry.Address);
+            return true;
+        }
+        catch (MosaikException e)
+        {
+            DiscoveryLog.PingFailed(Logger, node.Id, e.Message);
+            return false;
+        }
+    }
+
+    /// <summary>Writes this node into a slot.</summary>
+    /// <returns>The delay before the next scan, or null to use the normal interval.</returns>
+    private async ValueTask<TimeSpan?> PublishAsync(DhtNode dht, SlotState target)
+    {
+        _published = null;
+        if (NextSequence(target.Item?.Sequence) is not { } sequence)
+            return null; // the slot already has the maximum sequence number
+        var item = MutableItem.Sign(target.Slot.Key.ExportSeed(), target.Slot.Write(Node.Address), sequence);
+        var result = await dht.PutAsync(item, target.Item?.Sequence, ShutdownToken).ConfigureAwait(false);
+        DiscoveryLog.PublishedInDht(Logger, 1, result);
+        if (result == PutResult.Stored)
+            _published = new Publication(target.Slot, sequence, Node.Now);
+        return result switch
+        {
+            PutResult.Stored => VerifyDelay,
+            PutResult.CasMismatch or PutResult.NotMostRecent or PutResult.Conflict => ConflictRetryDelay,
+            _ => null,
+        };
+    }
+
+    /// <summary>The contents of a slot.</summary>
+    private sealed record SlotState(SlotRecord Slot, MutableItem? Item, EndpointAddress? Node);
+
+    /// <summary>This node's last successful write.</summary>
+    private sealed record Publication(SlotRecord Slot, long Sequence, TimeSpan At);
+}

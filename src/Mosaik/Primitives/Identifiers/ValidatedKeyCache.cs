@@ -1,0 +1,25 @@
+namespace Mosaik.Primitives;
+
+/// <summary>
+/// A process-wide cache of recently validated Ed25519 public keys. Messages mention the same few peers repeatedly, and each validation
+/// costs a point decompression.
+/// </summary>
+/// <remarks>The cache is direct-mapped and lock-free. An attacker who forces collisions only causes keys to be validated again.</remarks>
+internal static class ValidatedKeyCache
+{
+    private const int SlotCount = 4096;
+
+    private static readonly Key?[] Keys = new Key?[SlotCount];
+
+    public static bool Contains(ReadOnlySpan<byte> key) =>
+        Volatile.Read(ref Keys[SlotOf(key)]) is { } known && known.Bytes.AsSpan().SequenceEqual(key);
+
+    public static void Add(ReadOnlySpan<byte> key) => Volatile.Write(ref Keys[SlotOf(key)], new Key(new Bytes32(key)));
+
+    private static int SlotOf(ReadOnlySpan<byte> key) => (key[0] | (key[1] << 8)) & (SlotCount - 1);
+
+    private sealed class Key(Bytes32 bytes)
+    {
+        public readonly Bytes32 Bytes = bytes;
+    }
+}

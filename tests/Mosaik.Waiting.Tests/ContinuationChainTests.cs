@@ -1,0 +1,104 @@
+namespace Mosaik.Waiting.Tests;
+
+/// <summary>A reader that continues behind the loop that posted to it.</summary>
+public sealed class ContinuationChainTests
+{
+    [Fact]
+    public async Task The_reader_of_an_item_posted_last_continues_on_the_same_thread_when_the_loop_waits_again()
+    {
+        var input = new Mailbox<int>(4);
+        var output = new Mailbox<int>(4);
+        var loopThread = 0;
+        var isLoopDone = false;
+        var reading = ReadAsync();
+        var looping = LoopAsync();
+        Assert.True(input.TryPost(7));
+        Assert.Equal((7, true, true), await reading.WaitAsync(BusyMachine.Patience));
+        input.Complete();
+        await looping;
+
+        async Task<(int Item, bool SameThread, bool AfterLoop)> ReadAsync()
+        {
+            var item = await output.ReadAsync().ConfigureAwait(false);
+            return (item, Environment.CurrentManagedThreadId == loopThread, isLoopDone);
+        }
+
+        async Task LoopAsync()
+        {
+            while (await input.WaitToReadAsync().ConfigureAwait(false))
+            {
+                Assert.True(input.TryRead(out var item));
+                loopThread = Environment.CurrentManagedThreadId;
+                Assert.True(output.TryPostLast(item));
+                isLoopDone = true;
+            }
+        }
+    }
+
+    [Fact]
+    public async Task A_chain_of_readers_shares_a_thread_and_continues_on_the_pool_beyond_its_bound()
+    {
+        Mailbox<int>[] boxes = [.. Enumerable.Range(0, 20).Select(static _ => new Mailbox<int>(1))];
+        var stages = Task.WhenAll(boxes.Zip(boxes[1..], ForwardAsync));
+        Assert.True(boxes[0].TryPost(7));
+        Assert.Single((await stages.WaitAsync(BusyMachine.Patience))[..4].Distinct());
+        Assert.Equal(7, await boxes[^1].ReadAsync());
+
+        static async Task<int> ForwardAsync(Mailbox<int> from, Mailbox<int> to)
+        {
+            Assert.True(to.TryPostLast(await from.ReadAsync().ConfigureAwait(false)));
+            return Environment.CurrentManagedThreadId;
+        }
+    }
+
+    [Fact]
+    public async Task A_loop_that_continues_to_run_releases_its_successor_to_another_thread()
+    {
+        var (input, output) = (new Mailbox<int>(1), new Mailbox<int>(1));
+        var reading = output.ReadAsync().AsTask();
+        var looping = LoopAsync();
+        Assert.True(input.TryPost(7));
+        await looping;
+        Assert.Equal(7, await reading);
+
+        async Task LoopAsync()
+        {
+            Assert.True(output.TryPostLast(await input.ReadAsync().ConfigureAwait(false)));
+            ContinuationChain.QueueNext();
+            Assert.True(SpinWait.SpinUntil(() => reading.IsCompleted, BusyMachine.Patience));
+        }
+    }
+
+    [Fact]
+    public async Task A_second_reader_is_posted()
+    {
+        var input = new Mailbox<int>(4);
+        Mailbox<int>[] outputs = [new(4), new(4)];
+        var first = outputs[0].ReadAsync().AsTask();
+        var second = outputs[1].WaitToReadAsync().AsTask();
+        var looping = LoopAsync();
+        Assert.True(input.TryPost(7));
+        Assert.Equal(7, await first.WaitAsync(BusyMachine.Patience));
+        Assert.True(await second.WaitAsync(BusyMachine.Patience));
+        await looping;
+
+        async Task LoopAsync()
+        {
+            var item = await input.ReadAsync().ConfigureAwait(false);
+            foreach (var output in outputs)
+                Assert.True(output.TryPostLast(item));
+        }
+    }
+
+    [Fact]
+    public async Task Outside_of_a_continuation_the_reader_is_posted()
+    {
+        var output = new Mailbox<int>(1);
+        var reading = output.ReadAsync().AsTask();
+        Assert.True(output.TryPostLast(3));
+        Assert.Equal(3, await reading.WaitAsync(BusyMachine.Patience));
+        Assert.True(output.TryPostLast(4)); // nobody waits: it is stored
+        Assert.False(output.TryPostLast(5));
+        Assert.Equal(4, await output.ReadAsync());
+    }
+}
