@@ -12,8 +12,8 @@ internal sealed class LockCaller(string name, TaskScheduler scheduler)
     /// <summary>The name that the application gave, escaped and shortened for messages.</summary>
     public string Label => SettingText.Visible(name);
 
-    /// <summary>The result of the request: held, unavailable or table full.</summary>
-    public Completion<ClaimEvent> Result { get; } = new(scheduler);
+    /// <summary>The result of the request: held, unavailable or table full. It is null if the call has timed out.</summary>
+    public Completion<ClaimEvent?> Result { get; } = new(scheduler);
 
     /// <summary>Completes when the request has left the lock table, or when the group has stopped on this node.</summary>
     public Completion Removed { get; } = new(scheduler);

@@ -75,15 +75,13 @@ internal class SharedLock(LockDriver driver, string name, Ticket? ticket = null)
         MosaikLockHandle? handle = null;
         try
         {
-            var answer = await caller.Result.WaitAsync(CancellationToken.None).AsTask().WaitAsync(timeout, driver.Time, cancellationToken).ConfigureAwait(false);
+            // Under overload nearly every call times out, and an exception for each would take the CPU time that the holders need.
+            using var timer = driver.Time.StartTimer(_ => caller.Result.TrySetResult(null), null, timeout, Timeout.InfiniteTimeSpan);
+            var answer = await caller.Result.WaitAsync(CancellationToken.None).AsTask().WaitAsync(cancellationToken).ConfigureAwait(false);
             if (answer == ClaimEvent.TableFull)
                 throw LockDriver.TableFullError();
             handle = answer == ClaimEvent.Held ? new MosaikLockHandle(driver, claim, caller) : null;
-            return (handle, true);
-        }
-        catch (TimeoutException)
-        {
-            return (null, false);
+            return (handle, answer is not null);
         }
         finally
         {

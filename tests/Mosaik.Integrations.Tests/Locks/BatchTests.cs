@@ -66,6 +66,22 @@ public sealed class BatchTests
     }
 
     [Fact]
+    public void A_congested_lock_queues_few_waiters_per_batch_and_eventually_all()
+    {
+        _table.Apply(new LockCommand(LockVerb.Acquire, 2, default, Lease, 1, "a"), 0);
+        var first = _session.Open("a", waits: true, this);
+        Commit();
+        _session.Close(first);
+        _table.Apply(new LockCommand(LockVerb.Release, 2, default, Lease, 1), 0);
+        var waiters = Enumerable.Range(0, 60).Select(_ => _session.Open("a", waits: true, this)).ToList();
+        Commit();
+        Assert.Equal([waiters[0], .. waiters[^5..]], waiters.Where(static claim => claim.WasSent));
+        for (var round = 1; round < 10; round++)
+            Commit();
+        Assert.Equal(waiters.Count, _table.Count);
+    }
+
+    [Fact]
     public void A_snapshot_with_an_appended_field_is_rejected() =>
         Assert.Throws<PostcardDecodeException>(() => _table.Load([(byte[])[.. _table.Save().Single().Span, 0]]));
 

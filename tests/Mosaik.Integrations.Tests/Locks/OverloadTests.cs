@@ -25,9 +25,11 @@ public sealed class OverloadTests : IDisposable
     [InlineData("lock", 0), InlineData("lock", 12), InlineData("lock", 200)]
     [InlineData("writer", 0), InlineData("writer", 200)]
     [InlineData("semaphore", 0), InlineData("semaphore", 12), InlineData("semaphore", 200)]
-    public void A_lock_stays_in_use(string kind, int timeoutMs) => _world.Run(async () =>
+    [InlineData("semaphore", 200, 300_000L)] // too slow to replicate every waiter
+    public void A_lock_stays_in_use(string kind, int timeoutMs, long? bandwidth = null) => _world.Run(async () =>
     {
         var locks = await StartAsync(static node => new MosaikLockProvider(node));
+        _world.Links.Default = _world.Links.Default with { Bandwidth = bandwidth };
         var (timeout, permits, holders) = (TimeSpan.FromMilliseconds(timeoutMs), kind == "semaphore" ? 2 : 1, 0);
         HashSet<long> tokens = [];
         await FloodAsync(locks, permits / Work.TotalSeconds, async provider =>
