@@ -174,7 +174,7 @@ public sealed record GroupOptions
 
     /// <summary>
     /// The maximum number of uncommitted commands that this node may have in flight, including those from
-    /// <c>FeedAsync</c>. The default is 65,536. Above this limit, or above 8 MiB, further calls wait in order
+    /// <c>FeedAsync</c>. The default is 65,536. Above this limit, or above 1 to 8 MiB depending on the number of members, further calls wait in order
     /// (backpressure). A call that exceeds either limit by itself is submitted alone.
     /// </summary>
     public int CommandQueueCapacity { get; init; } = 65_536;

@@ -13,7 +13,7 @@ public sealed class SlowLinkOverloadTests
     /// <summary>Calls complete in batches of megabytes, so a short measurement could see none.</summary>
     private const int Seconds = 60;
 
-    /// <summary>Bounds the memory of the test. It is well above the 8 MiB that each replica may have in flight.</summary>
+    /// <summary>Bounds the memory of the test. It is well above what the replicas may have in flight.</summary>
     private const int MaxPending = 2400;
 
     private static readonly string Value = new('x', 16_000);
@@ -23,7 +23,7 @@ public sealed class SlowLinkOverloadTests
     [Theory, InlineData("map"), InlineData("table"), InlineData("cache"), InlineData("stream"), InlineData("enqueue"), InlineData("full queue")]
     public void Useful_work_levels_off(string kind)
     {
-        var peak = Enumerable.Range(0, 3).Max(i => Measure(kind, 55 << i, seconds: 5));
+        var peak = Enumerable.Range(0, 3).Max(i => Measure(kind, 62 << i, seconds: 5));
         var overloaded = Measure(kind, 100 * peak, Seconds);
         TestContext.Current.TestOutputHelper?.WriteLine($"{kind}: {overloaded} of {peak} per second");
         Assert.True(overloaded > 0.7 * peak, $"Only {overloaded} of {peak} calls per second were served.");

@@ -226,6 +226,7 @@ internal sealed partial class GroupDriver : IBondObserver
             _bonds.ReconnectWithRole(GroupRole.Voter);
         }
 
+        Calls.ShareWith(_bonds.All.Length);
         _calls.Begin(this, _calls.MustHold(_core, _promotion), _batches.Current);
         PollLeaderActivity();
         _bonds.Advance();

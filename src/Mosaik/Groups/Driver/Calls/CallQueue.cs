@@ -15,11 +15,18 @@ internal sealed class CallQueue(int maxCommands, Action wake)
     /// </summary>
     internal const long MaxBytes = BondQueue.SkipAboveBytes / 2;
 
+    /// <summary>The limit for all members together. It leaves room for the framing, so that overload does not make the leader skip entries.</summary>
+    private const long MaxGroupBytes = BondQueue.SkipAboveBytes * 3 / 4;
+
+    /// <summary>A single writer in a large group still needs enough bytes in flight to fill its link.</summary>
+    private const long MinBytes = 1024 * 1024;
+
     private readonly Lock _lock = new();
     private readonly Queue<GroupCall> _calls = new();
     private Func<OfflineOutcome?, Exception>? _closed;
     private long _commands;
     private long _bytes;
+    private long _maxBytes = MaxBytes;
     private bool _isHeld;
 
     /// <summary>
@@ -63,6 +70,9 @@ internal sealed class CallQueue(int maxCommands, Action wake)
                 return _calls.Count == 0;
         }
     }
+
+    /// <summary>Limits the bytes in flight to this member's share, because all members may write at the same time.</summary>
+    public void ShareWith(int peers) => Volatile.Write(ref _maxBytes, Math.Clamp(MaxGroupBytes / (peers + 1), MinBytes, MaxBytes));
 
     /// <summary>Adds a call, or fails it if the queue is sealed or closed.</summary>
     public void Add(GroupCall call)
@@ -141,5 +151,5 @@ internal sealed class CallQueue(int maxCommands, Action wake)
 
     // A call larger than the limits runs alone.
     private bool HasCapacity(GroupCall call) => _commands == 0 || IgnoresLimits
-        || (_commands + call.CommandCount <= maxCommands && _bytes + call.CommandBytes <= MaxBytes);
+        || (_commands + call.CommandCount <= maxCommands && _bytes + call.CommandBytes <= Volatile.Read(ref _maxBytes));
 }
