@@ -66,7 +66,7 @@ internal static class Recovery
     private static void MakeSoleVoter(IDisk folder, StoredGroup group, GroupFile metadata, PeerId peer, bool isRestore)
     {
         var directory = new GroupFolder(folder, group.Id, metadata, group.Safety.VoterCount);
-        var journal = directory.Open(new InMemoryLogStore(), mayQuarantine: false, RandomSource.Cryptographic, new SegmentSizes());
+        var journal = directory.Open(new StoredLog(folder), mayQuarantine: false, RandomSource.Cryptographic, new SegmentSizes());
         using (journal.Files)
         {
             directory.StartHistory(journal, isRestore, RandomSource.Cryptographic, DateTimeOffset.UtcNow);

@@ -11,7 +11,7 @@ namespace Mosaik.Cli.Folders;
 /// <param name="Id">The group.</param>
 /// <param name="Metadata">The group's metadata.</param>
 /// <param name="Safety">The parsed safety mode.</param>
-/// <param name="Log">The log entries after the snapshot.</param>
+/// <param name="Log">The log entries after the snapshot, which are readable while the folder is open.</param>
 /// <param name="Restored">The term, commit index and snapshot.</param>
 internal sealed record StoredGroup(GroupId Id, GroupFile Metadata, Safety Safety, ILogStore Log, RestoredLog Restored)
 {
@@ -34,7 +34,7 @@ internal sealed record StoredGroup(GroupId Id, GroupFile Metadata, Safety Safety
         if (metadata.Condition == FolderCondition.Damaged)
             throw new JournalDamagedException("the node detected this at an earlier start");
         JournalFiles.CheckNewest(folder);
-        var (log, random) = (new InMemoryLogStore(), RandomSource.Cryptographic);
+        var (log, random) = (new StoredLog(folder), RandomSource.Cryptographic);
         using var files = JournalFiles.Open(folder, id, Incarnation.Random(random), random, log, out var restored);
         return files.SegmentNumber > 0
             ? new StoredGroup(id, metadata, SafetyOf(metadata), log, restored)

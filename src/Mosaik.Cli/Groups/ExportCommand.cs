@@ -80,14 +80,14 @@ internal static class ExportCommand
 
     // Replays all entries, as a backup includes them: the commit index on disk may lag behind the acknowledged writes.
     private static void Replay(
-        StoredGroup group, Action<IReadOnlyList<ReadOnlyMemory<byte>>, LogCursor> restore, Action<ReadOnlySpan<byte>> apply, CancellationToken cancellation)
+        StoredGroup group, Action<IEnumerable<ReadOnlyMemory<byte>>, LogCursor> restore, Action<ReadOnlySpan<byte>> apply, CancellationToken cancellation)
     {
         try
         {
             var index = new LogIndex(1);
             if (group.Restored.State is { Header.IsEntries: false } state)
             {
-                restore(state.Header.ConfigIndex.IsZero ? state.Pieces : [.. state.Pieces.Skip(1)], state.Header.Cursor);
+                restore(state.MachinePieces, state.Header.Cursor);
                 index = state.Header.Cursor.Index.Next;
             }
 

@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
+using Mosaik.Codecs;
 using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Protocol;
@@ -38,7 +39,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     public GroupId GroupId => Instance.Group.Id;
 
     /// <summary>Gets the revision that local reads currently see.</summary>
-    public Revision Revision => new(Instance.State.Revision);
+    public Revision Revision => new(Instance.Published.Revision);
 
     /// <summary>Gets the number of items. It is 0 until this node has received the collection's state.</summary>
     public int Count => State.Items.Count;
@@ -75,6 +76,8 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     private RetrySettings Retry => new(_handle.Options.WriteTimeout, RetryPolicy.IfNotExecuted, IsCumulative: HasCumulativeWrites);
 
     internal CollectionState State => Instance.Read();
+
+    private protected DecodedValues Decoded => _handle.Collections.Decoded;
 
     /// <inheritdoc cref="ReadBarrier.Rounds"/>
     internal long CurrentReadRounds => Instance.Barrier.Rounds;
@@ -177,7 +180,16 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
             var updated = When.Updated(); // created before the state is read, so that no update is missed
             Instance.ThrowIfFailed();
             var isMigrating = Instance.IsMigrating; // read before the state, which may be an incomplete copy
-            var after = Instance.State;
+            var after = Instance.Published;
+            if (after == CollectionState.Unloaded)
+            {
+                // A table's feed resumes from its checkpoint, so it releases the old rows too. Other watches need the old values.
+                if (Instance.TableDriver is not null)
+                    yield return (before = null, after);
+                await updated.WaitAsync(cancellationToken).ConfigureAwait(false);
+                continue;
+            }
+
             if (isMigrating || Instance.BlockingSuspension is not null)
             {
                 // A watch pauses during a suspension or migration, and continues afterwards.

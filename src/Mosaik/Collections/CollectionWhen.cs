@@ -34,8 +34,8 @@ public sealed class CollectionWhen
     {
         // Compare references, because a state that replaces a partition's writes can have the same revision. A new state is published
         // before the status that re-evaluates this condition.
-        var start = _instance.State;
-        return On(_ => !ReferenceEquals(_instance.State, start) && !_instance.IsMigrating);
+        var start = _instance.Published;
+        return On(_ => !ReferenceEquals(_instance.Published, start) && !_instance.IsMigrating);
     }
 
     /// <summary>
@@ -45,7 +45,7 @@ public sealed class CollectionWhen
     /// <param name="revision">The revision that a write returned, on any node.</param>
     /// <returns>The condition.</returns>
     public CollectionCondition Reaches(Revision revision) =>
-        On(s => (_instance.TableDriver is null ? s.Committed.Index.Value : _instance.State.Revision) >= revision.Value && !_instance.IsMigrating);
+        On(s => (_instance.TableDriver is null ? s.Committed.Index.Value : _instance.Published.Revision) >= revision.Value && !_instance.IsMigrating);
 
     /// <summary>
     /// Returns a condition that is met while this node's tickets satisfy the collection's validators. It is always met

@@ -29,7 +29,7 @@ public sealed partial class NetworkCollections
         CollectionInstance? instance;
         lock (_lock)
             instance = _open.GetValueOrDefault(ConfiguredIdOf(group));
-        return instance is null ? null : (instance.StoreId, _kinds.GetValue(instance, KindOf), instance.Types, instance.State.Items.Count);
+        return instance is null ? null : (instance.StoreId, _kinds.GetValue(instance, KindOf), instance.Types, instance.Published.Items.Count);
     }
 
     /// <summary>The local content of an open collection; null if none has the name. The target of a migration hides a source of the same name.</summary>
@@ -42,11 +42,12 @@ public sealed partial class NetworkCollections
         return instance is null ? null : (instance.Table.Value, instance.Read());
     }
 
-    /// <summary>The local state of a collection, even if reads are refused, and the number of parts in an item; null for another group.</summary>
+    /// <summary>The local state of a collection, even if reads are refused, and the number of parts in an item; null if there is none.</summary>
     internal (CollectionState State, int Parts)? CopyOf(GroupId group)
     {
         lock (_lock)
-            return _open.GetValueOrDefault(ConfiguredIdOf(group)) is { } instance ? (instance.State, instance.Types.Length) : null;
+            return _open.GetValueOrDefault(ConfiguredIdOf(group)) is { Published: var state } instance && state != CollectionState.Unloaded
+                ? (state, instance.Types.Length) : null;
     }
 
     /// <summary>Whether a collection has rolled-back changes that are not merged yet.</summary>

@@ -220,7 +220,12 @@ public sealed partial class NetworkCollections
     private static GroupLayouts? LayoutsOf((string, LayoutUse, PostcardConverter)[] keys, ValueCodec? values) =>
         (values is null ? Layout.OfTypesWithMembers(keys) : values.LayoutWith(keys)) is { } layout ? new(layout) : null;
 
-    private ValueCodec<T> ValuesOf<T>(StoreId store, DatumFormat? format) => ValueCodec.Create<T>(format ?? _context.DefaultFormat, store);
+    private ValueCodec<T> ValuesOf<T>(StoreId store, DatumFormat? format)
+    {
+        var values = ValueCodec.Create<T>(format ?? _context.DefaultFormat, store);
+        values.Cache = Decoded;
+        return values;
+    }
 
     /// <summary>The names of the types in the identity. The value type comes last; any format except postcard replaces its name.</summary>
     private string[] NamesOf(Type[] types, ValueCodec? values) => values?.Format.WireName is { } format

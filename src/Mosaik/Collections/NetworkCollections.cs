@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Mosaik.Codecs;
 using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Driver.Merging;
@@ -46,10 +47,14 @@ public sealed partial class NetworkCollections
     internal NetworkCollections(NetworkGroups groups, NetworkStreams streams, ILogger logger)
     {
         (_groups, _streams, _context, _logger) = (groups, streams, groups.Context, logger);
+        Decoded = new DecodedValues(_context.Memory.HeapLimit / 16);
         _names = new WireNameResolver(logger);
     }
 
     internal GroupsContext Context => _context;
+
+    /// <inheritdoc cref="DecodedValues"/>
+    internal DecodedValues Decoded { get; }
 
     /// <summary>Closes a handle; the last one leaves the collection.</summary>
     internal async ValueTask ReleaseAsync(CollectionHandle handle)

@@ -79,5 +79,5 @@ public class SetReader<T> : CollectionReader, IReadOnlySet<T>
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-    private static SetSnapshot<T> ViewOf(CollectionState state) => state.View(0, static (s, _) => new SetSnapshot<T>(s));
+    private SetSnapshot<T> ViewOf(CollectionState state) => state.View(Decoded, static (s, cache) => new SetSnapshot<T>(s, cache));
 }

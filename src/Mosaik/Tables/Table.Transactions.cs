@@ -123,7 +123,7 @@ public sealed partial class Table<TKey, TValue>
     /// The leader has already decided this for the keys of a rejected attempt. Asking again could repeat forever while rows keep expiring.
     /// </remarks>
     private bool NeedsLog(TableState state, Proposal proposal, Proposal? rejected) => proposal.Writes.Length > 0 || Array.Exists(proposal.Conditions, read =>
-        state.Items.Overdue(read, WallTime).Any(row => rejected is not { } earlier || !Array.Exists(earlier.Conditions, decided => decided.Covers(row.SortKey))));
+        state.Items.Overdue(read, WallTime).Any(row => rejected is not { } earlier || !Array.Exists(earlier.Conditions, decided => decided.Covers(row.KeyBytes))));
 
     private byte[]? FindStaleKey(Proposal proposal)
     {

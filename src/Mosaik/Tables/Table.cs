@@ -2,6 +2,7 @@ using System.Collections;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using Mosaik.Collections.Driver;
+using Mosaik.Collections.Protocol;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Tables.Driver;
@@ -168,6 +169,8 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
         await foreach (var (before, current) in WatchStatesAsync(cancellationToken).ConfigureAwait(false))
         {
             var state = TableState.Of(current);
+            if (current == CollectionState.Unloaded)
+                continue;
             foreach (var (item, checkpoint) in state.ChangesAfter(after, before as TableState))
             {
                 cancellationToken.ThrowIfCancellationRequested();

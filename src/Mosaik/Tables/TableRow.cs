@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Driver;
 using Mosaik.Tables.Protocol;
@@ -11,16 +12,23 @@ public sealed class TableRow<TKey, TValue>
     where TKey : notnull
 {
     private readonly ValueCodec<TValue> _values;
+    private readonly bool _isPrivate;
 
-    // An item caches its decoded value. A caller that is likely to modify the value gets a private copy of the item.
-    internal TableRow(TableItem item, ValueCodec<TValue> values, bool isPrivate) => (Item, _values) = (isPrivate ? new TableItem(item.Saved) : item, values);
+    // The row keeps what it has decoded, so that a scan which reads a property twice does not make every row hot.
+    private object? _key, _value;
+
+    // A caller that is likely to modify the value gets a private copy, which bypasses the node's cache.
+    internal TableRow(TableItem item, ValueCodec<TValue> values, bool isPrivate) => (Item, _values, _isPrivate) = (item, values, isPrivate);
 
     /// <summary>Gets the key.</summary>
-    public TKey Key => StoredItems.Key<TKey>(Item, 0);
+    public TKey Key => _key is TKey key ? key
+        : Keep(ref _key, _isPrivate ? ValueForm<TKey>.Instance.Decode(Item.Part(0)) : StoredItems.Key<TKey>(Item, 0, _values.Cache));
 
     /// <summary>Gets the value. Local reads share this object, so modify it only if it came from a transaction or from <c>GetAsync</c>.</summary>
     /// <exception cref="CollectionDecodingException">This release cannot decode the value.</exception>
-    public TValue Value => StoredItems.TryGetValue(Item, 1, _values, out var value) ? value : throw _values.Undecodable(Item.Part(1), Key);
+    public TValue Value => _value is TValue known ? known
+        : (_isPrivate ? _values.TryDecode(Item.Part(1), out var value) : StoredItems.TryGetValue(Item, 1, _values, out value)) ? Keep(ref _value, value)
+        : throw _values.Undecodable(Item.Part(1), Key);
 
     /// <summary>Gets the revision of the row's last write, for compare-and-swap. It is 0 for a write that its transaction has not committed yet.</summary>
     public Revision Revision => new(Item.Revision);
@@ -41,4 +49,12 @@ public sealed class TableRow<TKey, TValue>
     /// <summary>Returns the key and the value.</summary>
     /// <returns>The string representation.</returns>
     public override string ToString() => $"[{Key}, {Value}]";
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private static T Keep<T>(ref object? slot, T decoded)
+    {
+        if (RuntimeHelpers.IsReferenceOrContainsReferences<T>())
+            slot = decoded;
+        return decoded;
+    }
 }

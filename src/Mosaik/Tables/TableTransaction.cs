@@ -131,7 +131,7 @@ public sealed class TableTransaction<TKey, TValue>
         _codec.RequireCommand(_bytes + write.CountBytes(), _maxBytes);
         _bytes += write.CountBytes();
         _writes.Add(write);
-        _known[write.SortKey] = write.Kind == WriteKind.Set ? new TableItem(new SavedRow(write.SortKey, write.Content, 0, 0, 0, TableChangeKind.Set)) : null;
+        _known[write.SortKey] = write.Kind == WriteKind.Set ? TableItem.Of(new SavedRow(write.SortKey, write.Content, 0, 0, 0, TableChangeKind.Set)) : null;
     }
 
     private void ThrowIfClosed()

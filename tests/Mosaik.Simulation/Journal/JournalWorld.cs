@@ -228,7 +228,7 @@ internal sealed class JournalWorld
             return false;
         _loop.Faults.Count(FaultKind.BitFlip);
         _loop.Record(0, "flipped");
-        var log = new InMemoryLogStore();
+        var log = new StoredLog(_disk.Root);
         try
         {
             using var again = JournalFiles.Open(_disk.Root, Group, _incarnation, _loop.Random.Stream("salt"), log, out var restored, Sizes);

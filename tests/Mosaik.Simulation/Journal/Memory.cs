@@ -20,7 +20,7 @@ internal sealed record Memory(ulong Term, GroupMember? Vote, IReadOnlyList<(ulon
                 entries.Add((Number(piece.Span[at..]), Number(piece.Span[(at + sizeof(ulong))..])));
         }
 
-        foreach (var entry in log.GetRange(log.Available))
+        for (var index = log.Available.Start.Next; log.TryGet(index, out var entry); index = index.Next)
             entries.Add((entry.Term.Value, Number(entry.Bytes.Span)));
         return new Memory(restored.HardState.Term.Value, restored.HardState.Vote, entries, (int)restored.HardState.Committed.Value);
     }

@@ -102,7 +102,7 @@ internal sealed partial class DisksWorld
     private void Later(int mostMilliseconds, Action action) => Loop.Schedule(Loop.Now + Milliseconds(_script, mostMilliseconds), action);
 
     private OpenedJournal Open(Place place) => new GroupFolder(place.Disk.Root, Group, About, Plan.Voters)
-        .Open(new InMemoryLogStore(), mayQuarantine: place.IsDamaged, Random, Plan.Limits.Segments);
+        .Open(new StoredLog(place.Disk.Root), mayQuarantine: place.IsDamaged, Random, Plan.Limits.Segments);
 
     private void Start(Place place)
     {

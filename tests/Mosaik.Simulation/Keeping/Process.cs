@@ -42,14 +42,14 @@ internal sealed class Process : IStateStore
             ElectionTimeoutJitter = TimeSpan.FromSeconds(1),
             VoterReplacementDelay = TimeSpan.FromSeconds(4),
             ReplayBatchSize = 7,
+            LacksRoom = _ => place.Index % 2 == 0,
         };
         var sync = plan.Tail is { } tail ? new StateScheme(this) { TailEntries = tail } : null;
-        _journal = new JournalCore(opened, sync?.State, plan.IsMajority, plan.Limits);
+        _journal = new JournalCore(opened, Log, sync?.State, plan.IsMajority, plan.Limits);
         _writer = new JournalWriter(opened);
-        Log = opened.Log;
         Core = new RaftCore(Settings, Log, Machine, world.Random, sync);
         opened.Load(sync?.State);
-        Core.Start(opened.HardState, opened.VoterSet, _loop.Now, Effects);
+        Core.Start(opened.HardState, opened.Log, opened.VoterSet, _loop.Now, Effects);
         place.OnDisk = Log.Last.Index;
     }
 
@@ -63,7 +63,7 @@ internal sealed class Process : IStateStore
 
     public RaftCore Core { get; }
 
-    public ILogStore Log { get; }
+    public ILogStore Log { get; } = new InMemoryLogStore();
 
     public RaftEffects Effects { get; } = new();
 

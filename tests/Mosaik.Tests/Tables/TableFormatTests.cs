@@ -94,7 +94,7 @@ public sealed class TableFormatTests
             foreach (var (row, next) in table.Freeze().ChangesAfter(TableCheckpoint.Parse(checkpoint.Token), null).Take(page))
             {
                 (checkpoint, resets) = (next, resets + (row is null ? 1 : 0));
-                _ = row is not null && (row.Kind == TableChangeKind.Set ? copy.Add(row.SortKey[0]) : copy.Remove(row.SortKey[0]));
+                _ = row is not null && (row.Kind == TableChangeKind.Set ? copy.Add(row.Saved.SortKey[0]) : copy.Remove(row.Saved.SortKey[0]));
             }
 
             if (call is 3 or 5)

@@ -12,6 +12,9 @@ internal abstract class ValueCodec(DatumFormat format)
 {
     public DatumFormat Format => format;
 
+    /// <summary>The node's cache for the decoded keys and values of this collection; null if they are not cached.</summary>
+    public DecodedValues? Cache { get; set; }
+
     public abstract Type Type { get; }
 
     /// <summary>

@@ -50,7 +50,11 @@ internal sealed class CollectionInstance(StoreId store, CollectionOptions option
     /// <summary>Whether the collection's migration is not known to be complete.</summary>
     public bool IsMigrating => Gate is { IsOpen: false };
 
-    public CollectionState State => Volatile.Read(ref _state);
+    /// <summary>The latest state, which may be <see cref="CollectionState.Unloaded"/>.</summary>
+    public CollectionState Published => Volatile.Read(ref _state);
+
+    /// <exception cref="CollectionOfflineException">The state is unloaded.</exception>
+    public CollectionState State => Published is var state && state != CollectionState.Unloaded ? state : ThrowUnloaded();
 
     /// <summary>The number of open handles, guarded by the lock of <see cref="NetworkCollections"/>.</summary>
     public int HandleCount { get; private set; }
@@ -76,7 +80,7 @@ internal sealed class CollectionInstance(StoreId store, CollectionOptions option
     /// </summary>
     public GroupSuspension? BlockingSuspension =>
         Group.When.Status.Current.Suspension is { } suspension
-        && (suspension is not { Kind: SuspensionKind.Rejoining, LacksState: false } || State.Items.Count == 0) ? suspension : null;
+        && (suspension is not { Kind: SuspensionKind.Rejoining, LacksState: false } || Published.Items.Count == 0) ? suspension : null;
 
     /// <summary>Returns the state for an application read. Logs a warning if no state has arrived yet.</summary>
     public CollectionState Read()
@@ -121,4 +125,6 @@ internal sealed class CollectionInstance(StoreId store, CollectionOptions option
             _writersByFactor.Remove(factor);
         Volatile.Write(ref _lowestFactor, _writersByFactor.Keys.FirstOrDefault());
     }
+
+    private CollectionState ThrowUnloaded() => throw new CollectionOfflineException<Unit>(store, default, GroupSuspension.Unloaded.Reason);
 }

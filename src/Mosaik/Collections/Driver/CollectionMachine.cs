@@ -2,6 +2,7 @@ using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Merging;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
+using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Driver;
@@ -13,10 +14,13 @@ namespace Mosaik.Collections.Driver;
 [WireName("mosaik::collections::Machine")]
 internal sealed class CollectionMachine(
     UniqueId signature, CollectionSync sync, Replica replica, bool requiresExtendedPeers, Func<LeadershipPreference> preference)
-    : IStateMachine<byte[], Unit, Unit, bool>, IInPlaceMachine<bool>, IResettable, IHousekeeping, IFeatureLevels<byte[]>
+    : IStateMachine<byte[], Unit, Unit, bool>, IInPlaceMachine<bool>, IResettable, IHousekeeping, ILargeState, IFeatureLevels<byte[]>
 {
     /// <inheritdoc/>
     public UniqueId Signature => signature;
+
+    /// <inheritdoc/>
+    public List<ReadOnlyMemory<byte>> CopiedValues { get; } = replica.Core.CopiedValues = [];
 
     public int MaxFeatureLevel => 1;
 
@@ -47,6 +51,9 @@ internal sealed class CollectionMachine(
     /// <inheritdoc/>
     /// <remarks>Only a collection with a quorum is reset, when its history is discarded in favor of another.</remarks>
     public void Reset() => replica.Install(default, LogCursor.Zero, new Installation(default, []));
+
+    /// <inheritdoc/>
+    public bool TryUnload() => replica.TryUnload();
 
     /// <inheritdoc/>
     public bool IsHousekeeping(ReadOnlySpan<byte> command) => command is [var variant, ..] && variant == replica.Core.SnapshotVariant;

@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
+using Mosaik.Codecs;
 using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
@@ -8,7 +9,7 @@ using Mosaik.Postcard;
 namespace Mosaik.Collections.Driver;
 
 /// <summary>
-/// Typed reads of stored items. Decoded objects are cached in the item and shared by all readers. Values without references are decoded on
+/// Typed reads of stored items. Decoded objects may be cached, and are then shared by all readers. Values without references are decoded on
 /// every read, which is cheaper than boxing them.
 /// </summary>
 internal static class StoredItems
@@ -16,34 +17,35 @@ internal static class StoredItems
     private const int StackBuffer = 256;
 
     /// <summary>Decodes the key of an item.</summary>
-    public static T Key<T>(StoredItem item, int part)
+    public static T Key<T>(StoredItem item, int part, DecodedValues? cache)
     {
         if (!RuntimeHelpers.IsReferenceOrContainsReferences<T>())
             return ValueForm<T>.Instance.Decode(item.Part(part));
-        return item.Key is T cached ? cached : DecodeAndCache(item, part);
+        return item[isKey: true] is not DecodedValues.Cold and T hot ? hot : ReadCold(item, part, cache);
 
-        static T DecodeAndCache(StoredItem item, int part)
+        static T ReadCold(StoredItem item, int part, DecodedValues? cache)
         {
-            var value = ValueForm<T>.Instance.Decode(item.Part(part));
-            item.Key = value;
-            return value;
+            if (cache?.Promote(item, isKey: true) is T known)
+                return known;
+            var before = GC.GetAllocatedBytesForCurrentThread();
+            var key = ValueForm<T>.Instance.Decode(item.Part(part));
+            Offer(cache, item, isKey: true, key, before);
+            return key;
         }
     }
 
     /// <summary>Decodes the value of an item. Returns false if this release cannot decode it.</summary>
     public static bool TryGetValue<T>(StoredItem item, int part, ValueCodec<T> values, [MaybeNullWhen(false)] out T value)
     {
-        if (RuntimeHelpers.IsReferenceOrContainsReferences<T>() && item.Value is T cached)
+        if (!RuntimeHelpers.IsReferenceOrContainsReferences<T>())
+            return values.TryDecode(item.Part(part), out value);
+        if (item[isKey: false] is not DecodedValues.Cold and T hot)
         {
-            value = cached;
+            value = hot;
             return true;
         }
 
-        if (!values.TryDecode(item.Part(part), out value))
-            return false;
-        if (RuntimeHelpers.IsReferenceOrContainsReferences<T>())
-            item.Value = value;
-        return true;
+        return TryReadCold(item, part, values, out value);
     }
 
     /// <summary>Decodes the value of a single-value collection, if it has one.</summary>
@@ -83,5 +85,27 @@ internal static class StoredItems
         {
             writer.Dispose();
         }
+    }
+
+    private static bool TryReadCold<T>(StoredItem item, int part, ValueCodec<T> values, [MaybeNullWhen(false)] out T value)
+    {
+        if (values.Cache?.Promote(item, isKey: false) is T known)
+        {
+            value = known;
+            return true;
+        }
+
+        var before = GC.GetAllocatedBytesForCurrentThread();
+        if (!values.TryDecode(item.Part(part), out value))
+            return false;
+        Offer(values.Cache, item, isKey: false, value, before);
+        return true;
+    }
+
+    /// <summary>Charges an object what its decoding has allocated, up to a limit that excludes a serializer's one-time setup.</summary>
+    private static void Offer(DecodedValues? cache, StoredItem item, bool isKey, object? value, long allocatedBefore)
+    {
+        if (value is not null)
+            cache?.Add(item, isKey, value, Math.Min(GC.GetAllocatedBytesForCurrentThread() - allocatedBefore, (64L * 1024) + (1024L * item.Bytes.Length)));
     }
 }

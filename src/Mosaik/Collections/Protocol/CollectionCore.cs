@@ -15,6 +15,9 @@ internal abstract partial class CollectionCore
 
     public int Count => Items.Count;
 
+    /// <inheritdoc cref="CommandReader.CopiedValues"/>
+    public List<ReadOnlyMemory<byte>>? CopiedValues { get; set; }
+
     /// <summary>The tag of the command that requests a snapshot.</summary>
     public abstract uint SnapshotVariant { get; }
 
@@ -38,7 +41,7 @@ internal abstract partial class CollectionCore
     /// <exception cref="InvalidDataException">The command is malformed, and the state can no longer be trusted.</exception>
     public SnapshotRequest? Apply(ReadOnlyMemory<byte> command)
     {
-        var reader = new CommandReader(command);
+        var reader = new CommandReader(command) { CopiedValues = CopiedValues };
         var request = Run(ref reader);
         LastCommandSucceeded = !reader.HasFailedCondition;
         return reader.IsValid ? request : throw new InvalidDataException($"A command of {command.Length} bytes is malformed.");
@@ -51,6 +54,10 @@ internal abstract partial class CollectionCore
         Run(ref reader);
         return reader.IsValid;
     }
+
+    /// <summary>Finds the item with the same key or, if there are no keys, at the same position.</summary>
+    public StoredItem? CounterpartOf(StoredItem item, int position) =>
+        !IsKeyed ? (position < Count ? Items[position] : null) : Count > 0 && Items.TryFind(new KeyProbe(item.KeyBytes), out _, out var own) ? own : null;
 
     public byte[] Encode(SnapshotRequest request) => CommandWriter.Encode(SnapshotVariant, request, static (ref w, r) => w.Request(r));
 

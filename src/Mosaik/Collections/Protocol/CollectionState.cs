@@ -10,6 +10,9 @@ internal class CollectionState(ulong revision, Tree<StoredItem> items, Tree<Stor
     /// <summary>The state before the first log entry.</summary>
     public static CollectionState Empty { get; } = new(0, default, default);
 
+    /// <summary>Replaces a state that was released to make room for a snapshot. It must not be mistaken for an empty collection.</summary>
+    public static CollectionState Unloaded { get; } = new(0, default, default);
+
     /// <summary>The index of the last applied log entry, or 0 if there is none.</summary>
     public ulong Revision => revision;
 

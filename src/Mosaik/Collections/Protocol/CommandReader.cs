@@ -39,6 +39,9 @@ internal ref struct CommandReader
         _reader = new PostcardReader(bytes);
     }
 
+    /// <summary>Receives the parts of the command that items have copied into arrays.</summary>
+    public List<ReadOnlyMemory<byte>>? CopiedValues { get; init; }
+
     /// <summary>Whether to apply the fields that were read.</summary>
     public readonly bool ShouldApply => !_validateOnly && IsValid;
 
@@ -147,7 +150,7 @@ internal ref struct CommandReader
     {
         var length = SizeOf(first) + (parts > 1 ? SizeOf(second) : 0) + (parts > 2 ? SizeOf(third) : 0);
         if (IsContiguous(start, length))
-            return CanShare(length) ? _command.Slice(start, length) : _bytes.Slice(start, length).ToArray();
+            return CanShare(length) ? _command.Slice(start, length) : Copy(start, length);
 
         var copy = new byte[length];
         var writer = new PostcardWriter(copy); // the array is large enough, so the writer never replaces it
@@ -156,6 +159,13 @@ internal ref struct CommandReader
             writer.WriteBytes(second);
         if (parts > 2)
             writer.WriteBytes(third);
+        return copy;
+    }
+
+    private readonly byte[] Copy(int start, int length)
+    {
+        var copy = _bytes.Slice(start, length).ToArray();
+        CopiedValues?.Add(copy);
         return copy;
     }
 

@@ -20,7 +20,7 @@ internal sealed class ItemSnapshotStore(Replica replica) : ISnapshotStore
     public ISnapshotReader Save() => new ItemSnapshotReader(replica.History?.CausalHistory.Encode() ?? default, replica.Core.FreezeItems());
 
     /// <inheritdoc/>
-    public void Restore(IReadOnlyList<ReadOnlyMemory<byte>> pieces, LogCursor cursor)
+    public void Restore(IEnumerable<ReadOnlyMemory<byte>> pieces, LogCursor cursor)
     {
         var items = new OrderedItems(replica.Core, packs: false); // the log replay that follows would unpack most leaves
         foreach (var piece in pieces.Skip(1))
@@ -34,7 +34,7 @@ internal sealed class ItemSnapshotStore(Replica replica) : ISnapshotStore
         }
 
         var tree = items.Build() ?? default;
-        replica.Install(tree, cursor, new Installation(tree, []) { CausalHistory = CausalHistory.Read(pieces[0].Span) });
+        replica.Install(tree, cursor, new Installation(tree, []) { CausalHistory = CausalHistory.Read(pieces.First().Span) });
         replica.History?.Checkpoints.OnRestored(replica.Core.Freeze(cursor.Index.Value));
     }
 

@@ -69,4 +69,14 @@ internal sealed class Replica(CollectionCore core, PeerId self, Func<DateTimeOff
         state = History?.OnInstalled(state, anchor, installation) ?? state;
         Publish?.Invoke(state);
     }
+
+    /// <summary>Releases the items until a snapshot is installed. A single value stays readable.</summary>
+    public bool TryUnload()
+    {
+        if (core.Count <= 1)
+            return false;
+        core.Load(default);
+        Publish?.Invoke(CollectionState.Unloaded);
+        return true;
+    }
 }

@@ -1,3 +1,4 @@
+using Mosaik.Codecs;
 using Mosaik.Postcard;
 
 namespace Mosaik.Collections.Protocol;
@@ -7,15 +8,9 @@ namespace Mosaik.Collections.Protocol;
 /// the value as it was written.
 /// </summary>
 /// <remarks>The bytes are immutable. The decoded key and value are cached if decoding them allocates.</remarks>
-internal abstract class StoredItem
+internal abstract class StoredItem : DecodedSlots
 {
     private const int VarintContinuationBit = 0x80;
-
-    /// <summary>The cached decoded key, if any.</summary>
-    public object? Key { get; set; }
-
-    /// <summary>The cached decoded value, if any.</summary>
-    public object? Value { get; set; }
 
     /// <summary>All parts, with their length prefixes.</summary>
     public abstract ReadOnlySpan<byte> Bytes { get; }

@@ -37,7 +37,7 @@ public sealed class MapSnapshot<TKey, TValue> : IReadOnlyDictionary<TKey, TValue
         get
         {
             foreach (var item in _state.Items)
-                yield return KeyOf(item);
+                yield return KeyOf(item, _values);
         }
     }
 
@@ -71,7 +71,7 @@ public sealed class MapSnapshot<TKey, TValue> : IReadOnlyDictionary<TKey, TValue
     public IEnumerator<KeyValuePair<TKey, TValue>> GetEnumerator()
     {
         foreach (var item in _state.Items)
-            yield return KeyValuePair.Create(KeyOf(item), ValueOf(item, _values));
+            yield return KeyValuePair.Create(KeyOf(item, _values), ValueOf(item, _values));
     }
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
@@ -97,7 +97,7 @@ public sealed class MapSnapshot<TKey, TValue> : IReadOnlyDictionary<TKey, TValue
             if (old is not null && current is not null && old.Part(1).SequenceEqual(current.Part(1)))
                 continue; // rewritten with the same value
             changes.Add(new EntryChange<TKey, TValue>(
-                KeyOf(current ?? old!), // at most one is null
+                KeyOf(current ?? old!, values), // at most one is null
                 old is null ? default(Optional<TValue>) : ValueOf(old, values),
                 current is null ? default(Optional<TValue>) : ValueOf(current, values)));
         }
@@ -105,8 +105,8 @@ public sealed class MapSnapshot<TKey, TValue> : IReadOnlyDictionary<TKey, TValue
         return changes;
     }
 
-    private static TKey KeyOf(StoredItem item) => StoredItems.Key<TKey>(item, 0);
+    private static TKey KeyOf(StoredItem item, ValueCodec values) => StoredItems.Key<TKey>(item, 0, values.Cache);
 
     private static TValue ValueOf(StoredItem item, ValueCodec<TValue> values) =>
-        StoredItems.TryGetValue(item, 1, values, out var value) ? value : throw values.Undecodable(item.Part(1), KeyOf(item));
+        StoredItems.TryGetValue(item, 1, values, out var value) ? value : throw values.Undecodable(item.Part(1), KeyOf(item, values));
 }

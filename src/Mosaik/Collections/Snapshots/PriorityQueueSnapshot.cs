@@ -98,7 +98,7 @@ public sealed class PriorityQueueSnapshot<TPriority, TKey, TValue> : IReadOnlyCo
             if (old is not null && current is not null && old.Bytes.SequenceEqual(current.Bytes))
                 continue; // rewritten with the same content
             changes.Add(new PriorityChange<TPriority, TKey, TValue>(
-                StoredItems.Key<TKey>(current ?? old!, 1), // at most one is null
+                StoredItems.Key<TKey>(current ?? old!, 1, values.Cache), // at most one is null
                 old is null ? default(Optional<PriorityEntry<TPriority, TKey, TValue>>) : EntryOf(old, values),
                 current is null ? default(Optional<PriorityEntry<TPriority, TKey, TValue>>) : EntryOf(current, values)));
         }
@@ -108,8 +108,8 @@ public sealed class PriorityQueueSnapshot<TPriority, TKey, TValue> : IReadOnlyCo
 
     private static PriorityEntry<TPriority, TKey, TValue> EntryOf(StoredItem item, ValueCodec<TValue> values) =>
         StoredItems.TryGetValue(item, 2, values, out var value)
-            ? new(PriorityOf(item), StoredItems.Key<TKey>(item, 1), value)
-            : throw values.Undecodable(item.Part(2), StoredItems.Key<TKey>(item, 1));
+            ? new(PriorityOf(item), StoredItems.Key<TKey>(item, 1, values.Cache), value)
+            : throw values.Undecodable(item.Part(2), StoredItems.Key<TKey>(item, 1, values.Cache));
 
     private bool TryPeek(int position, out PriorityEntry<TPriority, TKey, TValue> entry)
     {

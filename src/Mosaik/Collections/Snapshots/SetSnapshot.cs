@@ -1,4 +1,5 @@
 using System.Collections;
+using Mosaik.Codecs;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
@@ -17,8 +18,9 @@ public sealed class SetSnapshot<T> : IReadOnlySet<T>
     where T : notnull
 {
     private readonly CollectionState _state;
+    private readonly DecodedValues _cache;
 
-    internal SetSnapshot(CollectionState state) => _state = state;
+    internal SetSnapshot(CollectionState state, DecodedValues cache) => (_state, _cache) = (state, cache);
 
     /// <summary>Gets the revision of this snapshot.</summary>
     public Revision Revision => new(_state.Revision);
@@ -61,10 +63,10 @@ public sealed class SetSnapshot<T> : IReadOnlySet<T>
     [
         .. TreeDifference.Between(before?._state.Items ?? default, _state.Items, StoredItem.CompareKeys)
             .Where(static c => c.Before is null || c.After is null) // skip elements that were removed and added again
-            .Select(static c => new SetChange<T>(ElementOf(c.After ?? c.Before!), c.After is not null)), // at most one is null
+            .Select(c => new SetChange<T>(ElementOf(c.After ?? c.Before!), c.After is not null)), // at most one is null
     ];
 
-    private static T ElementOf(StoredItem item) => StoredItems.Key<T>(item, 0);
+    private T ElementOf(StoredItem item) => StoredItems.Key<T>(item, 0, _cache);
 
     private static IEnumerable<T> RequireNotNull(IEnumerable<T> other)
     {

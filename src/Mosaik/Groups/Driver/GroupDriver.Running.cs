@@ -45,6 +45,7 @@ internal sealed partial class GroupDriver
             GroupsLog.GroupFailed(_context.Logger, error, GroupId);
         }
 
+        _tail.Release();
         Terminate(cause);
         await _membership.CloseAsync(cause).ConfigureAwait(false);
     }
@@ -73,11 +74,12 @@ internal sealed partial class GroupDriver
                 DiscardState(yield);
             _core = new RaftCore(settings, _parts.Log, _parts.Machine, _context.Random, _parts.Sync);
             _calls.Attach(_core, _batches.Current);
+            _tail.Apply(_core);
             opened?.Load(_parts.Sync?.State);
             if (opened is null)
                 _core.Start(_context.Now, _batches.Current);
             else
-                _core.Start(opened.HardState, opened.VoterSet, _context.Now, _batches.Current);
+                _core.Start(opened.HardState, opened.Log, opened.VoterSet, _context.Now, _batches.Current);
             _membership.Gate = settings.IsMajority ? new HistoryGate(_core, settings.Member, _parts.Log, _parts.Machine, opened?.History) : null;
             Gate?.Refresh(_context.Now, _batches.Current);
 
@@ -86,6 +88,11 @@ internal sealed partial class GroupDriver
                 _core.SetAuthorized(isAuthorized: false, _context.Now, _batches.Current);
             _bonds.Start();
             _membership.UpdateSuspension(_bonds);
+        }
+        catch (IOException error) when (error is not EndOfStreamException && Journal is { } journal)
+        {
+            // The replay reads the disk. An EndOfStreamException comes from a state machine that parses its snapshot.
+            throw journal.ToStorageException(error);
         }
         finally
         {

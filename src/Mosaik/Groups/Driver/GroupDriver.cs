@@ -42,6 +42,7 @@ internal sealed partial class GroupDriver : IBondObserver
     private readonly RaftEventLog _log;
     private readonly GroupShutdown _shutdown;
     private readonly Action<GroupDriver> _onFailed;
+    private readonly GroupMemory.TailShare _tail;
     private RaftCore _core;
     private Task _running = Task.CompletedTask;
     private long _lastLeaderReadAt;
@@ -61,6 +62,7 @@ internal sealed partial class GroupDriver : IBondObserver
         _shutdown = new GroupShutdown(context.Scheduler);
         _membership = new GroupMembership(context, listing, data, () => _shutdown.IsLeaving);
         _loop = context.Loop;
+        _tail = new(context.Node.Memory, _loop);
         _onFailed = onFailed;
         _core = new RaftCore(settings, log, machine, context.Random, sync); // a placeholder until the first member has started
         _bonds = new BondManager(context, this);
@@ -203,6 +205,7 @@ internal sealed partial class GroupDriver : IBondObserver
             if (_core.Role == RaftRole.Leader && _core.LogPosition.Index > before)
                 _calls.OnBatch(_core.LogPosition.Index);
             UpdateHistory();
+            _tail.Apply(_core);
             Journal?.Record(_core.VoterRecords);
 
             // This is the only place where effects are made to wait for the disk.

@@ -6,6 +6,7 @@ using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Driver.Traces;
 using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Networking;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
@@ -113,6 +114,9 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         machine = Deduplication?.With(machine) ?? machine;
         return Time?.With(machine) ?? machine;
     }
+
+    /// <inheritdoc/>
+    public ILargeState? LargeState => Machine as ILargeState;
 
     public Type MachineType => Machine.GetType();
 

@@ -142,6 +142,8 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
         if (!MustRestart)
             _definition.Announce(core, isStored: Journal is not null);
         var status = core.Status with { History = Gate?.Claim.History, Conflict = Gate?.Conflict };
+        if (core.IsUnloaded)
+            status = status with { Suspension = GroupSuspension.Unloaded };
         if (status.IsOnline && !MustRestart)
             _yield = null;
         if (_yield is not null || status.Conflict is { IsFenced: true })

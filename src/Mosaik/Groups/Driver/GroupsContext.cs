@@ -20,6 +20,9 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
 
     public required Meter Meter { get; init; }
 
+    /// <inheritdoc cref="GroupMemory"/>
+    public GroupMemory Memory { get; } = new();
+
     /// <summary>The data directory, or null if groups are kept only in memory.</summary>
     public DataFolder? Data { get; init; }
 

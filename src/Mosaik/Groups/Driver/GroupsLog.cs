@@ -196,4 +196,9 @@ internal static partial class GroupsLog
     [LoggerMessage(4047, LogLevel.Debug,
         "Could not send the trace context of commands to {Peer:N}; will retry later: {Reason}", EventName = "TracesNotTaken")]
     public static partial void TraceContextNotSent(ILogger logger, PeerId peer, string reason);
+
+    [LoggerMessage(4460, LogLevel.Information,
+        "Group {Group:N}: this node has released its outdated state, because the heap has no room for both that state and the snapshot "
+        + "that replaces it. Local reads fail until the snapshot has arrived.")]
+    public static partial void Unloaded(ILogger logger, GroupId group);
 }

@@ -63,6 +63,9 @@ internal sealed partial class TransferStore(
     public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => fullStore.Load(pieces);
 
     /// <inheritdoc/>
+    public void Consume(Queue<ReadOnlyMemory<byte>> pieces) => fullStore.Consume(pieces);
+
+    /// <inheritdoc/>
     public IStateFetch Fetch(PeerId source, IReadOnlyList<ReadOnlyMemory<byte>> pieces)
     {
         _last?.Abandon();

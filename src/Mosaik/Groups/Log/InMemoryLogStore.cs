@@ -14,6 +14,7 @@ public sealed class InMemoryLogStore : ILogStore
     private const int SegmentLength = LogSegment.Length;
 
     private readonly List<LogSegment> _segments = [];
+    private readonly List<int> _gaps = [];
 
     // The index of the entry before the first slot of the first segment.
     private ulong _origin;
@@ -124,6 +125,16 @@ public sealed class InMemoryLogStore : ILogStore
         Size = 0;
         _boundary = cursor;
         _last = _origin = cursor.Index.Value;
+    }
+
+    /// <summary>Lets applied entries refer to the state machine's copies of their values.</summary>
+    internal void Share(LogRange entries, ReadOnlySpan<ReadOnlyMemory<byte>> values)
+    {
+        for (var slot = entries.Start.Value - 1 - _origin; slot < entries.End.Value - _origin && !values.IsEmpty; slot++)
+        {
+            var (segment, at) = (_segments[(int)(slot / SegmentLength)], (int)(slot % SegmentLength));
+            segment.Replace(at, SharedEntry.Of(segment.BytesAt(at), ref values, _gaps));
+        }
     }
 
     private long SizeOf(ulong first, ulong last)

@@ -15,7 +15,8 @@ internal sealed class LogSegment(LogSegment? before)
     public const int Length = 256;
 
     // Keeps blocks out of the large object heap, which only a full garbage collection frees.
-    private const int MaxCopiedBytes = 256;
+    public const int MaxCopiedBytes = 256;
+
     private const int MinBlockBytes = 512;
 
     // The end offset of each entry in the block. A large entry is not copied, so its range is empty.
@@ -49,6 +50,13 @@ internal sealed class LogSegment(LogSegment? before)
 
         SetTerm(term);
         _ends[_count++] = end;
+    }
+
+    /// <summary>Replaces a large entry with equal bytes.</summary>
+    public void Replace(int slot, ReadOnlyMemory<byte> entry)
+    {
+        if (entry.Length > MaxCopiedBytes)
+            _large![slot] = entry; // Append has created the array for this entry
     }
 
     public ulong TermAt(int slot) => _terms is null ? _term : _terms[slot];

@@ -3,6 +3,7 @@ using Mosaik.Codecs.Json;
 using Mosaik.Collections.Driver;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
+using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Jobs.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Waiting;
@@ -224,7 +225,7 @@ internal sealed partial class JobDriver : IAsyncDisposable
     /// <summary>The state machine. Status reports show its name.</summary>
     [WireName(QueueIdentity.MachineName)]
     private sealed class WorkQueue(JobDriver driver)
-        : IStateMachine<JobCommand, Unit, Unit>, ISnapshotable, IResettable, IHousekeeping, IFeatureLevels<JobCommand>
+        : IStateMachine<JobCommand, Unit, Unit>, ISnapshotable, IResettable, IHousekeeping, ILargeState, IFeatureLevels<JobCommand>
     {
         public UniqueId Signature => driver.Identity.Signature;
 
@@ -234,8 +235,14 @@ internal sealed partial class JobDriver : IAsyncDisposable
 
         public IDatumCodec<JobCommand> CommandCodec => JobCommandCodec.Instance;
 
+        public List<ReadOnlyMemory<byte>> CopiedValues { get; } = [];
+
+        public bool TryUnload() => driver.Read(static table => table.TryUnload());
+
         public void Apply(JobCommand command, in ApplyContext context)
         {
+            foreach (var job in command.Jobs)
+                CopiedValues.Add(job.Body);
             lock (driver._lock)
                 driver._session.Apply(command, context.Time.ToUnixTimeMilliseconds(), driver.Context.Now);
             driver._signal.Set();

@@ -7,7 +7,7 @@ internal sealed class Backlog(GroupTotals totals)
     private readonly PriorityQueue<StoredJob, StoredJob> _delayed = new(StoredJob.ByDueTime), _ready = new(StoredJob.ByDueTime);
     private readonly HashSet<byte[]> _ownedKeys = new(JobBody.ByKey);
     private readonly Dictionary<byte[], Queue<StoredJob>> _blocked = new(JobBody.ByKey);
-    private int _blockedCount;
+    private int _blockedCount, _unloadedDelayed;
 
     public GroupTotals Totals { get; } = totals;
 
@@ -22,7 +22,7 @@ internal sealed class Backlog(GroupTotals totals)
 
     public int Waiting => _ready.Count + _blockedCount + Interrupted.Count;
 
-    public int Delayed => _delayed.Count;
+    public int Delayed => _delayed.Count + _unloadedDelayed;
 
     public long NextDue => DueOf(_delayed);
 
@@ -70,6 +70,16 @@ internal sealed class Backlog(GroupTotals totals)
         (JobPlace.Blocked, [.. _blocked.Values.SelectMany(static waiters => waiters)]),
         (JobPlace.Dead, [.. Dead.Values]),
     ];
+
+    /// <summary>Releases the waiting and delayed jobs. Their counts stay, so that the statistics do not report an empty queue.</summary>
+    public void Unload()
+    {
+        (_blockedCount, _unloadedDelayed) = (_blockedCount + _ready.Count, Delayed);
+        _ready.Clear();
+        _delayed.Clear();
+        _blocked.Clear();
+        _ownedKeys.Clear();
+    }
 
     /// <summary>Adds a job of a snapshot.</summary>
     public void Restore(JobPlace place, StoredJob job)

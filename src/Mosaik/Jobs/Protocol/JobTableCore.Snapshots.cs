@@ -34,9 +34,19 @@ internal sealed partial class JobTableCore
     {
         for (var read = LoadSessions(pieces); read > 0; read--)
             pieces.Dequeue();
+        Dictionary<long, byte[]> bodies = [];
         while (pieces.TryDequeue(out var bytes))
-            Load(PostcardSerializer.Default.Decode<SavedPiece>(bytes.Span, PostcardForm.Canonical));
+            Load(PostcardSerializer.Default.Decode<SavedPiece>(bytes.Span, PostcardForm.Canonical), bodies);
         return this;
+    }
+
+    /// <summary>Releases the jobs that no worker holds, because a snapshot will replace this table.</summary>
+    public bool TryUnload()
+    {
+        if (_jobBytes == 0)
+            return false;
+        _groups.ForEach(static group => group.Unload());
+        return true;
     }
 
     private static IEnumerable<T[]> Split<T>(T[] items, Func<T, long> bytesOf)
@@ -51,7 +61,7 @@ internal sealed partial class JobTableCore
 
     private int LoadSessions(Queue<ReadOnlyMemory<byte>> pieces) => Sessions.Load([.. pieces]);
 
-    private void Load(SavedPiece piece)
+    private void Load(SavedPiece piece, Dictionary<long, byte[]> bodies)
     {
         if (piece.Head is { } head)
         {
@@ -74,7 +84,10 @@ internal sealed partial class JobTableCore
         foreach (var job in piece.Jobs)
         {
             Require(piece.Group >= 0 && piece.Group < _groups.Count, job);
-            _groups[piece.Group].Restore(piece.Place, job);
+
+            // The snapshot repeats a job for each consumer group, but in memory the groups share its body.
+            var isRepeated = _groups.Count > 1 && !bodies.TryAdd(job.Number, job.Body) && bodies[job.Number].AsSpan().SequenceEqual(job.Body);
+            _groups[piece.Group].Restore(piece.Place, isRepeated ? job with { Body = bodies[job.Number] } : job);
             _jobBytes += job.CountBytes();
         }
 

@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.Logging;
 using Mosaik.Collections;
 using Mosaik.Collections.Driver;
+using Mosaik.Collections.Protocol;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Primitives;
@@ -42,6 +43,9 @@ internal sealed class TableDriver
     public TableWriter Writer { get; }
 
     public Contention Contention { get; }
+
+    /// <inheritdoc cref="TableCore.CopiedValues"/>
+    public List<ReadOnlyMemory<byte>> CopiedValues { get; } = [];
 
     public TableLimits Limits => _instance.Options.TableLimits;
 
@@ -95,6 +99,19 @@ internal sealed class TableDriver
         _signal.Set();
     }
 
+    /// <summary>Releases the rows until a snapshot replaces them, on the group's loop.</summary>
+    public bool TryUnload()
+    {
+        lock (_lock)
+        {
+            if (_core.Count == 0)
+                return false;
+            _instance.Publish(CollectionState.Unloaded);
+            _core.Unload();
+            return true;
+        }
+    }
+
     /// <summary>Removes the rows of this process before it leaves. If that fails, they expire with its lease.</summary>
     public async Task ReleaseRowsAsync()
     {
@@ -115,7 +132,8 @@ internal sealed class TableDriver
         bool OwnsRows() => Read(core => core.Leases.ContainsKey(Session));
     }
 
-    private TableCore NewCore() => new(Limits) { Rejected = (proposal, condition) => Contention.OnRejected(proposal, condition, Writer.RoundTrip) };
+    private TableCore NewCore() =>
+        new(Limits) { CopiedValues = CopiedValues, Rejected = (proposal, condition) => Contention.OnRejected(proposal, condition, Writer.RoundTrip) };
 
     private async Task WatchLeadershipAsync()
     {

@@ -3,6 +3,7 @@ using Mosaik.Collections.Driver;
 using Mosaik.Collections.Protocol;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
+using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Primitives;
 using Mosaik.Tables.Protocol;
 
@@ -11,7 +12,7 @@ namespace Mosaik.Tables.Driver;
 /// <summary>A table as the state machine of a group. Callers find their outcomes in the session table, so the replies are unused.</summary>
 [WireName("mosaik::collections::Table")]
 internal sealed class TableMachine(UniqueId signature, TableDriver driver)
-    : IStateMachine<byte[], Unit, Unit, bool>, ISnapshotable, IResettable, IHousekeeping, IFeatureLevels<byte[]>
+    : IStateMachine<byte[], Unit, Unit, bool>, ISnapshotable, IResettable, IHousekeeping, ILargeState, IFeatureLevels<byte[]>
 {
     public UniqueId Signature => signature;
 
@@ -22,6 +23,10 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
     public bool RequiresExtendedPeers => true;
 
     public IDatumCodec<byte[]> CommandCodec => Collections.Driver.CommandCodec.Instance;
+
+    public List<ReadOnlyMemory<byte>> CopiedValues => driver.CopiedValues;
+
+    public bool TryUnload() => driver.TryUnload();
 
     public bool Apply(byte[] command, in ApplyContext context)
     {

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Runtime.InteropServices;
 using Mosaik.Collections;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
@@ -15,7 +16,7 @@ internal sealed class RowIndex(Func<TableItem, ulong?> rankOf)
 
     public TableItem this[int position] => (TableItem)Tree[position];
 
-    public static RowIndex ByKey() => new(static row => RowProbe.Of(row.SortKey).Rank);
+    public static RowIndex ByKey() => new(static row => RowProbe.Of(row.KeyBytes).Rank);
 
     /// <summary>Finds a row in an index that <see cref="ByKey"/> has created.</summary>
     public TableItem? Find(byte[] sortKey) => Tree.TryFind(RowProbe.Of(sortKey), out _, out var row) ? (TableItem?)row : null;
@@ -29,7 +30,7 @@ internal sealed class RowIndex(Func<TableItem, ulong?> rankOf)
     {
         if (rankOf(row) is not { } rank)
             return null;
-        if (!Tree.TryFind(new RowProbe(rank, row.SortKey), out var path, out var old))
+        if (!Tree.TryFind(new RowProbe(rank, row.KeyBytes), out var path, out var old))
         {
             Tree.Insert(path, rank, row);
             return null;
@@ -47,7 +48,7 @@ internal sealed class RowIndex(Func<TableItem, ulong?> rankOf)
 
         // A sweep always removes the first row, which needs no search.
         var (path, old) = (default(TreePath), (StoredItem?)Tree[0]);
-        if (old != row && !Tree.TryFind(new RowProbe(rank, row.SortKey), out path, out old))
+        if (old != row && !Tree.TryFind(new RowProbe(rank, row.KeyBytes), out path, out old))
             return null;
         Tree.Remove(path);
         return (TableItem?)old;
@@ -55,10 +56,15 @@ internal sealed class RowIndex(Func<TableItem, ulong?> rankOf)
 }
 
 /// <summary>A position in a <see cref="RowIndex"/>.</summary>
-internal readonly record struct RowProbe(ulong Rank, byte[] SortKey) : ITreeProbe<StoredItem>
+[StructLayout(LayoutKind.Auto)]
+internal readonly ref struct RowProbe(ulong rank, ReadOnlySpan<byte> sortKey) : ITreeProbe<StoredItem>
 {
+    private readonly ReadOnlySpan<byte> _sortKey = sortKey;
+
+    public ulong Rank => rank;
+
     /// <summary>Creates a probe for key order, in which the rank is the first eight bytes of the sort key.</summary>
-    public static RowProbe Of(byte[] sortKey)
+    public static RowProbe Of(ReadOnlySpan<byte> sortKey)
     {
         if (!BinaryPrimitives.TryReadUInt64BigEndian(sortKey, out var rank))
         {
@@ -69,7 +75,7 @@ internal readonly record struct RowProbe(ulong Rank, byte[] SortKey) : ITreeProb
         return new RowProbe(rank, sortKey);
     }
 
-    public int CompareTo(StoredItem item) => SortKey.AsSpan().SequenceCompareTo(((TableItem)item).SortKey);
+    public int CompareTo(StoredItem item) => _sortKey.SequenceCompareTo(item.KeyBytes);
 }
 
 /// <summary>Reads a tree of rows in the order of their keys.</summary>

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Mosaik.Collections;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
@@ -26,7 +27,7 @@ internal sealed partial class TableCore
     {
         try
         {
-            for (var read = Sessions.Load([.. pieces]); read > 0; read--)
+            for (var read = LoadSessions(pieces); read > 0; read--)
                 pieces.Dequeue();
             var header = PostcardSerializer.Default.Decode<SavedTable>(pieces.TryDequeue(out var first) ? first.Span : [], PostcardForm.Canonical);
             (Revision, _horizon, Time, _epochs) = (header.Revision, header.Horizon, header.Time, [.. header.Epochs]);
@@ -35,7 +36,7 @@ internal sealed partial class TableCore
             {
                 Require(row.Kind != TableChangeKind.Reset && row.Revision > 0 && row.Revision <= Revision
                     && new RowWrite(WriteKind.Set, row.SortKey, row.Content, LifetimeKind.Until, row.ExpiresAt).IsValid());
-                Store(row);
+                Store(TableItem.Of(row));
             }
 
             foreach (var (owner, renewal) in header.Leases)
@@ -47,6 +48,18 @@ internal sealed partial class TableCore
             throw new InvalidDataException($"The snapshot of the table is malformed: {error.Message}", error);
         }
     }
+
+    /// <summary>Releases the rows of a core that a snapshot will replace. The sessions and leases stay, because this node's writer reads them.</summary>
+    public void Unload()
+    {
+        foreach (var index in (RowIndex[])[_rows, _byExpiry, _byOwner, _tombstonesByAge])
+            index.Tree.Clear();
+        _tombstones.Clear();
+    }
+
+    // In the caller's frame, the temporary list would keep all chunks alive.
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private int LoadSessions(Queue<ReadOnlyMemory<byte>> pieces) => Sessions.Load([.. pieces]);
 
     private static void Require(bool isValid)
     {

@@ -46,6 +46,11 @@ internal sealed partial class TableCore(TableLimits limits)
     /// <summary>The sessions that own rows, each with the number of its last batch.</summary>
     public IReadOnlyDictionary<ulong, ulong> Leases => _leases;
 
+    /// <summary>Receives the content of each row that a command has written.</summary>
+    public List<ReadOnlyMemory<byte>>? CopiedValues { get; init; }
+
+    private Dictionary<byte[], TableItem>.AlternateLookup<ReadOnlySpan<byte>> Tombstones => _tombstones.GetAlternateLookup<ReadOnlySpan<byte>>();
+
     /// <summary>Reads the reply to a batch: null if a transaction was rejected, 0 if it changed nothing, and otherwise its revision.</summary>
     public static ulong? OutcomeOf(byte[] reply, int proposal) =>
         BinaryPrimitives.ReadUInt64LittleEndian(reply.AsSpan(proposal * sizeof(ulong))) is > 0 and var outcome ? outcome - 1 : null;
@@ -67,7 +72,7 @@ internal sealed partial class TableCore(TableLimits limits)
                 Sweep(() => NextExpiry <= Time ? _byExpiry[0] : null, Expire);
                 break;
             case TableCommand.Revoke revoke when _leases.GetValueOrDefault(revoke.Owner) == revoke.Renewal:
-                Sweep(() => _byOwner.FirstOf(revoke.Owner), row => Store(row.Saved with { Kind = TableChangeKind.Expired, Revision = NextRevision() }));
+                Sweep(() => _byOwner.FirstOf(revoke.Owner), row => Store(row.With(NextRevision(), row.ExpiresAt, row.Owner, TableChangeKind.Expired)));
                 break;
             case TableCommand.Release release:
                 Sweep(() => _byOwner.FirstOf(release.Owner), Expire);
@@ -77,7 +82,7 @@ internal sealed partial class TableCore(TableLimits limits)
                 break;
             case TableCommand.Clear:
                 while (Count > 0)
-                    Store(TombstoneOf(_rows[0], TableChangeKind.Removed) with { Revision = NextRevision() });
+                    Store(TombstoneOf(_rows[0], TableChangeKind.Removed, NextRevision()));
                 break;
             case null:
                 throw new InvalidDataException("A committed command of the table is malformed.");
@@ -94,12 +99,13 @@ internal sealed partial class TableCore(TableLimits limits)
 
     private static ulong? OwnerOf(TableItem row) => row.Owner == 0 ? null : row.Owner;
 
-    private static SavedRow TombstoneOf(TableItem row, TableChangeKind kind) => new(row.SortKey, TableItem.ContentOf(row.Part(0), []), 0, 0, 0, kind);
+    private static TableItem TombstoneOf(TableItem row, TableChangeKind kind, ulong revision) =>
+        TableItem.Of(new(row.KeyBytes.ToArray(), TableItem.ContentOf(row.Part(0), []), revision, 0, 0, kind));
 
     private void Apply(TableCommand.Batch batch)
     {
         var session = batch.Number.Session;
-        Sweep(() => _suspended.FirstOf(session), row => Store(row.Saved with { Kind = TableChangeKind.Set, Revision = NextRevision() }));
+        Sweep(() => _suspended.FirstOf(session), row => Store(row.With(NextRevision(), row.ExpiresAt, row.Owner, TableChangeKind.Set)));
         var reply = new byte[batch.Proposals.Length * sizeof(ulong)];
         for (var i = 0; i < batch.Proposals.Length; i++)
             BinaryPrimitives.WriteUInt64LittleEndian(reply.AsSpan(i * sizeof(ulong)), (Commit(batch.Proposals[i], session) + 1) ?? 0);
@@ -123,8 +129,12 @@ internal sealed partial class TableCore(TableLimits limits)
         ulong? revision = null;
         foreach (var write in proposal.Writes)
         {
-            if (ResultOf(write, session) is { } row)
-                Store(row with { Revision = revision ??= NextRevision() });
+            if (ResultOf(write, session, revision ?? (Revision + 1)) is not { } row)
+                continue;
+            revision ??= NextRevision();
+            Store(row);
+            if (write.Kind == WriteKind.Set)
+                CopiedValues?.Add(row.Content);
         }
 
         return revision ?? 0;
@@ -137,14 +147,14 @@ internal sealed partial class TableCore(TableLimits limits)
             _rows.Tree.Current.Overdue(keys, Time).ToList().ForEach(Expire);
     }
 
-    private SavedRow? ResultOf(RowWrite write, ulong session)
+    private TableItem? ResultOf(RowWrite write, ulong session, ulong revision)
     {
         var old = write is { Kind: WriteKind.Set, Lifetime: not LifetimeKind.Unchanged } ? null : _rows.Find(write.SortKey);
         if (write.Kind == WriteKind.Remove)
         {
             // A suspended row that is removed must not be restored when its process reconnects.
             old ??= _tombstones.GetValueOrDefault(write.SortKey) is { Owner: not 0 } suspended ? suspended : null;
-            return old is null ? null : TombstoneOf(old, TableChangeKind.Removed);
+            return old is null ? null : TombstoneOf(old, TableChangeKind.Removed, revision);
         }
 
         var (expiresAt, owner) = write.Lifetime switch
@@ -155,8 +165,9 @@ internal sealed partial class TableCore(TableLimits limits)
             LifetimeKind.Unchanged when old is not null => (old.ExpiresAt, old.Owner),
             _ => (0L, 0UL),
         };
-        var content = write.Kind == WriteKind.Set ? write.Content : old?.Saved.Content;
-        return content is null ? null : new SavedRow(write.SortKey, content, 0, expiresAt, owner, TableChangeKind.Set);
+        return write.Kind == WriteKind.Set
+            ? TableItem.Of(new(write.SortKey, write.Content, revision, expiresAt, owner, TableChangeKind.Set))
+            : old?.With(revision, expiresAt, owner, TableChangeKind.Set);
     }
 
     private void Sweep(Func<TableItem?> next, Action<TableItem> change)
@@ -165,7 +176,7 @@ internal sealed partial class TableCore(TableLimits limits)
             change(row);
     }
 
-    private void Expire(TableItem row) => Store(TombstoneOf(row, TableChangeKind.Expired) with { Revision = NextRevision() });
+    private void Expire(TableItem row) => Store(TombstoneOf(row, TableChangeKind.Expired, NextRevision()));
 
     private ulong NextRevision()
     {
@@ -176,17 +187,17 @@ internal sealed partial class TableCore(TableLimits limits)
     }
 
     /// <summary>Replaces the row or the tombstone of a key in all indexes.</summary>
-    private void Store(SavedRow saved)
+    private void Store(TableItem row)
     {
-        var (row, isLive) = (new TableItem(saved), saved.Kind == TableChangeKind.Set);
+        var isLive = row.Kind == TableChangeKind.Set;
         var old = isLive ? _rows.Put(row) : _rows.Remove(row);
         if (old is not null)
         {
             _byExpiry.Remove(old);
             _byOwner.Remove(old);
-            ExpiredRows += saved.Kind == TableChangeKind.Expired ? 1 : 0;
+            ExpiredRows += row.Kind == TableChangeKind.Expired ? 1 : 0;
         }
-        else if (_tombstones.TryGetValue(row.SortKey, out var tombstone))
+        else if (Tombstones.TryGetValue(row.KeyBytes, out var tombstone))
         {
             RemoveTombstone(tombstone);
         }
@@ -198,7 +209,7 @@ internal sealed partial class TableCore(TableLimits limits)
         }
         else
         {
-            _tombstones[row.SortKey] = row;
+            _tombstones[row.KeyBytes.ToArray()] = row;
             _tombstonesByAge.Put(row);
             _suspended.Put(row);
             _tombstoneBytes += row.Size;
@@ -210,7 +221,7 @@ internal sealed partial class TableCore(TableLimits limits)
 
     private void RemoveTombstone(TableItem tombstone)
     {
-        _tombstones.Remove(tombstone.SortKey);
+        Tombstones.Remove(tombstone.KeyBytes);
         _tombstonesByAge.Remove(tombstone);
         _suspended.Remove(tombstone);
         _tombstoneBytes -= tombstone.Size;

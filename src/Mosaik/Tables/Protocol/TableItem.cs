@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using Mosaik.Collections;
 using Mosaik.Collections.Protocol;
 using Mosaik.Postcard;
@@ -5,25 +6,43 @@ using Mosaik.Postcard;
 namespace Mosaik.Tables.Protocol;
 
 /// <summary>A row, or the tombstone of a row. Part 0 is its key, and part 1 its value.</summary>
-internal sealed class TableItem(SavedRow row) : StoredItem
+/// <remarks>One array holds the length of the sort key, the sort key and the parts. Only a subclass has the fields that most rows do not need.</remarks>
+internal class TableItem : StoredItem
 {
-    public SavedRow Saved => row;
+    private readonly byte[] _data;
 
-    public byte[] SortKey => row.SortKey;
+    private TableItem(byte[] data, ulong revision) => (_data, Revision) = (data, revision);
 
-    public ulong Revision => row.Revision;
+    /// <summary>A copy of the fields, for a snapshot.</summary>
+    public SavedRow Saved => new(KeyBytes.ToArray(), Bytes.ToArray(), Revision, ExpiresAt, Owner, Kind);
 
-    public long ExpiresAt => row.ExpiresAt;
+    public ulong Revision { get; }
 
-    public ulong Owner => row.Owner;
+    public virtual long ExpiresAt => 0;
 
-    public TableChangeKind Kind => row.Kind;
+    public virtual ulong Owner => 0;
 
-    public int Size => row.SortKey.Length + row.Content.Length;
+    public virtual TableChangeKind Kind => TableChangeKind.Set;
 
-    public override ReadOnlySpan<byte> Bytes => row.Content;
+    public int Size => _data.Length - sizeof(ushort);
 
-    public override ReadOnlySpan<byte> KeyBytes => row.SortKey;
+    public ReadOnlyMemory<byte> Content => _data.AsMemory(sizeof(ushort) + SortKeyLength);
+
+    public sealed override ReadOnlySpan<byte> Bytes => _data.AsSpan(sizeof(ushort) + SortKeyLength);
+
+    /// <summary>The sort key.</summary>
+    public sealed override ReadOnlySpan<byte> KeyBytes => _data.AsSpan(sizeof(ushort), SortKeyLength);
+
+    private int SortKeyLength => BinaryPrimitives.ReadUInt16LittleEndian(_data);
+
+    public static TableItem Of(SavedRow row)
+    {
+        var data = GC.AllocateUninitializedArray<byte>(sizeof(ushort) + row.SortKey.Length + row.Content.Length);
+        BinaryPrimitives.WriteUInt16LittleEndian(data, checked((ushort)row.SortKey.Length));
+        row.SortKey.CopyTo(data.AsSpan(sizeof(ushort)));
+        row.Content.CopyTo(data.AsSpan(sizeof(ushort) + row.SortKey.Length));
+        return Of(data, row.Revision, row.ExpiresAt, row.Owner, row.Kind);
+    }
 
     public static byte[] ContentOf(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
@@ -34,6 +53,21 @@ internal sealed class TableItem(SavedRow row) : StoredItem
     }
 
     public bool IsOverdue(long time) => ExpiresAt != 0 && ExpiresAt <= time;
+
+    /// <summary>Returns a version with the same key and value, which it does not copy.</summary>
+    public TableItem With(ulong revision, long expiresAt, ulong owner, TableChangeKind kind) => Of(_data, revision, expiresAt, owner, kind);
+
+    private static TableItem Of(byte[] data, ulong revision, long expiresAt, ulong owner, TableChangeKind kind) =>
+        (expiresAt, owner, kind) is (0, 0, TableChangeKind.Set) ? new TableItem(data, revision) : new Extended(data, revision, expiresAt, owner, kind);
+
+    private sealed class Extended(byte[] data, ulong revision, long expiresAt, ulong owner, TableChangeKind kind) : TableItem(data, revision)
+    {
+        public override long ExpiresAt => expiresAt;
+
+        public override ulong Owner => owner;
+
+        public override TableChangeKind Kind => kind;
+    }
 }
 
 /// <summary>The stored fields of a <see cref="TableItem"/>.</summary>

@@ -2,11 +2,12 @@ using System.Globalization;
 using System.Text;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Sync;
 
 namespace Mosaik.Simulation.Raft.Cluster;
 
 /// <summary>A machine whose state is the list of the commands it has applied, as text.</summary>
-internal sealed class JournalMachine : IRaftMachine
+internal sealed class JournalMachine : IRaftMachine, ILargeState
 {
     private readonly List<string> _state = [];
     private readonly List<(ulong Index, Term Term)> _places = [];
@@ -23,6 +24,16 @@ internal sealed class JournalMachine : IRaftMachine
 
     /// <summary>Where each command was said to stand when it was applied.</summary>
     public IReadOnlyList<(ulong Index, Term Term)> Places => _places;
+
+    public ILargeState LargeState => this;
+
+    public List<ReadOnlyMemory<byte>> CopiedValues { get; } = [];
+
+    public bool TryUnload()
+    {
+        Load([]);
+        return true;
+    }
 
     /// <summary>Replaces the state by that of another one.</summary>
     public void CopyFrom(JournalMachine other)

@@ -63,7 +63,7 @@ public sealed class JournalTests : IDisposable
         var log = new InMemoryLogStore();
         using var again = Open(log, out var restored);
         Assert.Equal(new LogIndex(38), restored.State!.Header.Cursor.Index);
-        Assert.Equal("state 38"u8, restored.State.Pieces[0].Span);
+        Assert.Equal("state 38"u8, restored.State.Pieces.First().Span);
         Assert.Equal([39, 40], log.GetRange(log.Available).Select(e => (int)e.Bytes.Span[0]));
     }
 

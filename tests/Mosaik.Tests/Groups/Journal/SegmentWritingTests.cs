@@ -72,7 +72,7 @@ public sealed class SegmentWritingTests
         var opened = new GroupFolder(new FakeDisk(_random).Root, Group, new GroupFile("journal", "majority:1", "test"), voters: 1)
             .Open(new InMemoryLogStore(), mayQuarantine: false, _random, limits.Segments);
         using var files = opened.Files;
-        var core = new JournalCore(opened, machine: null, isSynchronous: true, limits);
+        var core = new JournalCore(opened, opened.Log, machine: null, isSynchronous: true, limits);
         core.Plan(limits.IdleAfter);
         var usage = new JournalUsage(Segment: 9, FreeBytes: Large, limits.Segments.Largest, (mebibytesAtSegmentEnd << 20) - Large, SnapshotBytes: 0);
         core.Complete(core.Jobs.Dequeue(), error: null, usage);

@@ -30,6 +30,8 @@ internal sealed class StoredWorld : IDisposable
     /// <summary>How long a job of a disk takes, in seconds.</summary>
     public double Latency { get; set; } = 0.002;
 
+    public JournalLimits Limits { get; set; } = Small;
+
     public void Run(Func<Task> scenario) => World.Run(scenario);
 
     public void Dispose() => World.Dispose();
@@ -52,7 +54,7 @@ internal sealed class StoredWorld : IDisposable
     /// <summary>Starts a process, which gets to know those that run.</summary>
     public async Task StartAsync(Host host)
     {
-        var disk = new DiskSetup { Disk = host.Disk?.Root, Limits = Small, Latency = () => World.DelayAsync(Latency) };
+        var disk = new DiskSetup { Disk = host.Disk?.Root, Limits = Limits, Latency = () => World.DelayAsync(Latency) };
         host.Running = await World.Discovery.StartAsync(
             clock: host.Clock, configure: o => o with { SecretKey = host.Key, Disk = disk, Replicas = host.Replicas, Peers = host.Peers, LoggerFactory = host.Log });
         await MeetAsync();

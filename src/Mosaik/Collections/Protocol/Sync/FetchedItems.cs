@@ -9,6 +9,9 @@ internal abstract class FetchedItems
 {
     public abstract int Count { get; }
 
+    /// <summary>The size of the items that are shared with the replica's current state.</summary>
+    public long ReusedBytes { get; protected set; }
+
     /// <summary>Reads and appends one item. Returns false if it is malformed, which the reader then reports, or out of order.</summary>
     public abstract bool TryRead(ref CommandReader reader);
 
@@ -19,6 +22,9 @@ internal abstract class FetchedItems
 /// <summary>Items in the order of the tree, which is verified for keys. Small items can stay serialized, in one block per leaf.</summary>
 internal sealed class OrderedItems(CollectionCore core, bool packs = true) : FetchedItems
 {
+    /// <summary>A replica with fewer items gains more from packing small items than from reusing them.</summary>
+    private const int MinReusedItems = 10_000;
+
     private readonly TreeBuilder<StoredItem> _items = new();
     private readonly ValueForm? _keys = core.Keys;
     private readonly int _parts = core.PackedParts;
@@ -38,13 +44,13 @@ internal sealed class OrderedItems(CollectionCore core, bool packs = true) : Fet
     public override bool TryRead(ref CommandReader reader)
     {
         if (_parts == 0)
-            return core.ReadItem(ref reader, out var itemRank) is { } item && TryAdd(itemRank, item);
+            return core.ReadItem(ref reader, out var itemRank) is { } item && TryAdd(itemRank, Reuse(item));
         var start = reader.Position;
         var rank = reader.Parts(_keys, _parts, out var first, out var second);
         if (!reader.IsValid)
             return false;
-        var bytes = packs ? reader.SmallItemBytes(start, _parts, first, second) : default;
-        if (!TryAddSlot(rank, first, bytes.IsEmpty ? reader.Item(start, _parts, first, second) : null))
+        var bytes = packs && core.Count < MinReusedItems ? reader.SmallItemBytes(start, _parts, first, second) : default;
+        if (!TryAddSlot(rank, first, bytes.IsEmpty ? Reuse(reader.Item(start, _parts, first, second)) : null))
             return false;
         bytes.CopyTo(_block.AsSpan(_blockBytes));
         _blockBytes += bytes.Length;
@@ -73,6 +79,15 @@ internal sealed class OrderedItems(CollectionCore core, bool packs = true) : Fet
         _items.Add(rank, item);
         _last = (rank, item, _blockBytes);
         return true;
+    }
+
+    /// <summary>Returns the replica's own item if it is equal, so that only the changed items exist twice during a transfer.</summary>
+    private StoredItem Reuse(StoredItem item)
+    {
+        if (core.CounterpartOf(item, Count) is not { } own || !StoredItem.AreSame(own, item))
+            return item;
+        ReusedBytes += own.Bytes.Length;
+        return own;
     }
 
     private void EndBlock()

@@ -118,6 +118,7 @@ internal sealed partial class SnapshotCatchUp
             _ranges.Advance(next.End);
         }
 
+        Host.MakeRoomFor(chunk.Anchor.Index, (long)SnapshotBytes.GetValueOrDefault() - _items.ReusedBytes);
         return _items.Count < _chosen.Count || TryInstall();
     }
 

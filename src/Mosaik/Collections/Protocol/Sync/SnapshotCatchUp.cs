@@ -119,7 +119,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     /// <summary>The first request includes the commit index, so that the leader can send a log suffix instead of a snapshot.</summary>
     private SharedFrame Request()
     {
-        var canContinue = _retryDelay == InitialRetryDelay && Leader.IsExtended && !Host.Committed.Index.IsZero;
+        var canContinue = _retryDelay == InitialRetryDelay && Leader.IsExtended && !Host.Committed.Index.IsZero && !Host.IsUnloaded;
         return canContinue
             ? SnapshotMessage.RequestFrame(Host.Committed, Host.LineageToSend, _replica.History?.CausalHistory)
             : SnapshotMessage.RequestFrame();
@@ -142,7 +142,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         if (offer.Suffix?.IsWellFormed(_replica.Core) == false)
             return false;
         var isFromCurrentLog = offer.Anchor.Term == Host.Term || sender.Peer == Leader.Peer;
-        if (!isFromCurrentLog || !IsUsable(offer.Anchor)
+        if (!isFromCurrentLog || !IsUsable(offer.Anchor) || (Host.IsUnloaded && offer.Anchor.Index < Host.Committed.Index)
             || (Host.Settings.IsMajority && offer.VoterSet?.Decode(Host.Settings.Voters) is null))
             return true;
         var known = _offers.Find(o => o.Anchor == offer.Anchor && (sender.IsExtended ? !o.IsFromRust : o.Sources.Contains(sender.Peer)));

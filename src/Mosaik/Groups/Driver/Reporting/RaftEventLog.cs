@@ -40,6 +40,9 @@ internal sealed class RaftEventLog(GroupContext context)
                 context.Metrics.CatchUpStarted();
                 GroupsLog.CatchUpStarted(logger, group, e.Leader, e.Last, e.Target);
                 break;
+            case RaftEvent.Unloaded:
+                GroupsLog.Unloaded(logger, group);
+                break;
             case RaftEvent.CatchUpCompleted e:
                 GroupsLog.CatchUpCompleted(logger, group, e.Leader, e.Last);
                 break;

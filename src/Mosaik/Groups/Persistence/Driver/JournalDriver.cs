@@ -118,12 +118,13 @@ internal sealed class JournalDriver
 
         if (TakeOpened() is not { } opened)
             return null;
-        _journal = (new JournalCore(opened, machine, settings.IsDurable, _data.Limits), new JournalWriter(opened));
-        _recorder?.Start(_log.Last, History = opened.History);
+        var limits = _data.Limits with { SuffixBytes = _context.Node.Memory.CheckpointBytes };
+        _journal = (new JournalCore(opened, _log, machine, settings.IsDurable, limits), new JournalWriter(opened));
+        _recorder?.Start(opened.Log.Last, History = opened.History);
         if (opened.Damage is { } damage)
             StorageLog.Quarantined(_context.Logger, _id, Path, damage);
         else if (!opened.IsNew)
-            StorageLog.Restored(_context.Logger, _id, _log.Last, opened.HardState.Committed, opened.HardState.Term);
+            StorageLog.Restored(_context.Logger, _id, opened.Log.Last, opened.HardState.Committed, opened.HardState.Term);
         foreach (var name in opened.Files.SkippedSnapshots)
             StorageLog.SnapshotSkipped(_context.Logger, _id, name, Path);
         settings.AllowBootstrap &= !opened.IsReplacement;
@@ -201,6 +202,9 @@ internal sealed class JournalDriver
         return IsFull || ((Journal.IsIdle || _recorder is { LacksRecovery: true }) && _recorder is not { IsWriting: true });
     }
 
+    /// <summary>Describes a failed read of this directory.</summary>
+    public StorageException ToStorageException(IOException error) => _data.ToStorageException(Path, error);
+
     /// <summary>Creates the exception for a stale restore. Passing it to <see cref="CloseAsync"/> marks the directory.</summary>
     public StorageException CreateStaleCopyError(string evidence) => new(Path, StorageProblem.OldCopy, new IOException($"{evidence}."));
 
@@ -268,14 +272,14 @@ internal sealed class JournalDriver
         _recorder = new GroupFileRecorder(_context, _jobs, folder, record);
         if (Replaces is { } yield)
         {
-            var empty = folder.Replace(yield, _log, _context.Random, _data.Limits.Segments, out var suffix);
+            var empty = folder.Replace(yield, new StoredLog(disk), _context.Random, _data.Limits.Segments, out var suffix);
             HistoriesLog.SetAside(_context.Logger, _id, Path, suffix);
             return empty;
         }
 
         // A sole voter has no peer to fetch its data from, so its corrupted journal is never replaced by an empty one.
         var isOnlyVoter = settings is { Voters: 1, DesiredVoters: 1, IsVoter: true };
-        return folder.Open(_log, mayQuarantine: !isOnlyVoter, _context.Random, _data.Limits.Segments);
+        return folder.Open(new StoredLog(disk), mayQuarantine: !isOnlyVoter, _context.Random, _data.Limits.Segments);
     }
 
     private OpenedJournal? TakeOpened()
@@ -350,7 +354,7 @@ internal sealed class JournalDriver
         var disk = _data.Groups.Open($"{_id}");
         disk.Delete(SnapshotWriter.Name);
         JournalFiles.PrepareSegment(disk, _data.Limits.Segments.Smallest);
-        _reopened = _folder!.Open(new InMemoryLogStore(), mayQuarantine: false, _context.Random, _data.Limits.Segments); // Open has set it
+        _reopened = _folder!.Open(new StoredLog(disk), mayQuarantine: false, _context.Random, _data.Limits.Segments); // Open has set it
         if (_reopened.Files.Incarnation != incarnation || _reopened.Log.Last.Index < flushed)
             throw new IOException("Files were removed from the directory while the group was running.");
     }

@@ -35,7 +35,7 @@ internal sealed class FolderProbe : IJournalReader
         return probe;
     }
 
-    void IJournalReader.Append(LogIndex index, Term term, ReadOnlySpan<byte> bytes) => HasEntries = true;
+    void IJournalReader.Append(LogIndex index, Term term, ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> encoded, int position) => HasEntries = true;
 
     void IJournalReader.StartAfterSnapshot(LogCursor cursor) => HasEntries = true;
 

@@ -110,7 +110,8 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile metadata,
     /// <summary>The last configuration entry. It may be null if that entry has neither a target size nor a feature level.</summary>
     private static ConfigEntry? LastSizedEntryOf(OpenedJournal journal)
     {
-        for (var index = journal.Log.Last.Index; journal.Log.TryGet(index, out var entry); index = index.Previous)
+        var bound = new LogIndex(Math.Min(journal.Log.Last.Index.Value, journal.Restored.LastConfigBound.Value));
+        for (var index = bound; journal.Log.TryGet(index, out var entry); index = index.Previous)
         {
             if (ConfigEntry.IsConfigEntry(entry.Bytes.Span))
                 return ConfigEntry.TryRead(entry.Bytes.Span, 0, out var sized) ? sized : null;
@@ -161,7 +162,7 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile metadata,
     {
         if (restored.State is not { Header.ConfigIndex.IsZero: false } state)
             return null;
-        return state.Pieces.Count > 0 && ConfigEntry.TryRead(state.Pieces[0].Span, voters, out var entry) && entry is not null
+        return state.Ranges.Count > 0 && ConfigEntry.TryRead(state.Pieces.First().Span, voters, out var entry) && entry is not null
             ? (state.Header.ConfigIndex, entry)
             : throw new IOException($"The snapshot at entry {state.Header.Cursor.Index} has a voter set that this version of Mosaik cannot read.");
     }

@@ -6,8 +6,8 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// <summary>Receives the records of a journal during replay, in the order in which they were written.</summary>
 internal interface IJournalReader
 {
-    /// <summary>An entry was appended. Its bytes are valid only during the call.</summary>
-    void Append(LogIndex index, Term term, ReadOnlySpan<byte> bytes);
+    /// <summary>An entry was appended. Its bytes are given without and with their length prefix, which is at a position in the body.</summary>
+    void Append(LogIndex index, Term term, ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> encoded, int position);
 
     /// <summary>The entries from an index on were removed.</summary>
     void Truncate(LogIndex at);

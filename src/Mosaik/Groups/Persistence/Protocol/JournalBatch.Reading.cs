@@ -13,14 +13,14 @@ internal sealed partial class JournalBatch
         var reader = new PostcardReader(body);
         while (!reader.IsAtEnd)
         {
-            if (!reader.TryReadByte(out var kind) || !TryReadRecord((Kind)kind, ref reader, target))
+            if (!reader.TryReadByte(out var kind) || !TryReadRecord((Kind)kind, body, ref reader, target))
                 return false;
         }
 
         return true;
     }
 
-    private static bool TryReadRecord(Kind kind, ref PostcardReader reader, IJournalReader target)
+    private static bool TryReadRecord(Kind kind, ReadOnlySpan<byte> body, ref PostcardReader reader, IJournalReader target)
     {
         if (kind is Kind.Resized or Kind.FeatureLevel)
             return true;
@@ -41,20 +41,21 @@ internal sealed partial class JournalBatch
         if (!Term.TryRead(ref reader, out var term))
             return false;
         if (kind == Kind.Entries)
-            return TryReadEntries(index, term, ref reader, target);
+            return TryReadEntries(index, term, body, ref reader, target);
         target.StartAfterSnapshot(new LogCursor(term, index));
         return true;
     }
 
-    private static bool TryReadEntries(LogIndex index, Term term, ref PostcardReader reader, IJournalReader target)
+    private static bool TryReadEntries(LogIndex index, Term term, ReadOnlySpan<byte> body, ref PostcardReader reader, IJournalReader target)
     {
         if (!reader.TryReadCount(1, out var count))
             return false;
         for (var i = 0; i < count; i++, index = index.Next)
         {
+            var start = reader.Position;
             if (!reader.TryReadBytes(out var bytes))
                 return false;
-            target.Append(index, term, bytes);
+            target.Append(index, term, bytes, body[start..reader.Position], start);
         }
 
         return true;

@@ -15,7 +15,7 @@ internal sealed partial class JournalCore
     // The size of all entries that were read or appended.
     private long _entryBytes;
 
-    private bool MustSnapshot => _pending.NeedsSnapshot && _machine?.NeedsOldLog != true;
+    private bool MustSnapshot => _pending.NeedsSnapshot && _machine?.NeedsOldLog != true && !_applied.IsUnloaded;
 
     /// <summary>The size of the log at which a snapshot is due.</summary>
     /// <remarks>
@@ -60,7 +60,7 @@ internal sealed partial class JournalCore
     }
 
     private bool IsCompactionDue(TimeSpan now) => _usage.LogBytes >= CompactionThreshold && !_isClosing && now >= _snapshotRetryAt
-        && _applied.IsConsistent && !_applied.Cursor.Index.IsZero && _applied.Cursor != _lastSnapshot;
+        && _applied is { IsConsistent: true, IsUnloaded: false } && !_applied.Cursor.Index.IsZero && _applied.Cursor != _lastSnapshot;
 
     private SnapshotSaver BeginSnapshot()
     {

@@ -34,14 +34,15 @@ internal sealed partial class JournalCore
     // Whether the last batch is empty. It proves that the batch before it was complete, so that corruption there is not mistaken for a torn write.
     private bool _isSealed;
 
-    /// <param name="journal">What was read from the disk. Its log is the one that Raft continues, and this class only reads it.</param>
+    /// <param name="journal">What was read from the disk.</param>
+    /// <param name="log">The log that Raft continues. This class only reads it.</param>
     /// <param name="machine">Takes snapshots, or null if the state machine cannot.</param>
     /// <param name="isSynchronous">Whether Raft acknowledges only what is durable, as in Majority.</param>
     /// <param name="limits">The sizes and intervals.</param>
-    public JournalCore(OpenedJournal journal, ISnapshotStore? machine, bool isSynchronous, JournalLimits limits)
+    public JournalCore(OpenedJournal journal, ILogStore log, ISnapshotStore? machine, bool isSynchronous, JournalLimits limits)
     {
-        (_log, _machine, _isSynchronous, _limits) = (journal.Log, machine, isSynchronous, limits);
-        _pending = new PendingLog(_log.Last.Index, hasEntryKinds: isSynchronous);
+        (_log, _machine, _isSynchronous, _limits) = (log, machine, isSynchronous, limits);
+        _pending = new PendingLog(journal.Log.Last.Index, hasEntryKinds: isSynchronous);
         _requested = journal.HardState;
         Load(journal);
     }
@@ -56,7 +57,7 @@ internal sealed partial class JournalCore
     public bool IsWriting => _isWriting;
 
     /// <summary>Whether so much waits for the disk that Raft must not get more input (backpressure).</summary>
-    public bool IsBacklogged => _pending.Batch.EntryBytes > _limits.BacklogBytes || _saver?.Suffix.EntryBytes > 8 * _limits.BacklogBytes;
+    public bool IsBacklogged => _pending.Batch.EntryBytes > _limits.BacklogBytes || _saver?.Suffix.EntryBytes > Math.Min(8 * _limits.BacklogBytes, _limits.SuffixBytes);
 
     /// <summary>Whether Raft's effects have to wait, because its term or vote is not durable yet.</summary>
     public bool MustSync => _isSynchronous && !_requested.HasSameVote(_durable);

@@ -8,6 +8,9 @@ namespace Mosaik.Groups.Persistence.Protocol;
 // Replays the journal at startup (docs/protocol/storage.md#starting).
 internal sealed partial class JournalFiles
 {
+    // Holds one segment at a time while the journal is being opened.
+    private byte[] _readBuffer = [];
+
     /// <summary>Replays the journal and opens it for appending. An empty directory yields an empty log and an empty hard state.</summary>
     /// <param name="disk">The group's directory.</param>
     /// <param name="group">The group's id.</param>
@@ -26,6 +29,7 @@ internal sealed partial class JournalFiles
         try
         {
             restored = files.Read(log);
+            files._readBuffer = [];
             return files;
         }
         catch
@@ -136,10 +140,13 @@ internal sealed partial class JournalFiles
         return new SegmentReader(bytes, segment.Header).TryRead(out _, out _);
     }
 
-    private byte[] ReadAll(Segment segment)
+    private ArraySegment<byte> ReadAll(Segment segment)
     {
         using var file = _disk.OpenFile(segment.Name);
-        var bytes = GC.AllocateUninitializedArray<byte>(checked((int)file.Length));
+        var length = checked((int)file.Length);
+        if (_readBuffer.Length < length)
+            _readBuffer = GC.AllocateUninitializedArray<byte>(length);
+        var bytes = new ArraySegment<byte>(_readBuffer, 0, length);
         file.Read(0, bytes);
         return bytes;
     }
@@ -158,12 +165,12 @@ internal sealed partial class JournalFiles
             {
                 last = at;
                 restored.ApplyHeader(batch);
-                if (!JournalBatch.TryRead(body, restored))
+                if (!restored.TryRead(body, segment.Name, at + BatchHeader.Length))
                     throw new JournalFormatException($"batch {batch.Number} of {segment.Name}");
             }
 
             if (reader.IsTruncated())
-                throw new JournalDamagedException($"{segment.Name} is truncated to {bytes.Length} bytes");
+                throw new JournalDamagedException($"{segment.Name} is truncated to {bytes.Count} bytes");
             if (reader.HasLaterBatch())
                 throw new JournalDamagedException($"batch {reader.Expected} in {segment.Name} is unreadable");
             _nextBatch = reader.Expected;
@@ -179,12 +186,12 @@ internal sealed partial class JournalFiles
     /// Opens the last segment for appending, and rewrites and fsyncs its last batch. If the previous process was killed before its fsync, that batch
     /// may be in the page cache only, and its pages may not be marked as dirty.
     /// </summary>
-    private void ContinueSegment(Segment segment, byte[] bytes, long lastBatch, long end)
+    private void ContinueSegment(Segment segment, ArraySegment<byte> bytes, long lastBatch, long end)
     {
         _file = _disk.OpenFile(segment.Name);
 
         // A segment that does not record its length takes no more batches: the next segment then proves where it ends.
-        (_segment, _position, _length, NextSegmentBytes) = (segment.Header, end, segment.Header.Length > 0 ? bytes.Length : end, null);
+        (_segment, _position, _length, NextSegmentBytes) = (segment.Header, end, segment.Header.Length > 0 ? bytes.Count : end, null);
         if (lastBatch == 0)
             return;
         _file.Write(lastBatch, bytes.AsSpan((int)lastBatch, (int)(end - lastBatch)));

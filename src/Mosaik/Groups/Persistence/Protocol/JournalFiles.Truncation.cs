@@ -23,11 +23,11 @@ internal sealed partial class JournalFiles
         }
 
         // Where unused blocks follow the last batch, no batch is missing.
-        var isFull = reader.Position == bytes.Length;
-        var mayBeSizedForBatch = bytes.Length > _sizes.Smallest && bytes.Length <= MaxReservedPerByte * firstBatch;
-        if (bytes.Length < _sizes.Smallest
-            || (isFull && !mayBeSizedForBatch && segments is [.., var previous, _] && !MayFollow(LengthOf(previous.Name), bytes.Length)))
-            throw new JournalDamagedException($"{last.Name} is truncated to {bytes.Length} bytes");
+        var isFull = reader.Position == bytes.Count;
+        var mayBeSizedForBatch = bytes.Count > _sizes.Smallest && bytes.Count <= MaxReservedPerByte * firstBatch;
+        if (bytes.Count < _sizes.Smallest
+            || (isFull && !mayBeSizedForBatch && segments is [.., var previous, _] && !MayFollow(LengthOf(previous.Name), bytes.Count)))
+            throw new JournalDamagedException($"{last.Name} is truncated to {bytes.Count} bytes");
     }
 
     /// <summary>Whether a full segment can have been created with its length, given the length of the segment before it.</summary>

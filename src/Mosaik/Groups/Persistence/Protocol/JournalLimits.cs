@@ -1,6 +1,6 @@
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>The sizes and intervals of a journal. Only tests change them.</summary>
+/// <summary>The sizes and intervals of a journal.</summary>
 internal sealed record JournalLimits
 {
     public SegmentSizes Segments { get; init; } = new();
@@ -10,6 +10,9 @@ internal sealed record JournalLimits
 
     /// <summary>How many bytes of entries may wait for the disk before the group stops accepting input.</summary>
     public long BacklogBytes { get; init; } = 32 << 20;
+
+    /// <summary>How many bytes of entries the heap can spare for the log that follows a snapshot which is being saved.</summary>
+    public long SuffixBytes { get; init; } = long.MaxValue;
 
     /// <summary>The minimum time between two batches if acknowledgements do not wait for the fsync, as in Available.</summary>
     public TimeSpan LazyInterval { get; init; } = TimeSpan.FromMilliseconds(20);

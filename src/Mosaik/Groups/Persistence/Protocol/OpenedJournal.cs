@@ -37,6 +37,6 @@ internal sealed record OpenedJournal(JournalFiles Files, ILogStore Log, Restored
         if (machine is null)
             throw new InvalidDataException(
                 "The directory contains a snapshot, but this state machine cannot load snapshots.");
-        machine.Restore(state.Header.ConfigIndex.IsZero ? state.Pieces : [.. state.Pieces.Skip(1)], state.Header.Cursor);
+        machine.Restore(state.MachinePieces, state.Header.Cursor);
     }
 }

@@ -1,3 +1,4 @@
+using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Durability;
 using Mosaik.Primitives;
 
@@ -7,15 +8,16 @@ namespace Mosaik.Groups.Persistence.Protocol;
 internal sealed class RestoredLog : IJournalReader
 {
     private readonly ILogStore _log;
+    private (string File, long Offset) _body;
 
-    /// <param name="log">Receives the entries.</param>
+    /// <param name="log">Receives the entries, or only their places if it is a <see cref="StoredLog"/>.</param>
     /// <param name="state">The snapshot that replay starts from, or null.</param>
     public RestoredLog(ILogStore log, StoredSnapshot? state)
     {
         _log = log;
         State = state;
         log.ResetTo(state is { Header.IsEntries: false } ? state.Header.Cursor : LogCursor.Zero);
-        if (state is { Header.IsEntries: true } && !state.Pieces.All(piece => JournalBatch.TryRead(piece.Span, this)))
+        if (state is { Header.IsEntries: true } && !state.Pieces.Zip(state.Ranges).All(piece => TryRead(piece.First.Span, piece.Second.Name, piece.Second.Offset)))
             throw new JournalFormatException($"the snapshot at entry {state.Header.Cursor.Index}");
     }
 
@@ -28,18 +30,33 @@ internal sealed class RestoredLog : IJournalReader
     /// <summary>The total size of the entries that were read.</summary>
     public long EntryBytes { get; private set; }
 
+    /// <summary>In Majority, no later entry is a configuration entry.</summary>
+    public LogIndex LastConfigBound { get; private set; }
+
     /// <summary>Whether nothing was ever written.</summary>
     public bool IsEmpty => State is null && HardState.Term.IsZero && _log.Last.IsZero;
 
     /// <summary>Applies the term, vote and commit index of a batch header. The last header wins.</summary>
     public void ApplyHeader(in BatchHeader batch) => HardState = HardState with { Term = batch.Term, Vote = batch.Vote, Committed = batch.Committed };
 
+    /// <summary>Replays the body of a batch, given its place on the disk. Returns false if this version does not know its format.</summary>
+    public bool TryRead(ReadOnlySpan<byte> body, string file, long offset)
+    {
+        _body = (file, offset);
+        return JournalBatch.TryRead(body, this);
+    }
+
     /// <inheritdoc/>
-    public void Append(LogIndex index, Term term, ReadOnlySpan<byte> bytes)
+    public void Append(LogIndex index, Term term, ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> encoded, int position)
     {
         if (index != _log.Last.Index.Next)
             throw new JournalDamagedException($"entry {index} follows entry {_log.Last.Index}");
-        _log.Append(term, bytes.ToArray());
+        if (_log is StoredLog stored)
+            stored.Add(term, encoded, _body.File, _body.Offset + position);
+        else
+            _log.Append(term, bytes.ToArray());
+        if (ConfigEntry.IsConfigEntry(bytes))
+            LastConfigBound = index;
         EntryBytes += bytes.Length;
     }
 

@@ -13,11 +13,11 @@ internal static class SeedConversion
 {
     private const int BytesPerBatch = 4 << 20;
 
-    /// <summary>Reads the source completely.</summary>
+    /// <summary>Verifies the source.</summary>
     /// <exception cref="IOException">The directory is damaged, or a later release has written it.</exception>
     public static (ILogStore Log, RestoredLog Restored) Read(IDisk source, GroupId group, RandomSource random)
     {
-        var log = new InMemoryLogStore();
+        var log = new StoredLog(source);
         JournalFiles.CheckNewest(source);
         using var files = JournalFiles.Open(source, group, Incarnation.None, random, log, out var restored);
         return (log, restored);

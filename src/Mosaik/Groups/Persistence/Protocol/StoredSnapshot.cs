@@ -4,26 +4,53 @@ using Mosaik.FileSystem;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>A snapshot that was read from the disk, with all its checksums verified.</summary>
-/// <param name="Header">The header of the file.</param>
-/// <param name="Pieces">The content, in the pieces in which it was written.</param>
-internal sealed record StoredSnapshot(SnapshotHeader Header, IReadOnlyList<ReadOnlyMemory<byte>> Pieces)
+/// <summary>A snapshot file whose checksums were verified. Its content stays on the disk.</summary>
+internal sealed class StoredSnapshot(IDisk disk, string name, SnapshotHeader header)
 {
-    public long Bytes => Pieces.Sum(static piece => (long)piece.Length);
+    private readonly List<FileRange> _ranges = [];
 
-    /// <summary>Reads a snapshot file. Returns null if any part of it is corrupted.</summary>
+    public SnapshotHeader Header => header;
+
+    /// <summary>Where the pieces are.</summary>
+    public IReadOnlyList<FileRange> Ranges => _ranges;
+
+    public long Bytes => _ranges.Sum(static range => (long)range.Length);
+
+    /// <summary>Reads the pieces one at a time, each into a new array.</summary>
+    /// <exception cref="IOException">The file has changed, or cannot be read.</exception>
+    public IEnumerable<ReadOnlyMemory<byte>> Pieces
+    {
+        get
+        {
+            using var file = disk.OpenFile(name);
+            foreach (var range in _ranges)
+            {
+                var piece = GC.AllocateUninitializedArray<byte>(range.Length);
+                file.Read(range.Offset, piece);
+                range.Verify(XxHash3.HashToUInt64(piece));
+                yield return piece;
+            }
+        }
+    }
+
+    /// <summary>The pieces after the configuration entry, which belong to the state machine.</summary>
+    public IEnumerable<ReadOnlyMemory<byte>> MachinePieces => Pieces.Skip(header.ConfigIndex.IsZero ? 0 : 1);
+
+    /// <summary>Verifies a snapshot file. Returns null if any part of it is corrupted.</summary>
     /// <exception cref="JournalFormatException">A later version has written it.</exception>
     public static StoredSnapshot? Read(IDisk disk, string name)
     {
         using var file = disk.OpenFile(name);
         var block = new byte[JournalBlock.Size];
         file.Read(0, block);
-        return SnapshotHeader.TryRead(block, out var header) && ReadPieces(file) is { } pieces ? new StoredSnapshot(header, pieces) : null;
+        return SnapshotHeader.TryRead(block, out var header) && new StoredSnapshot(disk, name, header) is var state && state.TryScan(file) ? state : null;
     }
 
-    private static List<ReadOnlyMemory<byte>>? ReadPieces(IDiskFile file)
+    private bool TryScan(IDiskFile file)
     {
-        List<ReadOnlyMemory<byte>> pieces = [];
+        // A corrupted length must not decide how much is allocated.
+        var (end, hash) = (file.Length, new XxHash3());
+        Span<byte> buffer = new byte[Math.Min(end, 64 * 1024)];
         Span<byte> head = stackalloc byte[SnapshotWriter.PiecePrefixBytes];
         for (long at = JournalBlock.Size; ;)
         {
@@ -32,15 +59,33 @@ internal sealed record StoredSnapshot(SnapshotHeader Header, IReadOnlyList<ReadO
             var length = BinaryPrimitives.ReadUInt32LittleEndian(head);
             var checksum = BinaryPrimitives.ReadUInt64LittleEndian(head[sizeof(uint)..]);
             if (length == SnapshotWriter.End)
-                return checksum == (ulong)pieces.Count ? pieces : null;
-            if (length > file.Length - at)
-                return null;
-            var piece = GC.AllocateUninitializedArray<byte>((int)length);
-            file.Read(at, piece);
-            at += length;
-            if (XxHash3.HashToUInt64(piece) != checksum)
-                return null;
-            pieces.Add(piece);
+                return checksum == (ulong)_ranges.Count;
+            if (length > Math.Min(end - at, int.MaxValue))
+                return false;
+            _ranges.Add(new FileRange(name, at, (int)length, checksum));
+            for (hash.Reset(); at < _ranges[^1].End;)
+            {
+                var part = buffer[..(int)Math.Min(buffer.Length, _ranges[^1].End - at)];
+                file.Read(at, part);
+                hash.Append(part);
+                at += part.Length;
+            }
+
+            if (hash.GetCurrentHashAsUInt64() != checksum)
+                return false;
         }
+    }
+}
+
+/// <summary>Verified bytes of a file that will be read again.</summary>
+internal readonly record struct FileRange(string Name, long Offset, int Length, ulong Checksum)
+{
+    public long End => Offset + Length;
+
+    /// <summary>Checks the result of the second read.</summary>
+    public void Verify(ulong checksum)
+    {
+        if (checksum != Checksum)
+            throw new IOException($"'{Name}' has changed at byte {Offset} while it was being read.");
     }
 }

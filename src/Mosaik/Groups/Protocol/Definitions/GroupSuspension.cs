@@ -8,6 +8,13 @@ namespace Mosaik.Groups.Protocol.Definitions;
 /// <param name="Fix">What an operator has to do, as a clause; null if the cause says it, or if there is nothing to do.</param>
 internal sealed record GroupSuspension(SuspensionKind Kind, string Cause, string? Fix = null)
 {
+    /// <summary>The status of a member that has released its state to make room for a snapshot.</summary>
+    public static GroupSuspension Unloaded { get; } = new(
+        SuspensionKind.Rejoining, "this node has released its outdated data to make room for a snapshot, which it copies from another member")
+    {
+        LacksState = true,
+    };
+
     /// <summary>Whether the state machine does not have the group's data, so that local queries must wait.</summary>
     public bool LacksState { get; init; }
 

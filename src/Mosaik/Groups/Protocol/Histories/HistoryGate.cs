@@ -136,7 +136,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     {
         if (IsFenced || Yield is not null)
             return "its history conflicts with another one, which must be resolved first";
-        if (!core.IsVoter || core.Voters.Count == 0 || core.State != RaftState.Running)
+        if (!core.IsVoter || core.Voters.Count == 0 || core.State != RaftState.Running || core.IsUnloaded)
             return "this node is a learner or has no usable copy of the data";
         if (core.ReachesQuorum)
             return "a quorum of its voters is reachable";
@@ -149,7 +149,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     /// <summary>Makes the members of other histories yield to this one. Returns the reason as a clause if that is refused.</summary>
     public string? Keep(IReadOnlyCollection<UniqueId> rivals, RandomSource random, DateTimeOffset time, TimeSpan now, RaftEffects effects)
     {
-        if (!Claim.IsEstablished || Yield is not null)
+        if (!Claim.IsEstablished || Yield is not null || core.IsUnloaded)
             return "this node has no copy of the data";
 
         // A disk that would have yielded to a discarded history must yield to this one instead.

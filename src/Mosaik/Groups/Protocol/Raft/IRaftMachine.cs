@@ -1,8 +1,13 @@
+using Mosaik.Groups.Protocol.Sync;
+
 namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>The replicated state machine as the core sees it, with encoded commands, queries and results. Only the core's loop calls it.</summary>
 internal interface IRaftMachine
 {
+    /// <summary>The state machine, if it helps the group to save memory.</summary>
+    ILargeState? LargeState => null;
+
     /// <summary>This node's leadership preference. The core reads it whenever it arms the election timer or answers a vote request.</summary>
     LeadershipPreference Preference { get; }
 

@@ -30,11 +30,12 @@ internal sealed partial class RaftCore
     }
 
     /// <summary>Starts a member that has a disk, and applies the committed entries. From now on, each <see cref="Flush"/> issues a write request.</summary>
-    /// <param name="state">The hard state from the disk. The log store and the state machine have been restored already.</param>
+    /// <param name="state">The hard state from the disk. The state machine has loaded the snapshot already.</param>
+    /// <param name="log">The entries after the snapshot.</param>
     /// <param name="voterSet">In Majority, the configuration entry of the restored snapshot, and its index.</param>
     /// <param name="now">The time.</param>
     /// <param name="effects">Receives the effects.</param>
-    public void Start(in HardState state, (LogIndex Index, ConfigEntry Entry)? voterSet, TimeSpan now, RaftEffects effects)
+    public void Start(in HardState state, ILogStore log, (LogIndex Index, ConfigEntry Entry)? voterSet, TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
 
@@ -44,7 +45,7 @@ internal sealed partial class RaftCore
         _history.Restore(lineage, isMixed);
         _rollbackDetector.Restore(watermarks);
         _restartBarrier.Restore(knownPeers);
-        _log.Restore(committed, voterSet);
+        _log.Restore(log, committed, voterSet);
         _timer.Start(knowsVoterSet: _log.Configs.Current is not null);
         if (!_term.IsZero)
             _earlyElection.OnHistoryRestored();
@@ -67,7 +68,7 @@ internal sealed partial class RaftCore
         if (_log.Writes is not { } writes)
             return;
         var state = new HardState(_term, _vote, Committed.Index, _history.Lineage, _history.IsMixed, _restartBarrier.KnownPeers, _rollbackDetector.Watermarks);
-        _step.Effects.Write = writes.Issue(state, _log.Last.Index, new SnapshotPoint(Committed, CommittedConfigEntry, State == RaftState.Running));
+        _step.Effects.Write = writes.Issue(state, _log.Last.Index, new SnapshotPoint(Committed, CommittedConfigEntry, State == RaftState.Running, IsUnloaded));
     }
 
     /// <summary>Limits a granted response to the durable index, because the leader counts it toward the quorum.</summary>

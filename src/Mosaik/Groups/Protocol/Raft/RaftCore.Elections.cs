@@ -19,7 +19,7 @@ internal sealed partial class RaftCore
     /// <summary>Majority: whether enough voters are connected to elect a leader and to commit, or this node hears a leader that has them.</summary>
     public bool ReachesQuorum => !_quorum.QuorumStatus.LacksQuorum || (HearsLeader && !IsMinority);
 
-    private bool MayLead => State == RaftState.Running && _authorized && _quorum.IsVoter && !_isFenced;
+    private bool MayLead => State == RaftState.Running && _authorized && _quorum.IsVoter && !_isFenced && !IsUnloaded;
 
     private bool MayCampaign => MayLead && _quorum.IsCandidate && !_isExcluded;
 

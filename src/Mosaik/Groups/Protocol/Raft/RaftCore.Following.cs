@@ -109,7 +109,7 @@ internal sealed partial class RaftCore
 
     private bool Follow(AcceptedLeader leader, BondView bond, in AppendEntries message)
     {
-        if (IsSameUpTo(message, leader, bond))
+        if (!IsUnloaded && IsSameUpTo(message, leader, bond))
         {
             leader.CatchUp = null;
             return Extend(leader, bond, message);
@@ -127,7 +127,7 @@ internal sealed partial class RaftCore
             return true;
         }
 
-        if (!_sync.KeepsHistory && _log.Store.TermAt(message.Previous.Index) is not null && message.Previous.Index > _log.Committed.Index)
+        if (!IsUnloaded && !_sync.KeepsHistory && _log.Store.TermAt(message.Previous.Index) is not null && message.Previous.Index > _log.Committed.Index)
             TryTruncate(message.Previous.Index.Value, bond.Peer);
         if (!leader.IsLagging)
             _step.Raise(new RaftEvent.CatchUpStarted(bond.Peer, message.Previous, _log.Last));

@@ -10,6 +10,9 @@ namespace Mosaik.Groups.Protocol.Raft;
 // The operations that state sync (log replay or snapshot transfer) needs from the core.
 internal sealed partial class RaftCore : ICatchUpHost
 {
+    /// <inheritdoc cref="RaftLog.IsUnloaded"/>
+    public bool IsUnloaded => _log.IsUnloaded;
+
     RaftSettings ISyncHost.Settings => _settings;
 
     ILogStore ISyncHost.Log => _log.Store;
@@ -29,6 +32,23 @@ internal sealed partial class RaftCore : ICatchUpHost
     RandomSource ICatchUpHost.Random => _random;
 
     UniqueId? ISyncHost.LineageToSend => _log.LineageToSend;
+
+    /// <summary>Majority: limits the retained log tail, and returns its size. Available keeps its tail, because merges read it.</summary>
+    public long LimitTail(long bytes)
+    {
+        if (!_settings.IsMajority || _provider.Tail is not { } tail)
+            return 0;
+        tail.Limit = bytes;
+        if (tail.Bytes > bytes)
+        {
+            tail.Advance(Committed.Index);
+            _log.Prune(tail.SafeToPrune);
+        }
+
+        return tail.Bytes;
+    }
+
+    void ICatchUpHost.MakeRoomFor(LogIndex snapshot, long bytes) => _log.MakeRoomFor(snapshot, bytes);
 
     void ISyncHost.Send(PeerId to, SharedFrame frame) => _step.Send(to, frame);
 

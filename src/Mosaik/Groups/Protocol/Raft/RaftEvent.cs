@@ -27,6 +27,9 @@ internal abstract record RaftEvent
     /// <summary>The local log lags the leader's or conflicts with it.</summary>
     public sealed record CatchUpStarted(PeerId Leader, LogCursor Target, LogCursor Last) : RaftEvent;
 
+    /// <summary>The state machine has released its data to make room for a snapshot.</summary>
+    public sealed record Unloaded : RaftEvent;
+
     /// <summary>The local log matches the leader's again.</summary>
     public sealed record CatchUpCompleted(PeerId Leader, LogCursor Last) : RaftEvent;
 

@@ -13,28 +13,41 @@ internal sealed partial class RaftLog
     /// <summary>The changes of the log for the next write request, or null if the member has no disk.</summary>
     public WriteRequest? Writes { get; private set; }
 
-    /// <summary>Starts from the entries in the store, and replays those that are known to be committed.</summary>
+    /// <summary>
+    /// Reads the log from the disk, and replays the entries that are known to be committed. It applies and compacts them in slices, so that the
+    /// whole log is never in memory.
+    /// </summary>
+    /// <param name="source">The log on the disk, which is released afterwards.</param>
     /// <param name="committed">The persisted commit index.</param>
     /// <param name="voterSet">In Majority, the configuration entry of the restored snapshot, and its index.</param>
-    public void Restore(LogIndex committed, (LogIndex Index, ConfigEntry Entry)? voterSet)
+    public void Restore(ILogStore source, LogIndex committed, (LogIndex Index, ConfigEntry Entry)? voterSet)
     {
+        const int SliceBytes = 1 << 20;
         Writes = new WriteRequest();
-        var begin = _store.Available.Start;
-        (Committed, _stored) = (new LogCursor(TermOf(begin.Value), begin), Last.Index);
+        var (begin, end) = (source.Available.Start, source.Last);
+        (Committed, _stored) = (new LogCursor(source.TermAt(begin).GetValueOrDefault(), begin), end.Index);
+        _store.ResetTo(Committed);
         Configs.Reset(voterSet?.Index.Value ?? 0, voterSet?.Entry);
-        for (var index = begin.Value + 1; _settings.IsMajority && index <= Last.Index.Value; index++)
-        {
-            if (!TryTrackConfig(index, BytesOf(index).Span))
-                throw new InvalidDataException(
-                    $"Entry {index} on disk is a membership change that does not match the preceding voter set.");
-        }
 
         // Proceed as if the snapshot had just been installed, and the entries had arrived after it.
         Configs.Commit(begin.Value);
         _committed();
-        ApplyUpTo(Math.Min(committed.Value, Last.Index.Value), isReplay: true);
-        Configs.Commit(Committed.Index.Value);
-        _committed();
+        while (Last.Index < end.Index)
+        {
+            for (var (count, bytes) = (0, 0); count < _settings.ReplayBatchSize && bytes < SliceBytes && source.TryGet(Last.Index.Next, out var entry); count++)
+            {
+                var index = _store.Append(entry.Term, entry.Bytes);
+                if (_settings.IsMajority && !TryTrackConfig(index.Value, entry.Bytes.Span))
+                    throw new InvalidDataException($"Entry {index} on disk is a membership change that does not match the preceding voter set.");
+                bytes += entry.Bytes.Length;
+            }
+
+            ApplyUpTo(Math.Min(committed.Value, Last.Index.Value), isReplay: true, end: end);
+            Configs.Commit(Committed.Index.Value);
+            _committed();
+        }
+
+        source.ResetTo(end);
     }
 
     /// <summary>Records that the log is durable up to an index. Returns whether the durable index has advanced.</summary>

@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using Mosaik.Groups.Protocol.Raft.Leading;
 using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
@@ -10,6 +11,20 @@ internal sealed partial class RaftLog
     private const int MaxApplyRun = 4096;
 
     private readonly List<ReadOnlyMemory<byte>> _run = [];
+
+    /// <summary>Whether the state machine has released its data, so that only a snapshot can make this member usable again.</summary>
+    public bool IsUnloaded { get; private set; }
+
+    /// <inheritdoc cref="Sync.ICatchUpHost.MakeRoomFor"/>
+    public void MakeRoomFor(LogIndex snapshot, long bytes)
+    {
+        // A member that lacks a committed entry cannot win an election, so no future leader needs its state.
+        if (IsUnloaded || !_settings.IsMajority || snapshot <= Last.Index || _settings.LacksRoom?.Invoke(bytes) != true)
+            return;
+        IsUnloaded = _machine.LargeState?.TryUnload() == true;
+        if (IsUnloaded)
+            _step.Raise(new RaftEvent.Unloaded());
+    }
 
     /// <summary>Commits and applies entries up to an index, or to the end of the log if that is lower.</summary>
     /// <param name="index">The new commit index.</param>
@@ -58,8 +73,9 @@ internal sealed partial class RaftLog
             _step.Send(from, RaftFrames.ForwardQueryResponse(requestId, result.Span, Committed.Index));
     }
 
-    private void ApplyUpTo(ulong index, bool isReplay, ProgressTracker? progress = null)
+    private void ApplyUpTo(ulong index, bool isReplay, ProgressTracker? progress = null, LogCursor? end = null)
     {
+        Invariant.Always(!IsUnloaded, "no entry is applied to a state that was unloaded");
         while (Committed.Index.Value < index)
         {
             var first = Committed.Index.Value + 1;
@@ -68,9 +84,15 @@ internal sealed partial class RaftLog
             if (_run.Count > 0)
             {
                 var awaited = isReplay ? null : _pending.AwaitedIn(first, next - 1);
-                var context = new RaftApplyContext(Committed, Last, term, awaited, ActiveLevel);
+                var context = new RaftApplyContext(Committed, end ?? Last, term, awaited, ActiveLevel);
                 _machine.ApplyBatch(CollectionsMarshal.AsSpan(_run), context);
                 _run.Clear();
+                if (_machine.LargeState?.CopiedValues is { Count: > 0 } values)
+                {
+                    (_store as InMemoryLogStore)?.Share(LogRange.Of(first, next - 1), CollectionsMarshal.AsSpan(values));
+                    values.Clear();
+                }
+
                 Committed = new LogCursor(term, new LogIndex(next - 1));
             }
             else

@@ -167,6 +167,7 @@ internal sealed partial class RaftLog
         _pending.Install(snapshotCursor.Index, _step.Effects);
         var before = Committed.Index;
         Committed = snapshotCursor;
+        IsUnloaded = false;
         if (_settings.IsMajority && _store.TermAt(snapshotCursor.Index) == snapshotCursor.Term)
         {
             // Keep the entries after the snapshot: this member may have acknowledged them, and the leader relies on that.

@@ -100,6 +100,15 @@ internal sealed record RaftSettings
     /// <summary>The maximum size of the entries that are buffered during a catch-up, in bytes.</summary>
     public long MaxBufferedBytes { get; init; } = 64L * 1024 * 1024;
 
+    /// <summary>The bytes that the heap can spare for that buffer, whatever is configured.</summary>
+    public long HeapBufferBytes { get; init; } = long.MaxValue;
+
+    /// <summary>The bytes that the heap can spare for the entries that a leader holds for members that catch up.</summary>
+    public long HeapHoldBytes { get; init; } = long.MaxValue;
+
+    /// <summary>Decides whether the state must be unloaded, given the memory that an incoming snapshot occupies so far. Null means never.</summary>
+    public Func<long, bool>? LacksRoom { get; init; }
+
     /// <summary>Log replay: entries per request.</summary>
     public int ReplayBatchSize { get; init; } = 2000;
 

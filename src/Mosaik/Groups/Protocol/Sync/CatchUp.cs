@@ -15,7 +15,9 @@ internal abstract class CatchUp
         Host = host;
         Leader = leader;
         LeaderLineage = first.Tail.Lineage;
-        Buffered = new CatchUpBuffer(maxBufferedBytes);
+
+        // A Rust leader never resends the entries that a full buffer drops.
+        Buffered = new CatchUpBuffer(leader.IsExtended ? Math.Min(maxBufferedBytes, host.Settings.HeapBufferBytes) : maxBufferedBytes);
         Buffered.Add(first);
     }
 

@@ -14,6 +14,14 @@ internal interface ICatchUpHost : ISyncHost
 
     RandomSource Random { get; }
 
+    /// <inheritdoc cref="RaftLog.IsUnloaded"/>
+    bool IsUnloaded { get; }
+
+    /// <summary>Unloads the state if the heap cannot hold it beside an incoming snapshot (docs/protocol/groups.md#memory).</summary>
+    /// <param name="snapshot">The last entry of the snapshot, which is committed.</param>
+    /// <param name="bytes">The memory that the snapshot occupies so far.</param>
+    void MakeRoomFor(LogIndex snapshot, long bytes);
+
     /// <summary>Whether entries are valid in this group's safety mode.</summary>
     bool IsWellFormed(EntryBlock entries);
 

@@ -10,7 +10,7 @@ internal interface ISnapshotStore
     ISnapshotReader Save();
 
     /// <summary>Restores a new state machine from a snapshot. An exception stops the group.</summary>
-    /// <param name="pieces">The snapshot.</param>
+    /// <param name="pieces">The snapshot, which each enumeration reads from the disk.</param>
     /// <param name="cursor">The last entry that the snapshot includes.</param>
-    void Restore(IReadOnlyList<ReadOnlyMemory<byte>> pieces, LogCursor cursor);
+    void Restore(IEnumerable<ReadOnlyMemory<byte>> pieces, LogCursor cursor);
 }

@@ -10,7 +10,7 @@ internal interface IStateStore : ISnapshotStore
     void Consume(Queue<ReadOnlyMemory<byte>> pieces) => Load([.. pieces]);
 
     /// <inheritdoc/>
-    void ISnapshotStore.Restore(IReadOnlyList<ReadOnlyMemory<byte>> pieces, LogCursor cursor) => Load(pieces);
+    void ISnapshotStore.Restore(IEnumerable<ReadOnlyMemory<byte>> pieces, LogCursor cursor) => Consume(new(pieces));
 }
 
 /// <summary>Reads a snapshot piece by piece, for another member or for the journal.</summary>

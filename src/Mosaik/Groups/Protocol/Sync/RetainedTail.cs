@@ -32,6 +32,12 @@ internal sealed class RetainedTail(ISyncHost host, int maxEntries, long maxBytes
     private long _heldBytes;
     private long _bytes;
 
+    /// <summary>The size of the fixed tail.</summary>
+    public long Bytes => _bytes;
+
+    /// <summary>The size that the node's memory allows for the fixed tail.</summary>
+    public long Limit { get; set; } = long.MaxValue;
+
     /// <summary>The last entry that is not kept.</summary>
     public LogIndex SafeToPrune => new(_firstHeld - 1);
 
@@ -47,7 +53,7 @@ internal sealed class RetainedTail(ISyncHost host, int maxEntries, long maxBytes
 
         while (_last < committed.Value)
             _bytes += SizeOf(++_last);
-        while (_first <= _last && (_last - _first >= (ulong)maxEntries || _bytes > maxBytes))
+        while (_first <= _last && (_last - _first >= (ulong)maxEntries || _bytes > Math.Min(maxBytes, Limit)))
         {
             var size = SizeOf(_first++);
             (_bytes, _heldBytes) = (_bytes - size, _heldBytes + size);
@@ -97,6 +103,8 @@ internal sealed class RetainedTail(ISyncHost host, int maxEntries, long maxBytes
     {
         if (_firstHeld == _first)
             return false;
+        if (_heldBytes > host.Settings.HeapHoldBytes)
+            return true;
         foreach (var hold in _holds.Values)
         {
             if (hold.After < _firstHeld && _heldBytes - (BytesPerSnapshotByte * hold.SnapshotBytes) <= catchUpBytes)

@@ -126,7 +126,7 @@ internal sealed class StateCatchUp : CatchUp
     {
         if (_phase == Phase.Comparing && response.Cursor == Host.Committed)
         {
-            if (response.IsSame)
+            if (response.IsSame && !Host.IsUnloaded)
                 Fetch(Host.Committed.Index.Value + 1);
             else
                 RequestSnapshot();
@@ -178,6 +178,7 @@ internal sealed class StateCatchUp : CatchUp
         {
             _pieces.Enqueue(piece.Bytes);
             SnapshotBytes += (ulong)piece.Bytes.Length;
+            Host.MakeRoomFor(_offer!.Cursor.Index, (long)SnapshotBytes.GetValueOrDefault()); // the phase follows an offer
             _inFlight--;
             _largest = Math.Max(_largest, piece.Bytes.Length);
             AskForPieces();
