@@ -38,9 +38,13 @@ public sealed class ClusterCommandTests : IAsyncDisposable
         _nodes[2].Abort();
         await UntilAsync(() => _nodes[0].Groups.Drivers.All(static group => group.Bonds.IsEmpty && group.Status.Current.Leader is null));
         await RunAsync(4, "mosaik cluster recover", "status");
-        var rows = await ToolCall.RunAsync(["table", "export", "orders", "-", .. Through]);
+
+        // Only a process shows its log. The wait outlasts the 15 s after which an offline collection warns.
+        await using var rows = ToolProcess.Mosaik(["table", "export", "orders", "-", .. Through, "--wait", "17s"]);
+        Assert.Equal(0, await rows.ExitAsync());
+        Assert.DoesNotContain("is still offline", rows.Errors, StringComparison.Ordinal);
         Assert.Contains("the data may be stale. It is the copy on a", rows.Errors, StringComparison.Ordinal);
-        Assert.Equal("""{"key":"x","value":1,"expiresAt":"2100-01-01T00:00:00.000Z"}""" + "\n", rows.Output);
+        Assert.Equal("""{"key":"x","value":1,"expiresAt":"2100-01-01T00:00:00.000Z"}""" + "\n", rows.Output.ReplaceLineEndings("\n"));
         await RunAsync(0, """{"priority":7,"key":"k","value":{"Owner":"Ann"}}""", "queue", "export", "cards", "-", "--from", "a", "--collection-secret", "s");
 
         await AnswerAsync("no", 1, "nothing was changed");

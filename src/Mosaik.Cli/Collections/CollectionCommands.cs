@@ -172,6 +172,10 @@ internal static class CollectionCommands
         var (shape, safety) = await FindAsync(node, kind, title, secret, wait, timeout.Token, cancellation).ConfigureAwait(false);
         var collection = Open(node, shape, safety, secret, verb);
         await using var open = collection.Reader.ConfigureAwait(false);
+
+        // An export works without a leader and reports that itself, so the advice to start a writer would mislead.
+        if (verb == Export)
+            collection.Reader.Shared.Warnings.Dispose();
         try
         {
             await collection.Reader.When.Online().WaitAsync(timeout.Token).ConfigureAwait(false);
