@@ -3,7 +3,10 @@ using System.Net.Sockets;
 using Mosaik.Monitoring.Driver;
 using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Watching;
+using Mosaik.Simulation.Disks;
+using Mosaik.Testing;
 using Mosaik.Tests.Discovery;
+using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Monitoring;
 
@@ -90,6 +93,52 @@ public sealed class ObserverTests : IDisposable
         nodes[1].Collections.Map<string, int>("stock");
         await nodes[2].Collections.Map<string, int>("stock").When.Online();
         await UntilAsync(watcher, static picture => picture.Health is { Problems: [], Notices: [{ Summary: "Zone west holds a quorum of the voters of stock." }] });
+    });
+
+    [Theory, InlineData(0), InlineData(1), InlineData(2)]
+    public void A_quorum_without_disks_is_reported_if_another_voter_has_one(int disks) => _world.Run(async () =>
+    {
+        var log = new ListLogger();
+        for (var host = 1; host <= 3; host++)
+            await JoinAsync(host, hasDisk: host <= disks);
+        await SecondsAsync(20);
+        await using var watcher = await WatchAsync(1);
+        string[] expected = disks == 1 ? ["The voters web-2 and web-3 have no data directory, and they form a quorum."] : [];
+        Assert.Equal(expected, watcher.Overview.Health.Problems.Select(static problem => problem.Cause));
+        Assert.Equal(expected.Length, log.Lines.Count(static line => line.Id == 4331));
+
+        await JoinAsync(4, hasDisk: true);
+        await SecondsAsync(20);
+        Assert.Equal(disks == 0 ? 1 : 0, watcher.Overview.Health.Problems.Count);
+        Assert.Equal(disks < 2 ? 1 : 0, log.Lines.Count(static line => line.Id == 4331));
+
+        async Task JoinAsync(int host, bool hasDisk) => (await StartAsync(host, "dns:10.1.0.1:7001", options => options with
+        {
+            LoggerFactory = log,
+            Disk = new() { Disk = hasDisk ? new FakeDisk(new SimulationRandom(1)).Root : null },
+        })).Collections.Map<string, int>("stock");
+    });
+
+    [Fact]
+    public void The_advice_about_the_cluster_id_is_not_truncated() => _world.Run(async () =>
+    {
+        var node = await StartAsync(1, configure: static options => options with { Replicas = 1, ClusterId = "01900000-0000-7000-8000-000000000001" });
+        node.Collections.Map<string, int>("stock");
+        await SecondsAsync(20);
+        await using var watcher = await WatchAsync(1);
+        Assert.EndsWith("for the first deployment of a service, or to start empty.", Assert.Single(watcher.Overview.Health.Problems).Cause, StringComparison.Ordinal);
+    });
+
+    [Fact]
+    public void A_wrong_cluster_id_is_reported_with_the_whole_correct_value() => _world.Run(async () =>
+    {
+        var first = await StartAsync(1, configure: static options => options with { Replicas = 1 });
+        await first.Collections.Map<string, int>("stock").When.Online();
+        var second = await StartAsync(2, "dns:10.1.0.1:7001", static options => options with { Replicas = 1, ClusterId = "01900000-0000-7000-8000-000000000001" });
+        second.Collections.Map<string, int>("stock");
+        await SecondsAsync(20);
+        await using var watcher = await WatchAsync(1);
+        Assert.Contains($"belong to cluster {first.Groups.Context.Cluster.Id}", Assert.Single(watcher.Overview.Health.Problems).Cause, StringComparison.Ordinal);
     });
 
     private Task UntilAsync(Watcher watcher, Func<NetworkOverview, bool> condition) => _world.UntilAsync(() => condition(watcher.Overview), TimeSpan.FromSeconds(5), "the expected picture");

@@ -148,6 +148,11 @@ internal static partial class GroupsLog
         "Group {Group:N} could not write its file 'voters'. After a restart, this node may not know the names of missing voters.")]
     public static partial void VotersNotRecorded(ILogger logger, Exception error, GroupId group);
 
+    [LoggerMessage(4331, LogLevel.Warning,
+        "Group {Group:N} can acknowledge a write that is on no disk, because {Diskless} of its {Voters} voters have no data directory. " +
+        "Set Mosaik:DataDirectory on more replicas.")]
+    public static partial void QuorumWithoutDisks(ILogger logger, GroupId group, int diskless, int voters);
+
     [LoggerMessage(4320, LogLevel.Information,
         "Group {Group:N}: feature level {FeatureLevel} was activated at log index {Index}. Releases that do not support it can no longer join " +
         "the group or open its directory.")]

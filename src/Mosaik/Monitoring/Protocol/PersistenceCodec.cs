@@ -11,8 +11,11 @@ namespace Mosaik.Monitoring.Protocol;
 /// </summary>
 internal static class PersistenceCodec
 {
+    /// <summary>The longest reason for a missing leader that every release can read.</summary>
+    public const int MaxClause = 160;
+
     private const byte Mark = 0xb1;
-    private const int MaxClause = 160, MaxVoters = 32, MinItemBytes = 4;
+    private const int MaxVoters = 32, MinItemBytes = 4;
 
     public static void Write(ref PostcardWriter writer, NodeFigures report)
     {

@@ -84,13 +84,16 @@ public static class SettingText
     /// <summary>Makes a user's text safe for a log or an error message: escapes invisible and control characters, and truncates it.</summary>
     /// <param name="text">The text.</param>
     /// <returns>The text to show.</returns>
-    public static string Visible(string text)
+    public static string Visible(string text) => VisibleUpTo(text, 0);
+
+    /// <summary>Like <see cref="Visible"/>, but shows at least <paramref name="length"/> characters before it truncates the text.</summary>
+    internal static string VisibleUpTo(string text, int length)
     {
         ArgumentNullException.ThrowIfNull(text);
         var shown = new StringBuilder();
         foreach (var rune in text.EnumerateRunes())
         {
-            if (shown.Length >= MaxDisplayLength)
+            if (shown.Length >= Math.Max(length, MaxDisplayLength))
                 return shown.Append('…').ToString();
             if (rune.IsBmp && rune.Value != ' ' && IsInvisible((char)rune.Value))
                 shown.Append(CultureInfo.InvariantCulture, $"\\u{rune.Value:X4}");

@@ -12,6 +12,7 @@ internal sealed class StatusPublisher
     private readonly LeadershipSource _leadership = new();
     private readonly TaskSet _tasks;
     private (int Voters, int Others) _committee;
+    private bool _hasQuorumWithoutDisks;
 
     /// <param name="context">The group's context.</param>
     /// <param name="logGauge">Reports the size of the log; null if the log is not in memory.</param>
@@ -82,6 +83,8 @@ internal sealed class StatusPublisher
             _context.Metrics.Committed(after.Committed.Index);
         if (after.Log != before.Log)
             _logGauge?.OnLogChanged();
+        if (!ReferenceEquals(current.VoterRecords, before.Core.VoterRecords) || current.TargetVoters != before.Core.TargetVoters)
+            CheckDisks(current);
         Status.Publish(after);
     }
 
@@ -115,6 +118,19 @@ internal sealed class StatusPublisher
             return;
         _committee = (voters, others);
         _context.Metrics.Committee(voters, others);
+    }
+
+    // Only the nodes with a disk warn, because their configuration promises durability. A voter set that is changing is not final.
+    private void CheckDisks(in RaftStatus status)
+    {
+        var voters = status.VoterRecords;
+        if (voters.Count != status.TargetVoters)
+            return;
+        var diskless = voters.Count(static voter => voter.HasDisk == false);
+        var isAtRisk = diskless > voters.Count / 2 && voters.Any(voter => voter.HasDisk == true && voter.Member.PeerId == _context.LocalId);
+        if (isAtRisk && !_hasQuorumWithoutDisks)
+            GroupsLog.QuorumWithoutDisks(_context.Logger, _context.GroupId, diskless, voters.Count);
+        _hasQuorumWithoutDisks = isAtRisk;
     }
 
     private void ChangeLeadership(bool isLeader)

@@ -128,6 +128,28 @@ internal sealed partial class HealthAnalyzer
         }
     }
 
+    /// <summary>A group without any disk is in memory on purpose. One with too few disks only appears to be durable.</summary>
+    private void FindQuorumsWithoutDisks()
+    {
+        var mixed =
+            from @group in UnexplainedGroups
+            let voters = @group.Members.Where(member => member.Status?.Persistence is not null && @group.Voters.Contains(member.Node)).ToList()
+            let diskless = voters.Where(static voter => voter.Status?.Persistence?.Disk is null).Select(static voter => voter.Node).ToList()
+            where diskless.Count >= @group.Quorum && diskless.Count < voters.Count
+            group @group by NamesOf(diskless);
+        foreach (var similar in mixed.ToList())
+        {
+            var groups = similar.ToList();
+            _problems.Add(new Problem(
+                Level.Degraded,
+                $"{NamesOf(groups)} can acknowledge writes that are on no disk.",
+                $"The voters {similar.Key} have no data directory, and they form a quorum.",
+                "If they crash together, acknowledged writes can be lost, and the quorum must be recovered manually.",
+                $"Set Mosaik:DataDirectory on {similar.Key}, or start more replicas that have one.")
+            { Subjects = Subjects(groups, Level.Degraded) });
+        }
+    }
+
     private void FindQuorumsInOneZone()
     {
         var zones = Running.Select(node => _nodes[node].Zone).OfType<string>().Distinct(StringComparer.Ordinal).Count();

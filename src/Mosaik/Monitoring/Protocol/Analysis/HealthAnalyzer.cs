@@ -51,6 +51,7 @@ internal sealed partial class HealthAnalyzer
             analyzer.FindFlappingLeaders();
             analyzer.FindRejectedNodes();
             analyzer.FindQuorumsInOneZone();
+            analyzer.FindQuorumsWithoutDisks();
             analyzer.FindBacklogs();
             analyzer.FindUnreachableFromWatcher();
         }

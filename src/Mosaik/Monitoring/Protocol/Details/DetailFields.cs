@@ -31,5 +31,6 @@ internal static class DetailFields
     public static TimeSpan ReadTime(this ref PostcardReader reader) => TimeSpan.FromMicroseconds(reader.ReadNumber(MaxMicroseconds));
 
     /// <summary>Reads a string, and escapes the characters that a terminal would interpret.</summary>
-    public static string ReadText(this ref PostcardReader reader, int maxLength = StatusCodec.MaxNameLength) => SettingText.Visible(reader.ReadString(maxLength));
+    public static string ReadText(this ref PostcardReader reader, int maxLength = StatusCodec.MaxNameLength) =>
+        SettingText.VisibleUpTo(reader.ReadString(maxLength), maxLength);
 }

@@ -47,6 +47,7 @@ internal static class DetailsCodec
         QueuesCodec.Write(ref writer, details.Queues);
         AbsentVotersCodec.Write(ref writer, details.AbsentVoters);
         ConflictsCodec.Write(ref writer, details.Conflicts);
+        LongReasonsCodec.Write(ref writer, report.Groups);
     }
 
     public static NodeFigures Read(ref PostcardReader reader, NodeFigures report) => report with
@@ -68,6 +69,7 @@ internal static class DetailsCodec
         Queues = reader.TryReadMark(QueuesCodec.Mark) ? reader.ReadList(MaxListed, QueuesCodec.ReadQueue) : [],
         AbsentVoters = AbsentVotersCodec.Read(ref reader),
         Conflicts = ConflictsCodec.Read(ref reader),
+        LongReasons = LongReasonsCodec.Read(ref reader),
     };
 
     private static void Write(ref PostcardWriter writer, StreamDetails stream)

@@ -36,6 +36,9 @@ internal sealed record NodeDetails
     /// <summary>The voters that the node's groups are missing.</summary>
     public IReadOnlyList<(GroupId Group, VoterRecord Voter)> AbsentVoters { get; init; } = [];
 
+    /// <summary>In a received report, the complete text of each <see cref="GroupFigures.MissingVoters"/> that was truncated.</summary>
+    public IReadOnlyList<(GroupId Group, string Reason)> LongReasons { get; init; } = [];
+
     /// <summary>Null if the node runs a version that does not report it.</summary>
     public NodeConfiguration? Configuration { get; init; }
 

@@ -113,7 +113,7 @@ internal sealed class GroupViewBuilder
 
             // Prefer the longest log: a member that restarted without its state does not know the voters.
             MissingVoters = leader is not null ? null
-                : reporting.OrderByDescending(static m => m.Status.LogEnd).Select(static m => m.Status.MissingVoters).FirstOrDefault(static m => m is not null),
+                : reporting.OrderByDescending(static m => m.Status.LogEnd).Select(static m => m.MissingVoters).FirstOrDefault(static m => m is not null),
             AbsentVoters = AbsentVotersOf(id, voters, reporting, nodes),
             IsStored = known.Exists(static g => g.Role == GroupRole.Voter) && known.TrueForAll(static g => g.Role != GroupRole.Voter || g.Persistence?.Disk is not null),
             Committed = furthest?.Status.Committed.Value,
@@ -147,6 +147,8 @@ internal sealed class GroupViewBuilder
     private sealed record Member(ObservedNode Node, GroupFigures Status, GroupDetails? Details, TimeSpan At)
     {
         public GroupConfiguration? Configuration => Node.Current?.ConfigurationOf(Status.Id);
+
+        public string? MissingVoters => Node.Current?.Status.Details?.LongReasons.FirstOrDefault(item => item.Group == Status.Id).Reason ?? Status.MissingVoters;
     }
 
     private sealed record BuildContext(
