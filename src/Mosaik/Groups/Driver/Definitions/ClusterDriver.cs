@@ -57,7 +57,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
     {
         if (context.ClusterId is null || peer?.Entry.TicketsOf(Descriptions.GroupDefinitions).FirstOrDefault() is not { } ticket)
             return true;
-        var ids = DefinitionCodec.DecodeCluster(ticket.Data.Span);
+        var ids = DefinitionCodec.DecodeCluster(ticket.Data.Span, includesUnconfirmed: true);
         lock (_lock)
         {
             if (!_core.IsForeign(ids))
@@ -79,6 +79,10 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
         {
             _core.Restore(File?.Load() ?? [], hasData);
             Update();
+
+            // New replicas of two clusters would otherwise bond with each other, and one cluster would fence the other through that bond.
+            if (!_core.IsConfirmed && context.ClusterId is { } configured)
+                context.Definitions.AnnounceCluster([configured], isConfirmed: false);
         }
     }
 
@@ -131,7 +135,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
         if (context.ClusterId is null && (_announced.Count == 0 || _announced[0] != _core.Ids[0]))
             DefinitionsLog.ClusterIdKnown(context.Logger, _core.Ids[0]);
         _announced = _core.Ids;
-        context.Definitions.AnnounceCluster(_announced);
+        context.Definitions.AnnounceCluster(_announced, isConfirmed: true);
         File?.Store(_announced);
     }
 

@@ -28,7 +28,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     private readonly SortedDictionary<GroupId, GroupListing> _anchors = [];
     private readonly HashSet<GroupId> _formerIds = [];
     private readonly Queue<GroupId> _formerOrder = [];
-    private IReadOnlyList<Guid> _cluster = [];
+    private (IReadOnlyList<Guid> Ids, bool IsConfirmed) _cluster = ([], false);
     private ITimer? _batchTimer;
     private Ticket? _ticket;
     private bool _isStopped;
@@ -81,11 +81,11 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     }
 
     /// <summary>Announces the ids of the node's cluster.</summary>
-    public void AnnounceCluster(IReadOnlyList<Guid> ids)
+    public void AnnounceCluster(IReadOnlyList<Guid> ids, bool isConfirmed)
     {
         lock (_lock)
         {
-            _cluster = ids;
+            _cluster = (ids, isConfirmed);
             if (!_isStopped)
                 Publish(null, null);
         }
@@ -240,7 +240,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
 
     private void Publish(GroupId? before, GroupId? after)
     {
-        var records = DefinitionCodec.Encode(_announced.Values.Concat(_closed.Values), _cluster);
+        var records = DefinitionCodec.Encode(_announced.Values.Concat(_closed.Values), _cluster.Ids, _cluster.IsConfirmed);
         if (_ticket is null || !_ticket.Data.Span.SequenceEqual(records))
             _ticket = records.Length == 0 ? null : new Ticket(Descriptions.GroupDefinitions, records);
         var ticket = _ticket;

@@ -59,8 +59,10 @@ internal sealed class ClusterCore(Guid? configured)
             Add([wanted]);
 
         // A node without the setting announces the ids of every cluster that it sees, which must not unite two configured ones.
+        // Its own id is ignored too, because both clusters would otherwise have that id in common.
+        HashSet<Guid> foreign = [.. peers.Where(IsForeign).SelectMany(static ids => ids)];
         if (IsConfirmed && (HasData || Ids.Count > 0))
-            Add(peers.SelectMany(static ids => ids).Except(peers.Where(IsForeign).SelectMany(static ids => ids)));
+            Add(peers.Where(ids => !foreign.Overlaps(ids)).SelectMany(static ids => ids));
     }
 
     /// <summary>

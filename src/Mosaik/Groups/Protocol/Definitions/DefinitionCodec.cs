@@ -20,6 +20,7 @@ internal static class DefinitionCodec
     private const int FamilyBytes = 6;
     private const int IdBytes = 4;
     private const int ClusterIdBytes = 16;
+    private const byte ConfirmedCluster = 0, UnconfirmedCluster = 1;
     private const int AnnouncedFacts = 63 | (int)SightingFacts.Closed;
     private const int HasSeed = 64;
     private const int IsStrict = 128;
@@ -29,15 +30,17 @@ internal static class DefinitionCodec
     public static ulong KeyOf(UniqueId family) => KeyOf(family.AsSpan());
 
     /// <summary>Encodes as many records as the limits allow.</summary>
-    public static byte[] Encode(IEnumerable<(UniqueId Family, GroupSighting Group)> records, params IReadOnlyList<Guid> cluster)
+    public static byte[] Encode(IEnumerable<(UniqueId Family, GroupSighting Group)> records, IReadOnlyList<Guid>? cluster = null, bool isConfirmed = true)
     {
+        cluster ??= [];
+        var mark = isConfirmed ? ConfirmedCluster : UnconfirmedCluster;
         var writer = new PostcardWriter(default);
         var record = new PostcardWriter(default);
         try
         {
             // Earlier versions skip this record, or take it for a group of a family that no definition has.
             if (cluster.Count > 0)
-                writer.WriteBytes([.. new byte[FamilyBytes], .. cluster.SelectMany(static id => id.ToByteArray(bigEndian: true))]);
+                writer.WriteBytes([mark, .. new byte[FamilyBytes - 1], .. cluster.SelectMany(static id => id.ToByteArray(bigEndian: true))]);
             var textBytes = 0;
             foreach (var (family, group) in records.Take(MaxRecords - Math.Sign(cluster.Count)))
             {
@@ -68,7 +71,7 @@ internal static class DefinitionCodec
         var reader = new PostcardReader(bytes);
         for (var i = 0; i < MaxRecords && !reader.IsAtEnd && reader.TryReadBytes(out var record); i++)
         {
-            if (record.Length > FamilyBytes && KeyOf(record) != 0 && Read(record[FamilyBytes..], listed) is { } group)
+            if (record.Length > FamilyBytes && KeyOf(record) > UnconfirmedCluster && Read(record[FamilyBytes..], listed) is { } group)
                 records.Add((KeyOf(record), group with { Peer = entry.Id }));
         }
 
@@ -76,11 +79,13 @@ internal static class DefinitionCodec
     }
 
     /// <summary>Decodes the ids of a peer's cluster, which are the first record if its family is zero.</summary>
-    public static List<Guid> DecodeCluster(ReadOnlySpan<byte> bytes)
+    /// <remarks>With <paramref name="includesUnconfirmed"/>, it also returns the setting of a peer that has not found its cluster yet.</remarks>
+    public static List<Guid> DecodeCluster(ReadOnlySpan<byte> bytes, bool includesUnconfirmed = false)
     {
         List<Guid> ids = [];
         var reader = new PostcardReader(bytes);
-        if (!reader.TryReadBytes(out var record) || record.Length < FamilyBytes || KeyOf(record) != 0)
+        if (!reader.TryReadBytes(out var record) || record.Length < FamilyBytes
+            || KeyOf(record) > (includesUnconfirmed ? UnconfirmedCluster : ConfirmedCluster))
             return ids;
         for (record = record[FamilyBytes..]; record.Length >= ClusterIdBytes && ids.Count < ClusterCore.MaxIds; record = record[ClusterIdBytes..])
             ids.Add(new Guid(record[..ClusterIdBytes], bigEndian: true));
