@@ -43,11 +43,11 @@ internal sealed partial class GroupDriver
     {
         if (Gate is not { } gate)
             return;
-        gate.EndStep(WallTime, _context.Now, _batches.Current);
+        gate.EndStep(_context.Now, _batches.Current);
         if (gate.NeedsId)
             gate.AssignId(_context.Random, WallTime, _context.Now, _batches.Current);
-        if (!_core.IsVoter && _membership.FindSecondLeader(_core, _bonds) is { } leader)
-            gate.OnSecondHistory(leader, _context.Now, _batches.Current);
+        if (gate.NeedsTime)
+            gate.RecordTime(WallTime, _context.Now, _batches.Current);
         Journal?.History = gate.Claim.History;
     }
 

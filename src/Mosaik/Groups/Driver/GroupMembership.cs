@@ -43,7 +43,6 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
     // A fault that only starting a new member can resolve. That happens when the retry timer fires.
     private GroupSuspension? _fault;
     private bool _hasStarted;
-    private (Term Term, GroupMember Leader)? _followed;
     private HistoryConflict? _reported;
 
     // The last decision to yield to another history, kept until the node is online again, and whether the old files must still be moved
@@ -79,7 +78,6 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
         var seedOf = _definition.Bootstrap is { ConvertsSeed: true } ? context.GroupId : (GroupId?)null;
         if (_hasStarted)
             context.ResetIncarnation();
-        _followed = null;
         (_hasStarted, MustRestart, _fault) = (true, false, context.Now < _retry.Deadline ? _fault : null);
         _jobs = data is null ? null : new DiskJobs(context, data.Workers, isLeaving);
         await ScanDirectoryAsync().ConfigureAwait(false);
@@ -158,19 +156,6 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
                 Suspension = status.Suspension is null ? Suspension : (Suspension ?? status.Suspension) with { LacksState = true },
             }
             : _definition.Bootstrap?.Reason is { } reason ? status with { BootstrapObstacle = reason } : status;
-    }
-
-    /// <summary>
-    /// Returns the leader of a group with a quorum if a different member has already led the same term. That proves a second bootstrap,
-    /// which log matching cannot detect because the entries have the same terms and indices.
-    /// </summary>
-    public PeerId? FindSecondLeader(RaftCore core, BondManager bonds)
-    {
-        if (!context.RequiresQuorum || !core.Online || core.Leader is not { } leader || !bonds.TryGet(leader, out var bond))
-            return null;
-        var before = _followed;
-        _followed = (core.Term, bond.Member);
-        return before is var (term, member) && term == core.Term && member != bond.Member ? leader : default(PeerId?);
     }
 
     /// <summary>After a step: reports a conflict of histories, and restarts a member that yields.</summary>

@@ -49,6 +49,21 @@ public sealed class HistoryGateTests
         Assert.Equal(connects, gate.Admit(101, _stage["B"].Member, isVoter: true, claim, member.Now, member.Effects));
     }
 
+    [Fact]
+    public void Only_a_new_quorum_and_the_first_write_need_the_wall_clock()
+    {
+        var (leader, time) = (_stage.Leader, DateTimeOffset.UnixEpoch.AddDays(1));
+        var gate = new HistoryGate(leader.Core, leader.Member, leader.Log, leader.Machine, GroupHistory.Bootstrapped(UniqueId.From("id"), time));
+        foreach (var expected in (bool[])[true, true, false])
+        {
+            gate.EndStep(leader.Now, leader.Effects);
+            Assert.Equal(expected, gate.NeedsTime);
+            gate.RecordTime(time, leader.Now, leader.Effects);
+            Assert.False(gate.NeedsTime);
+            _stage.AssertWritable();
+        }
+    }
+
     private static HistoryGate ReceiveWithoutClaim(ClusterNode node, ClusterNode leader, Term term, LogEntry[] entries)
     {
         var gate = new HistoryGate(node.Core, node.Member, node.Log, node.Machine, stored: null);

@@ -45,6 +45,9 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
     /// <summary>Whether a running group was given this id. Members that were absent may lack it, or have been given another one.</summary>
     public bool IsAssigned => CreatedAt == 0 && RecoveryTerm.IsZero;
 
+    /// <summary>Whether the time of the first write has yet to be recorded. It is unknown for a group that existed before it had an id.</summary>
+    public bool AwaitsFirstWrite => CreatedAt != 0 && WrittenAt == MaxTime;
+
     public static GroupHistory Bootstrapped(UniqueId id, DateTimeOffset time) => new(id, id, StampOf(time), StampOf(time));
 
     public static GroupHistory Assigned(UniqueId id, DateTimeOffset time) => new(id, id, 0, StampOf(time));
@@ -97,7 +100,7 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
         ? WrittenAt < other.WrittenAt
         : (CreatedAt, StartedAt, Id, WrittenAt).CompareTo((other.CreatedAt, other.StartedAt, other.Id, other.WrittenAt)) < 0;
 
-    public GroupHistory WithWrite(DateTimeOffset time) => CreatedAt == 0 || WrittenAt < MaxTime ? this : this with { WrittenAt = StampOf(time) };
+    public GroupHistory WithWrite(DateTimeOffset time) => AwaitsFirstWrite ? this with { WrittenAt = StampOf(time) } : this;
 
     /// <summary>Whether the members of another history have to yield to this one.</summary>
     public bool Supersedes(UniqueId other) => Superseded.Contains(other) && FencedBy != other;

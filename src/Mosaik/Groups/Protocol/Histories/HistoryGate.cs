@@ -23,6 +23,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     private UniqueId? _candidate;
     private bool _hasWrites, _hasUnsentClaims;
     private long _servingSince;
+    private (Term Term, GroupMember Leader)? _followed;
 
     // A leader without a claim that has proven to be of another history. Without ids, neither side can tell which one is older.
     private GroupMember? _provenRival;
@@ -44,6 +45,11 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     /// </remarks>
     public bool NeedsId => _history is null && core.Role == RaftRole.Leader && core.Voters.Count > 0
         && (_candidate is not null || (core.Committed.Term == core.Term && core.Voters.All(HasClaim)));
+
+    /// <summary>Whether the driver has to call <see cref="RecordTime"/>. Ordinary steps do not need the wall clock.</summary>
+    public bool NeedsTime => (_hasWrites && _history is { AwaitsFirstWrite: true }) || (_servingSince == 0 && IsServing);
+
+    private bool IsServing => core.Voters.Count > 0 && core.ReachesQuorum;
 
     private bool IsFenced => _history?.FencedBy is not null || (_provenRival is not null && !_isKept);
 
@@ -89,17 +95,6 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         }
     }
 
-    /// <summary>Handles proof that a leader has another history, although no claim has shown that.</summary>
-    public void OnSecondHistory(PeerId leader, TimeSpan now, RaftEffects effects)
-    {
-        effects.OtherHistoryOf = null;
-        if (core.IsVoter)
-            (_provenRival, _isKept) = (_peers[leader].Member, false);
-        else
-            (effects.Termination, Yield) = (null, YieldTo(_peers[leader]));
-        Reevaluate(now, effects);
-    }
-
     /// <summary>Brings the claim up to date with the log.</summary>
     public void Refresh(TimeSpan now, RaftEffects effects)
     {
@@ -107,20 +102,27 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             Reevaluate(now, effects);
     }
 
-    /// <summary>
-    /// Timestamps the first write and the start of the current quorum, and updates the claim. A restarted member learns both times from its
-    /// leader.
-    /// </summary>
-    public void EndStep(DateTimeOffset time, TimeSpan now, RaftEffects effects)
+    /// <summary>Updates the claim at the end of a step. A follower repeats its leader's serving time, which therefore survives a rolling update.</summary>
+    public void EndStep(TimeSpan now, RaftEffects effects)
     {
         Refresh(now, effects);
+        var leader = core.Role != RaftRole.Leader && core.Leader is { } id && _peers.TryGetValue(id, out var peer) ? peer : null;
+        if (!IsServing)
+            _servingSince = 0;
+        else if (leader?.Claim is { ServingSince: > 0 and var since })
+            _servingSince = since;
+        if (_servingSince != Claim.ServingSince)
+            Refresh(now, effects);
+        if (!core.IsVoter && leader is not null)
+            CheckLeader(leader.Member, now, effects);
+    }
+
+    /// <summary>Records the time of the first write and of the start of the present quorum.</summary>
+    public void RecordTime(DateTimeOffset time, TimeSpan now, RaftEffects effects)
+    {
         if (_hasWrites)
             _history = _history?.WithWrite(time);
-        if (core.Voters.Count == 0 || !core.ReachesQuorum)
-            _servingSince = 0;
-        else if (core.Leader is { } id && _peers.TryGetValue(id, out var leader) && leader.Claim is { ServingSince: > 0 and var since })
-            _servingSince = since;
-        else if (_servingSince == 0)
+        if (_servingSince == 0 && IsServing)
             _servingSince = GroupHistory.StampOf(time);
         Refresh(now, effects);
     }
@@ -175,6 +177,27 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         return frames;
     }
 
+    /// <summary>Handles proof that a leader has another history, although no claim has shown that.</summary>
+    private void OnSecondHistory(PeerId leader, TimeSpan now, RaftEffects effects)
+    {
+        effects.OtherHistoryOf = null;
+        if (core.IsVoter)
+            (_provenRival, _isKept) = (_peers[leader].Member, false);
+        else
+            (effects.Termination, Yield) = (null, YieldTo(_peers[leader]));
+        Reevaluate(now, effects);
+    }
+
+    // A second leader of one term proves a second bootstrap, whose entries have the same terms and indices. The learner may never come online
+    // under that leader, because its own log can be longer.
+    private void CheckLeader(GroupMember leader, TimeSpan now, RaftEffects effects)
+    {
+        if (_followed?.Term == core.Term && _followed?.Leader != leader)
+            OnSecondHistory(leader.PeerId, now, effects);
+        else if (core.Online)
+            _followed = (core.Term, leader);
+    }
+
     private Peer? Find(PeerId id, long bond) => _peers.TryGetValue(id, out var peer) && peer.Bond == bond ? peer : null;
 
     private HistoryYield YieldTo(Peer winner) => new(winner.Member.PeerId, Claim.Id, _hasWrites, AwaitsData: winner.Claim?.HasWrites != false);
@@ -201,7 +224,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         if (_history is null && !Claim.IsEstablished)
             _candidate = isBootstrapping || core.Role == RaftRole.Leader ? IdOfBootstrapEntry() : null;
         var candidate = isBootstrapping ? _candidate : null;
-        var hasQuorum = !_hasWrites && core.Voters.Count > 0 && core.ReachesQuorum;
+        var hasQuorum = !_hasWrites && IsServing;
         if (ReferenceEquals(_history, Claim.History) && ReferenceEquals(core.Voters, Claim.Voters) && _servingSince == Claim.ServingSince
             && (candidate, _hasWrites, hasQuorum, log.Last.Term) == (Claim.Candidate, Claim.HasWrites, Claim.HasQuorum, Claim.LastTerm))
             return false;
