@@ -30,7 +30,7 @@ internal static class Worlds
             new JobsWorldKind(hasNodes: false), new JobsWorldKind(hasNodes: true),
         new QuicWorldKind(hasRelay: true), new DeploymentsWorldKind(), new ReleasesWorldKind(), new MergeRacesWorldKind(), new RivalBootstrapsWorldKind(),
         new DisastersWorldKind(), new DeploymentsWorldKind(stopsOnlyHolder: true),
-        LevelScenarios.World, new SelectionWorldKind()];
+        LevelScenarios.World, HistoryScenarios.World, ClusterIdScenarios.World, new SelectionWorldKind()];
 
     private static readonly IWorld[] Variants =
     [
