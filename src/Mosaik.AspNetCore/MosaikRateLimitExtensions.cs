@@ -6,7 +6,6 @@ using Mosaik.AspNetCore.RateLimits;
 using Mosaik.AspNetCore.RateLimits.Protocol;
 using Mosaik.Groups;
 using Mosaik.Hosting;
-using Mosaik.Primitives;
 
 // Applications that register services already import this namespace.
 #pragma warning disable IDE0130
@@ -16,8 +15,6 @@ namespace Microsoft.Extensions.DependencyInjection;
 /// <summary>Registers rate limits that are shared by all servers.</summary>
 public static class MosaikRateLimitExtensions
 {
-    private const string GroupName = "rate-limits";
-
     /// <summary>
     /// Adds the group <c>rate-limits</c>, which holds the counters for <see cref="MosaikRateLimitPartition"/> and
     /// <see cref="MosaikRateLimits"/>. The response to a request that one of these limiters rejects includes
@@ -38,15 +35,7 @@ public static class MosaikRateLimitExtensions
         var timeout = answerTimeout ?? TimeSpan.FromMilliseconds(500);
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(timeout, TimeSpan.Zero, nameof(answerTimeout));
         ArgumentOutOfRangeException.ThrowIfGreaterThan(timeout, TimeSpan.FromDays(1), nameof(answerTimeout));
-        mosaik.AddGroup(
-            GroupName,
-            static _ => new BucketTable(),
-            options =>
-            {
-                options = options with { Safety = Safety.Available, IsStored = options.IsStored ?? false };
-                return (configure?.Invoke(options) ?? options) with { AgreesOnTime = true, Format = DatumFormat.Postcard };
-            },
-            GroupKey.FromName(UniqueId.From("mosaik.net/rate-limits")));
+        mosaik.AddGroup(BucketTable.Type.Name, static _ => new BucketTable(), options => BucketTable.OptionsOf(options, configure), BucketTable.Key);
         mosaik.Services.AddSingleton(services =>
         {
             var logger = services.GetRequiredService<ILoggerFactory>().CreateLogger("Mosaik.RateLimits");

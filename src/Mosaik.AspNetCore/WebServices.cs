@@ -1,18 +1,10 @@
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
 
 namespace Mosaik.AspNetCore;
 
 /// <summary>Dependency injection helpers that the integrations of this package share.</summary>
 internal static class WebServices
 {
-    /// <summary>Returns the host's node, or throws if none is registered.</summary>
-    /// <param name="provider">The services.</param>
-    /// <param name="method">The name of the registration method, for the error message.</param>
-    public static Network RequireNode(this IServiceProvider provider, string method) => provider.GetService<Network>()
-        ?? throw new InvalidOperationException(
-            $"{method} requires a Mosaik node. Call services.AddMosaik(\"network name\") before or after it.");
-
     /// <summary>Wraps a registered service in a singleton decorator. The container still creates and disposes the inner service.</summary>
     /// <param name="services">The services.</param>
     /// <param name="method">The name of the registration method, for error messages.</param>
@@ -38,17 +30,4 @@ internal static class WebServices
         services.AddSingleton(provider => decorate(provider, provider.GetRequiredKeyedService<TService>(key)));
         services.AddSingleton<TService>(static provider => provider.GetRequiredService<TDecorator>());
     }
-}
-
-/// <summary>Resolves a service when the host starts, so that the service joins the network before its first use.</summary>
-internal sealed class EagerActivator<TService>(IServiceProvider provider, object? key = null) : IHostedService
-    where TService : notnull
-{
-    public Task StartAsync(CancellationToken cancellationToken)
-    {
-        _ = key is null ? provider.GetRequiredService<TService>() : provider.GetRequiredKeyedService<TService>(key);
-        return Task.CompletedTask;
-    }
-
-    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 }

@@ -22,14 +22,19 @@ public sealed class MosaikLockOptions
     /// The quorum that grants locks: <see cref="Safety.Majority(int)"/> or <see cref="Safety.Strict"/>. It must be the
     /// same on all servers. Null (the default) uses a majority of <c>Mosaik:Replicas</c>.
     /// </summary>
-    public Safety? Safety { get; set; }
+    public Safety? Safety { get => Shared.ExplicitSafety; set => Shared = Shared with { ExplicitSafety = value }; }
 
     /// <summary>Whether the lock group affects the readiness and liveness of the node. The default is true.</summary>
-    public bool AffectsReadiness { get; set; } = true;
+    public bool AffectsReadiness { get => Shared.AffectsReadiness; set => Shared = Shared with { AffectsReadiness = value }; }
 
     /// <summary>
     /// The service key of the node that <c>AddMosaikLocks</c> uses, as registered with <c>AddKeyedMosaik</c>. Null (the
     /// default) uses the node registered with <c>AddMosaik</c>.
     /// </summary>
     public string? NodeKey { get; set; }
+
+    /// <summary>Changes the options that all data types share, after the other properties and the configuration. Null (the default) changes nothing.</summary>
+    public Func<ReplicationOptions, ReplicationOptions>? Replication { get; set; }
+
+    internal ReplicationOptions Shared { get; set; } = new();
 }

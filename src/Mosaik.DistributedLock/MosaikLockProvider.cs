@@ -5,6 +5,8 @@ using Mosaik.DistributedLock.Driver;
 using Mosaik.Groups;
 using Mosaik.Networking;
 using Mosaik.Primitives;
+using Mosaik.Services.Driver;
+using Mosaik.Services.Protocol;
 using Mosaik.Waiting;
 
 namespace Mosaik.DistributedLock;
@@ -15,12 +17,16 @@ namespace Mosaik.DistributedLock;
 /// with <c>AddMosaikLocks()</c>.
 /// </summary>
 /// <remarks>
-/// This class is thread-safe. Create one instance per node and <see cref="MosaikLockOptions.Name"/>. Waiters acquire a
+/// This class is thread-safe. The providers of one <see cref="MosaikLockOptions.Name"/> on a node share their replica. Waiters acquire a
 /// lock in first-in, first-out order. Under overload, a new caller may take the place of a waiter that has timed out.
 /// </remarks>
 public sealed class MosaikLockProvider
     : IDistributedLockProvider, IDistributedSemaphoreProvider, IDistributedReaderWriterLockProvider, IAsyncDisposable, IDisposable
 {
+    private static readonly DataType Type = new("lock-group") { PartitionHazard = "grant the same lock", AgreesOnTime = true };
+
+    private readonly ServiceRegistry _services;
+    private readonly Instance _instance;
     private readonly LockDriver _driver;
     private int _isDisposed;
 
@@ -35,21 +41,24 @@ public sealed class MosaikLockProvider
     {
         ArgumentNullException.ThrowIfNull(network);
         options ??= new MosaikLockOptions();
-        var safety = options.Safety ?? network.Groups.DefaultSafety;
-        if (safety == Safety.Available)
-            throw Invalid(nameof(options.Safety),
-                "must be Majority or Strict, or both sides of a network partition could grant the same lock. "
-                + "Set Mosaik:Replicas to the number of voting replicas, usually 3");
         if (options.Lease < TimeSpan.FromSeconds(1) || options.Lease > TimeSpan.FromDays(1))
             throw Invalid(nameof(options.Lease), "must be between one second and one day");
         if (string.IsNullOrEmpty(options.Name))
             throw Invalid(nameof(options.Name), "must not be empty");
-        _driver = new LockDriver(
-            network,
-            GroupKey.FromName(UniqueId.From("mosaik.net/locks").Derive(options.Name)),
-            new GroupOptions { Name = options.Name, Safety = safety, AgreesOnTime = true, AffectsReadiness = options.AffectsReadiness, Format = DatumFormat.Postcard },
-            options.Lease,
-            logger ?? NullLogger<MosaikLockProvider>.Instance);
+        var shared = Type.GroupOptionsOf(options.Name, options.Replication?.Invoke(options.Shared) ?? options.Shared, network.Groups.DefaultSafety);
+        var definition = new ServiceDefinition(Type, (StoreId)UniqueId.From("mosaik.net/locks").Derive(options.Name), [], []);
+        _services = network.Services;
+        _instance = _services.Open(definition, shared, Create, open => OptionCheck.Require(
+            open.Driver.Lease == options.Lease, nameof(options.Lease), "must be the same for all lock providers of one name on a node"));
+        _driver = _instance.Driver;
+
+        Instance Create(GroupOptions group)
+        {
+            var instance = new Instance(definition);
+            group = group with { Name = options.Name, Service = instance };
+            instance.Driver = new LockDriver(network, GroupKey.FromName(definition.Store), group, options.Lease, logger ?? NullLogger<MosaikLockProvider>.Instance);
+            return instance;
+        }
     }
 
     /// <summary>The awaitable conditions of the lock group. Locks can be acquired while the group is online.</summary>
@@ -86,12 +95,19 @@ public sealed class MosaikLockProvider
     }
 
     /// <summary>
-    /// Leaves the lock group. Locks that are still held are lost, and become available when the lease expires.
+    /// The node's last provider leaves the lock group. Locks that are still held are then lost, and become available when the lease expires.
     /// </summary>
-    public ValueTask DisposeAsync() => Interlocked.Exchange(ref _isDisposed, 1) == 0 ? _driver.DisposeAsync() : default;
+    public ValueTask DisposeAsync() => Interlocked.Exchange(ref _isDisposed, 1) == 0 ? _services.ReleaseAsync(_instance) : default;
 
     /// <summary>Blocks on <see cref="DisposeAsync"/>, for service providers that are disposed synchronously.</summary>
     void IDisposable.Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
 
     private static MosaikConfigurationException Invalid(string property, string problem) => new($"{nameof(MosaikLockOptions)}.{property}", problem);
+
+    private sealed class Instance(ServiceDefinition definition) : ServiceInstance(definition)
+    {
+        public LockDriver Driver { get; set; } = null!; // set before a provider exists
+
+        public override ValueTask CloseAsync() => Driver.DisposeAsync();
+    }
 }

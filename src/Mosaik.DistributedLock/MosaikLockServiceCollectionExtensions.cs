@@ -1,10 +1,12 @@
 using Medallion.Threading;
+using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
-using Mosaik;
 using Mosaik.DistributedLock;
-using Mosaik.DistributedLock.Driver;
+using Mosaik.Hosting;
+using Mosaik.Hosting.Driver;
+using Mosaik.Hosting.Settings;
 
 // Applications that register services already import this namespace.
 #pragma warning disable IDE0130
@@ -31,18 +33,17 @@ public static class MosaikLockServiceCollectionExtensions
         services.TryAddSingleton(static provider =>
         {
             var options = provider.GetRequiredService<IOptions<MosaikLockOptions>>().Value;
-            var network = (options.NodeKey is { } key ? provider.GetKeyedService<Network>(key) : provider.GetService<Network>())
-                ?? throw new InvalidOperationException(options.NodeKey is null
-                    ? "AddMosaikLocks() requires a Mosaik node. Call services.AddMosaik(\"network name\")."
-                    : "MosaikLockOptions.NodeKey does not match a registered node. "
-                        + $"Call services.AddKeyedMosaik(\"{options.NodeKey}\").");
-            return new MosaikLockProvider(network, options, provider.GetService<ILogger<MosaikLockProvider>>());
+            var node = new SettingsSection(provider.GetService<IConfiguration>(), MosaikBuilder.RootSection);
+            options.Shared = node.Section(options.NodeKey is { } key ? $"Networks:{key}:Locks" : "Locks").Bind(options.Shared);
+            return new MosaikLockProvider(provider.RequireNode("AddMosaikLocks()", options.NodeKey), options, provider.GetService<ILogger<MosaikLockProvider>>());
         });
         services.AddSingleton<IDistributedLockProvider>(static provider => provider.GetRequiredService<MosaikLockProvider>());
 
         // An application may get these from another store.
         services.TryAddSingleton<IDistributedSemaphoreProvider>(static provider => provider.GetRequiredService<MosaikLockProvider>());
         services.TryAddSingleton<IDistributedReaderWriterLockProvider>(static provider => provider.GetRequiredService<MosaikLockProvider>());
-        return services.AddHostedService<LockService>();
+
+        // The other servers need this server's vote even if it never requests a lock.
+        return services.AddHostedService<EagerActivator<MosaikLockProvider>>();
     }
 }

@@ -89,20 +89,8 @@ public sealed partial class MosaikBuilder
     internal static CollectionOptions OptionsOf(NodeStarter starter, string name, Func<CollectionOptions, CollectionOptions>? configure)
     {
         var section = starter.Section.Section("Collections").Section(name);
-        section.RejectUnknownKeys(
-            "Secret", "Safety", "Stored", "AllowBootstrap", "AllowEmptyStart", "AffectsReadiness", "Format", "IgnoreLateWrites", "MayFound");
-        var options = new CollectionOptions();
-        options = options with
-        {
-            Secret = section.Value("Secret", static text => (UniqueId?)UniqueId.From(SettingText.Read(text)), null),
-            Safety = section.Value("Safety", SafetyText.Parse, starter.DefaultSafety),
-            Format = FormatOf(starter, section),
-            IsStored = IsStored(starter, section),
-            AllowBootstrap = AllowsBootstrap(section),
-            AllowEmptyStart = section.Value("AllowEmptyStart", SwitchText.Parse, options.AllowEmptyStart),
-            AffectsReadiness = section.Value("AffectsReadiness", SwitchText.Parse, options.AffectsReadiness),
-            IgnoreLateWrites = section.Value("IgnoreLateWrites", SwitchText.Parse, options.IgnoreLateWrites),
-        };
+        var options = new CollectionOptions { Format = FormatOf(starter, section), IgnoreLateWrites = section.Value("IgnoreLateWrites", SwitchText.Parse, false) };
+        options = Bind(starter, section, options, "IgnoreLateWrites");
         options = configure?.Invoke(options) ?? options;
         if (options.Migration?.Source.Name is not { } source)
             return options;

@@ -37,7 +37,7 @@ public sealed partial class MosaikBuilder
         GroupKey? key = null) => Add(
             "group",
             name,
-            starter => starter.Network.Groups.Join(KeyOf(starter, name, key), () => machine(starter.Services), OptionsOf(starter, name, configure)),
+            starter => starter.Network.Groups.Join(options: OptionsOf(starter, name, configure), key: KeyOf(starter, name, key), machineFactory: () => machine(starter.Services)),
             WithLeadership);
 
     /// <summary>
@@ -56,7 +56,7 @@ public sealed partial class MosaikBuilder
         GroupKey? key = null) => Add(
             "group",
             name,
-            starter => starter.Network.Groups.Join(KeyOf(starter, name, key), () => machine(starter.Services), OptionsOf(starter, name, configure)),
+            starter => starter.Network.Groups.Join(options: OptionsOf(starter, name, configure), key: KeyOf(starter, name, key), machineFactory: () => machine(starter.Services)),
             WithLeadership);
 
     /// <summary>
@@ -71,7 +71,7 @@ public sealed partial class MosaikBuilder
     /// </param>
     /// <returns>This builder.</returns>
     public MosaikBuilder AddGroup(string name, Func<GroupOptions, GroupOptions>? configure = null, GroupKey? key = null) =>
-        Add("group", name, starter => starter.Network.Groups.Join(KeyOf(starter, name, key), OptionsOf(starter, name, configure)), WithLeadership);
+        Add("group", name, starter => starter.Network.Groups.Join(options: OptionsOf(starter, name, configure), key: KeyOf(starter, name, key)), WithLeadership);
 
     /// <summary>Adds access to the group's leadership, for state machines with or without replies.</summary>
     private static NodeComponent WithLeadership<TCommand, TQuery, TResult>(
@@ -82,7 +82,7 @@ public sealed partial class MosaikBuilder
 
     /// <summary>
     /// With a network key, the group key can be derived from the name, because unauthorized nodes cannot join the network. It does not
-    /// depend on the network key, so the group's data survives key rotation.
+    /// depend on the network key, so the group's data survives key rotation. Callers read the options first, which rejects a misspelled key.
     /// </summary>
     private static GroupKey KeyOf(NodeStarter starter, string name, GroupKey? key) =>
         SectionOf(starter, name).Value("Key", GroupKey.FromSecret, null) ?? key
@@ -93,18 +93,8 @@ public sealed partial class MosaikBuilder
 
     private static GroupOptions OptionsOf(NodeStarter starter, string name, Func<GroupOptions, GroupOptions>? configure)
     {
-        var (section, options) = (SectionOf(starter, name), new GroupOptions());
-        options = options with
-        {
-            Name = RecentNames.IsValidName(name) ? name : null,
-            IsHosted = true,
-            Safety = section.Value("Safety", SafetyText.Parse, starter.DefaultSafety),
-            Format = FormatOf(starter, section),
-            IsStored = IsStored(starter, section),
-            AllowBootstrap = AllowsBootstrap(section),
-            AllowEmptyStart = section.Value("AllowEmptyStart", SwitchText.Parse, options.AllowEmptyStart),
-            AffectsReadiness = section.Value("AffectsReadiness", SwitchText.Parse, options.AffectsReadiness),
-        };
+        var section = SectionOf(starter, name);
+        var options = Bind(starter, section, new GroupOptions { Name = RecentNames.IsValidName(name) ? name : null, IsHosted = true, Format = FormatOf(starter, section) }, "Key");
         return configure?.Invoke(options) ?? options;
     }
 
@@ -112,29 +102,14 @@ public sealed partial class MosaikBuilder
     private static DatumFormat? FormatOf(NodeStarter starter, SettingsSection section) =>
         section.Value("Format", FormatText.Parse, null) is var format && format?.Name == starter.DefaultFormat.Name ? starter.DefaultFormat : format;
 
-    /// <summary>Reads <c>AllowBootstrap</c> or its former name. Neither overrides the other: a wrong guess could start a group empty.</summary>
-    private static bool AllowsBootstrap(SettingsSection section)
+    private static T Bind<T>(NodeStarter starter, SettingsSection section, T defaults, string ownKey)
+        where T : ReplicationOptions
     {
-        var current = section.Value("AllowBootstrap", static text => (bool?)SwitchText.Parse(text), null);
-        var former = section.Value("MayFound", static text => (bool?)SwitchText.Parse(text), null);
-        return current is not null && former is not null && current != former
-            ? throw section.Invalid("AllowBootstrap", "contradicts MayFound, which is its former name; remove one of them")
-            : current ?? former ?? true;
+        var options = section.Bind(defaults with { Safety = starter.DefaultSafety }, ownKey, "Format");
+        return options.IsStored == true && starter.Options is { DataDirectory: null }
+            ? throw section.Invalid(section.Text("Stored") is null ? "IsStored" : "Stored", $"is true, so {RootSection}:DataDirectory must be set")
+            : options;
     }
 
-    private static bool? IsStored(NodeStarter starter, SettingsSection section)
-    {
-        var isStored = section.Value("Stored", static text => (bool?)SwitchText.Parse(text), null);
-        return isStored == true && starter.Options is { DataDirectory: null }
-            ? throw section.Invalid("Stored", $"is true, so {RootSection}:DataDirectory must be set")
-            : isStored;
-    }
-
-    private static SettingsSection SectionOf(NodeStarter starter, string name)
-    {
-        var section = starter.Section.Section("Groups").Section(name);
-        section.RejectUnknownKeys(
-            "Key", "Safety", "Stored", "AllowBootstrap", "AllowEmptyStart", "AffectsReadiness", "Format", "MayFound");
-        return section;
-    }
+    private static SettingsSection SectionOf(NodeStarter starter, string name) => starter.Section.Section("Groups").Section(name);
 }

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Mosaik.Collections;
 using Mosaik.Hosting.Driver;
 using Mosaik.Jobs;
 
@@ -19,17 +18,8 @@ public sealed partial class MosaikBuilder
         var registration = new WorkQueueRegistration<T>();
         Add("work queue", name, starter =>
         {
-            var settings = OptionsOf(starter, name, static (CollectionOptions own) => own);
-            var options = new WorkQueueOptions
-            {
-                Secret = settings.Secret,
-                Safety = settings.Safety,
-                Format = settings.Format,
-                IsStored = settings.IsStored,
-                AllowBootstrap = settings.AllowBootstrap,
-                AllowEmptyStart = settings.AllowEmptyStart,
-                AffectsReadiness = settings.AffectsReadiness,
-            };
+            var section = starter.Section.Section("Collections").Section(name);
+            var options = Bind(starter, section, new WorkQueueOptions { Format = FormatOf(starter, section) }, "IgnoreLateWrites");
             options = configure?.Invoke(options) ?? options;
             options.Validate();
 

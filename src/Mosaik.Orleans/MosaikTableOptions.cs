@@ -6,7 +6,7 @@ namespace Mosaik.Orleans;
 public class MosaikTableOptions
 {
     /// <summary>The quorum that stores the table, which must be the same on all silos. Null (the default) uses a majority of <c>Mosaik:Replicas</c>.</summary>
-    public Safety? Safety { get; set; }
+    public Safety? Safety { get => Shared.ExplicitSafety; set => Shared = Shared with { ExplicitSafety = value }; }
 
     /// <summary>How long a read or write waits for a quorum before it throws an <c>OrleansException</c>. The default is 10 s.</summary>
     public TimeSpan Timeout { get; set; } = TimeSpan.FromSeconds(10);
@@ -14,14 +14,19 @@ public class MosaikTableOptions
     /// <summary>
     /// Whether the table is persisted. The default is true, which requires <c>Mosaik:DataDirectory</c>. If false, the data is lost when all silos stop.
     /// </summary>
-    public bool IsStored { get; set; } = true;
+    public bool IsStored { get => Shared.IsStored == true; set => Shared = Shared with { IsStored = value }; }
 
     /// <summary>Whether the silos may create an empty table. The default is true. Set it to false once they hold data.</summary>
-    public bool AllowBootstrap { get; set; } = true;
+    public bool AllowBootstrap { get => Shared.AllowBootstrap; set => Shared = Shared with { AllowBootstrap = value }; }
 
     /// <summary>Whether the table affects the readiness and liveness of the node. The default is true.</summary>
-    public bool AffectsReadiness { get; set; } = true;
+    public bool AffectsReadiness { get => Shared.AffectsReadiness; set => Shared = Shared with { AffectsReadiness = value }; }
 
     /// <summary>The service key of a node registered with <c>AddKeyedMosaik</c>. Null (the default) uses the node of <c>AddMosaik</c>.</summary>
     public string? NodeKey { get; set; }
+
+    /// <summary>Changes the options that all data types share, after the other properties and the configuration. Null (the default) changes nothing.</summary>
+    public Func<ReplicationOptions, ReplicationOptions>? Replication { get; set; }
+
+    internal ReplicationOptions Shared { get; set; } = new() { IsStored = true };
 }

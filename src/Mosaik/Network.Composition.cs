@@ -24,6 +24,7 @@ using Mosaik.Networking.Transport;
 using Mosaik.Primitives;
 using Mosaik.Protocols;
 using Mosaik.Protocols.Driver;
+using Mosaik.Services.Driver;
 using Mosaik.Streams.Driver;
 
 namespace Mosaik;
@@ -204,9 +205,10 @@ public sealed partial class Network
         };
         var subsystem = new GroupsSubsystem(Local, context);
         _groups = subsystem.Groups;
-        _collections = new NetworkCollections(_groups, Streams, LoggerOf("Collections"));
-        _groups.BeforeLeaving = _collections.ReleaseRowsAsync;
-        _jobs = new NetworkJobs(_groups, LoggerOf("Jobs"));
+        var services = new ServiceRegistry(_groups);
+        _collections = new NetworkCollections(services, Streams, LoggerOf("Collections"));
+        _groups.BeforeLeaving = services.BeforeLeavingAsync;
+        _jobs = new NetworkJobs(services, LoggerOf("Jobs"));
         AddMonitor();
         return subsystem;
     }
@@ -216,13 +218,13 @@ public sealed partial class Network
         var peerNames = new PeerNameCache(Local);
         var seeds = DnsSeeds.Count() + SeedsWithId.Sum(static peer => Math.Max(1, peer.Hosts.Count)) + _options.Discovery.BootstrapPeers.Length
             + (_options.Mdns ? 1 : 0) + (_options.DhtNodes.Count > 0 ? 1 : 0);
-        var source = new StatusSource(Discovery, Streams, Groups, Collections, Jobs, peerNames, seeds);
+        var source = new StatusSource(Discovery, Streams, Groups, Jobs, peerNames, seeds);
         _monitor = new NetworkMonitor(Local, source, settings => new Watcher(Discovery, source, settings, HasSockets ? ClosedPortProbe.IsClosedAsync : null));
         if (_options.Name is not null)
             Local.ActivePeerConnected = peerNames.RequestName;
         if (!_options.SharesStatus)
             return;
         Local.Router.Register(WireProtocol.Status, new StatusHandler(NetworkId, source, Local.Links));
-        Local.Router.Register(WireProtocol.Cluster, new ClusterHandler(Groups, Collections));
+        Local.Router.Register(WireProtocol.Cluster, new ClusterHandler(Groups));
     }
 }

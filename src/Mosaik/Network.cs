@@ -15,6 +15,7 @@ using Mosaik.Networking.Transport;
 using Mosaik.Primitives;
 using Mosaik.Protocols;
 using Mosaik.Quic;
+using Mosaik.Services.Driver;
 using Mosaik.Streams;
 using Mosaik.Waiting;
 
@@ -117,6 +118,9 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     /// <summary>Provides replicated maps, sets, lists, values and priority queues.</summary>
     public NetworkCollections Collections =>
         _collections ?? throw new InvalidOperationException("This node was started without groups.");
+
+    /// <summary>The open instances of all data types.</summary>
+    internal ServiceRegistry Services => Collections.Services;
 
     /// <summary>Provides durable work queues for background jobs and events.</summary>
     public NetworkJobs Jobs =>

@@ -29,10 +29,10 @@ internal static class Modules
         ["Groups"] = $"{Node} FileSystem",
         ["Codecs"] = "Waiting Postcard Primitives Groups",
         ["Services"] = $"{Node} Groups Codecs",
-        ["Collections"] = $"{Node} {Replication} Tables",
+        ["Collections"] = $"{Node} {Replication}",
         ["Tables"] = $"{Node} {Replication} Collections",
         ["Caching"] = $"{Node} {Replication} Streams Collections",
-        ["Jobs"] = $"{Node} {Replication} Collections",
+        ["Jobs"] = $"{Node} {Replication}",
         ["Monitoring"] = $"Waiting Postcard Primitives Diagnostics Networking Discovery Streams {Replication} {DataTypes}",
         ["Mosaik"] = $"{Node} Mdns Mainline Relay Streams Protocols {Replication} {DataTypes} Monitoring",
         ["Hosting"] = $"Quic Primitives Networking Discovery Streams {Replication} {DataTypes} Monitoring Mosaik",
@@ -42,8 +42,8 @@ internal static class Modules
         ["Tickets"] = "Waiting Postcard Primitives Diagnostics Networking Discovery Mosaik",
         ["ServiceDiscovery"] = "Waiting Primitives Networking Discovery Protocols Mosaik",
         ["Aspire"] = "Primitives Networking Mosaik",
-        ["DistributedLock"] = "Waiting Postcard Quic Primitives Networking Discovery Groups Services Mosaik",
-        ["Orleans"] = $"Waiting Postcard Primitives Networking Discovery {Replication} Collections Tables Mosaik",
+        ["DistributedLock"] = "Waiting Postcard Quic Primitives Networking Discovery Groups Services Mosaik Hosting",
+        ["Orleans"] = $"Waiting Postcard Primitives Networking Discovery {Replication} Collections Tables Mosaik Hosting",
         ["Testing"] = "Waiting Postcard Quic Primitives Networking Discovery Streams Mosaik",
     }.ToDictionary(static entry => entry.Key, static entry => entry.Value.Split(' '));
 

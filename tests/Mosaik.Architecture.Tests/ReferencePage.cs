@@ -23,6 +23,8 @@ internal static class ReferencePage
         `MOSAIK_RECORD_API=1 dotnet run --project tests/Mosaik.Architecture.Tests -- -class "*CompatibilityTests"`.
         """;
 
+    private const BindingFlags Declared = BindingFlags.Public | BindingFlags.Instance | BindingFlags.DeclaredOnly;
+
     private static readonly Assembly Library = typeof(Network).Assembly;
     private static readonly XmlDocumentation Documentation = new(Library);
 
@@ -35,14 +37,15 @@ internal static class ReferencePage
             yield return "";
             yield return $"## {NameOf(type)}";
             yield return "";
-            yield return Documentation.Of(type);
+            yield return Documentation.Of(type)
+                + (type.BaseType is { BaseType: not null, Name: var parent } ? $" It also has all [{parent}](#{parent.ToLowerInvariant()})." : "");
             yield return "";
             yield return "| Option | Type | Default | Description |";
             yield return "|---|---|---|---|";
             var defaults = Activator.CreateInstance(type.IsGenericType ? type.MakeGenericType(typeof(int)) : type)!; // never null for a class
-            foreach (var property in type.GetProperties().Where(IsListed).OrderBy(static p => p.MetadataToken))
+            foreach (var property in type.GetProperties(Declared).Where(IsListed).OrderBy(static p => p.MetadataToken))
             {
-                var value = defaults.GetType().GetProperty(property.Name)!.GetValue(defaults); // the closed generic type has the same properties
+                var value = defaults.GetType().GetProperty(property.Name, Declared)!.GetValue(defaults); // the closed generic type has the same properties
                 yield return $"| `{property.Name}` | `{NameOf(property.PropertyType)}` | {DefaultOf(value)} | {Documentation.Of(property)} |";
             }
         }

@@ -3,6 +3,7 @@ using System.Threading.Channels;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using Mosaik.Hosting.Driver;
 using Mosaik.Primitives;
 using Mosaik.Streams;
 using Mosaik.Waiting;

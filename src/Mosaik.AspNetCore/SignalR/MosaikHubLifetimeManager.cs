@@ -4,6 +4,7 @@ using Microsoft.AspNetCore.SignalR.Protocol;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
+using Mosaik.Hosting.Driver;
 using Mosaik.Primitives;
 using Mosaik.Waiting;
 
@@ -32,11 +33,7 @@ internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManage
     {
         var settings = options.Value;
         settings.Validate();
-        var network = (settings.NodeKey is { } key ? services.GetKeyedService<Network>(key) : services.GetService<Network>())
-            ?? throw new InvalidOperationException(settings.NodeKey is null
-                ? "AddSignalR().AddMosaik() requires a Mosaik node. Call builder.Services.AddMosaik(\"network name\")."
-                : "MosaikSignalROptions.NodeKey does not match a registered node. "
-                    + $"Call builder.Services.AddKeyedMosaik(\"{settings.NodeKey}\").");
+        var network = services.RequireNode("AddSignalR().AddMosaik()", settings.NodeKey);
         string[] names = [.. thisHub.Value.SupportedProtocols ?? allHubs.Value.SupportedProtocols ?? []];
         _protocols = [.. names.Select(name => protocols.GetProtocol(name, names)).OfType<IHubProtocol>().Distinct()];
         (_maxBytesPerClient, _logger) = (settings.MaxBytesPerClient, loggers.CreateLogger("Mosaik.SignalR"));

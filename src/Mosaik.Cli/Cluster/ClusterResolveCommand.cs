@@ -41,7 +41,7 @@ internal static class ClusterResolveCommand
         if (choice is null)
         {
             await errors.WriteLineAsync(
-                "Save the collections and tables that you need with 'export --from NODE'. Then run this command with --keep older or --keep younger.");
+                "Save the collections, tables and work queues that you need with 'export --from NODE'. Then run this command with --keep older or --keep younger.");
             return ExitCode.Unhealthy;
         }
 
@@ -56,7 +56,7 @@ internal static class ClusterResolveCommand
             node.Parsed,
             [
                 "The writes of a discarded history are not merged. A node with a disk sets its files aside, and a node without one loses them.",
-                "The waiting jobs of a discarded work queue will not run.",
+                "The waiting jobs of a discarded work queue will not run. Save them first with 'mosaik jobs export --from NODE'.",
             ],
             cancellation);
         var (current, resolved) = (await FindAsync(session, cancellation), new List<GroupId>());

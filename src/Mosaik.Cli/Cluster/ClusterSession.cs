@@ -1,6 +1,5 @@
 using Mosaik.Cli.Commands;
 using Mosaik.Cli.Folders;
-using Mosaik.Collections.Protocol;
 using Mosaik.Groups;
 using Mosaik.Monitoring.Driver;
 using Mosaik.Monitoring.Driver.Operations;
@@ -87,5 +86,5 @@ internal sealed class ClusterSession(Node node, TimeSpan wait, UniqueId? secret,
     public ValueTask DisposeAsync() => _watcher.DisposeAsync();
 
     private GroupKey? KeyOf(MemberReport member) =>
-        Array.Find<GroupKey?>([CollectionKind.KeyOf(member.Store, secret), groupKey], key => key is not null && MemberReport.CheckOf(key) == member.KeyCheck);
+        Array.Find<GroupKey?>([GroupKey.FromName(member.Store, secret), groupKey], key => key is not null && MemberReport.CheckOf(key) == member.KeyCheck);
 }

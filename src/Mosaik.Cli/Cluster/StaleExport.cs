@@ -1,12 +1,12 @@
 using System.CommandLine;
 using Mosaik.Cli.Collections;
-using Mosaik.Collections.Protocol;
 using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Monitoring.Protocol.Operations;
+using Mosaik.Services.Protocol;
 
 namespace Mosaik.Cli.Cluster;
 
-/// <summary>Exports one running member's copy of a collection, which needs no leader and no disk.</summary>
+/// <summary>Exports one running member's copy of a collection or work queue, which needs no leader and no disk.</summary>
 internal static class StaleExport
 {
     public static Option<string> From { get; } = new("--from")
@@ -17,9 +17,10 @@ internal static class StaleExport
     };
 
     /// <summary>Returns false, and writes nothing, if no node was chosen and the collection has a leader.</summary>
-    public static async Task<bool> TryRunAsync(ClusterSession session, CollectionKind kind, string name, CancellationToken cancellation)
+    public static async Task<bool> TryRunAsync(Node node, DataType kind, string name, TimeSpan wait, CancellationToken cancellation)
     {
-        var (parsed, from) = (session.Node.Parsed, session.Node.Parsed.GetValue(From));
+        var (parsed, from) = (node.Parsed, node.Parsed.GetValue(From));
+        await using var session = new ClusterSession(node, wait, CollectionCommands.SecretOf(parsed), groupKey: null);
         var members = (await session.SurveyAsync(name, cancellation)).SelectMany(static group => group)
             .Where(member => from is null || session.IsNamed(member.Node, from)).ToList();
         if (from is null && members.Exists(static member => member.Has(MemberReportFlags.HasLeader)))
@@ -36,13 +37,13 @@ internal static class StaleExport
         if (content is null)
             throw new ToolException($"{session.NameOf(source.Node)} has refused the export: {refusal}");
         if (CollectionShape.Parse(content.Description, static type => new RawType(type)) is not { } shape || shape.Kind != kind
-            || items.Exists(item => item.Parts.Length != shape.Types.Length))
+            || items.Exists(item => item.Parts.Length < shape.Types.Length))
             throw new ToolException($"'{name}' is a {content.Description}, which this command cannot export");
         shape.ApplyLayout(LayoutRecord.Parse(content.Layout));
         await parsed.InvocationConfiguration.Error.WriteLineAsync(
             $"warning: the data may be stale. It is the copy on {session.NameOf(source.Node)}, which has applied {source.Committed} of its {source.Log.Index} log entries, "
             + "and no leader has confirmed it");
-        ItemExport.Write(parsed, items.Select(item => shape.RowOf(i => item.Parts[i], item.ExpiresAt)), items.Count, cancellation);
+        ItemExport.Write(parsed, items.Select(shape.RowOf), items.Count, cancellation);
         return true;
     }
 }

@@ -165,12 +165,12 @@ internal static class CollectionCommands
         var title = $"{kind} '{parsed.GetRequiredValue(Name)}'";
         var wait = parsed.GetValue(Wait) ?? TimeSpan.FromSeconds(15);
         var secret = SecretOf(parsed);
-        if (parsed.GetValue(StaleExport.From) is not null && await TryExportCopyAsync(node, kind, secret, wait, cancellation).ConfigureAwait(false))
+        if (parsed.GetValue(StaleExport.From) is not null && await StaleExport.TryRunAsync(node, CollectionShape.KindOf(kind), parsed.GetRequiredValue(Name), wait, cancellation).ConfigureAwait(false))
             return ExitCode.Success;
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         timeout.CancelAfter(wait);
         var (shape, safety) = await FindAsync(node, kind, title, secret, wait, timeout.Token, cancellation).ConfigureAwait(false);
-        var collection = Open(node, shape, safety, secret, verb);
+        var collection = Open(node, shape, safety, secret);
         await using var open = collection.Reader.ConfigureAwait(false);
 
         // An export works without a leader and reports that itself, so the advice to start a writer would mislead.
@@ -183,7 +183,7 @@ internal static class CollectionCommands
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
             if (verb == Export && safety != Safety.Available && parsed.GetValue(Prefix) is null
-                && await TryExportCopyAsync(node, kind, secret, wait, cancellation).ConfigureAwait(false))
+                && await StaleExport.TryRunAsync(node, CollectionShape.KindOf(kind), parsed.GetRequiredValue(Name), wait, cancellation).ConfigureAwait(false))
                 return ExitCode.Success;
             throw new ToolException(
                 $"the {title} has no leader, or its data did not arrive within {DurationText.Format(wait)}; run 'mosaik status' to see why, or increase --wait");
@@ -212,12 +212,6 @@ internal static class CollectionCommands
         return ExitCode.Success;
     }
 
-    private static async Task<bool> TryExportCopyAsync(Node node, string kind, UniqueId? secret, TimeSpan wait, CancellationToken cancellation)
-    {
-        await using var session = new ClusterSession(node, wait, secret, groupKey: null);
-        return await StaleExport.TryRunAsync(session, CollectionShape.KindOf(kind), node.Parsed.GetRequiredValue(Name), cancellation).ConfigureAwait(false);
-    }
-
     /// <summary>
     /// Determines the types and safety mode. Without <c>--member</c>, waits for an existing member, because a write would otherwise be lost
     /// on exit.
@@ -226,7 +220,7 @@ internal static class CollectionCommands
         Node node, string kind, string title, UniqueId? secret, TimeSpan wait, CancellationToken timeout, CancellationToken cancellation)
     {
         var (parsed, known) = (node.Parsed, CollectionShape.KindOf(kind));
-        var arguments = Array.ConvertAll(CollectionShape.RolesOf(known), static role => role.ToUpperInvariant());
+        var arguments = Array.ConvertAll(known.Roles, static role => role.ToUpperInvariant());
         var assumed = new CollectionShape(known, Array.ConvertAll(arguments, a => TypeOf(parsed.CommandResult, a)!)); // a wrong name is a usage error
         if (kind == "table" && parsed.GetResult(Value) is not { Implicit: false })
             assumed.Types[^1] = new RawType(DatumFormat.Json().WireName!); // only postcard has no name
@@ -260,7 +254,7 @@ internal static class CollectionCommands
         }
     }
 
-    private static TextCollection Open(Node node, CollectionShape shape, Safety safety, UniqueId? secret, Verb verb)
+    private static TextCollection Open(Node node, CollectionShape shape, Safety safety, UniqueId? secret)
     {
         var (parsed, isMember) = (node.Parsed, node.Parsed.GetValue(Member));
         var options = new CollectionOptions
@@ -273,8 +267,7 @@ internal static class CollectionCommands
             // If a temporary client became the leader, it could bootstrap a second, empty collection.
             Preference = isMember ? LeadershipPreference.Normal : LeadershipPreference.Observer,
         };
-        return new CollectionOpener(
-            node.Network.Collections, parsed.GetRequiredValue(Name), options, parsed.GetValue(Capacity) ?? ulong.MaxValue, verb.Writes || isMember)
+        return new CollectionOpener(node.Network.Collections, parsed.GetRequiredValue(Name), options, parsed.GetValue(Capacity) ?? ulong.MaxValue)
         {
             Prefix = parsed.GetValue(Prefix),
             Lifetime = parsed.GetValue(Ttl) ?? RowLifetime.Unlimited,

@@ -1,5 +1,5 @@
 using Mosaik.Collections;
-using Mosaik.Collections.Protocol;
+using Mosaik.Tables.Protocol;
 
 namespace Mosaik.Cli.Collections;
 
@@ -10,9 +10,7 @@ namespace Mosaik.Cli.Collections;
 /// <param name="Name">The name of the collection.</param>
 /// <param name="Options">The options of the collection.</param>
 /// <param name="Capacity">The maximum number of entries in a queue.</param>
-/// <param name="IsWriter">Whether to open the collection for writing.</param>
-internal sealed record CollectionOpener(
-    NetworkCollections Collections, string Name, CollectionOptions Options, ulong Capacity, bool IsWriter)
+internal sealed record CollectionOpener(NetworkCollections Collections, string Name, CollectionOptions Options, ulong Capacity)
 {
     /// <summary>The prefix of the keys that are read from a table; null for all keys.</summary>
     public string? Prefix { get; init; }
@@ -22,7 +20,7 @@ internal sealed record CollectionOpener(
 
     public TextCollection Open(CollectionShape shape) => shape.Types switch
     {
-        [var key, var value] => key.Accept(new MapKey(this, value, shape.Kind == CollectionKind.Table)),
+        [var key, var value] => key.Accept(new MapKey(this, value, shape.Kind is TableKind)),
         [var priority, var key, var value] => priority.Accept(new QueuePriority(this, key, value)),
         var types => types[0].Accept(new Element(this, shape.Kind.Name)),
     };
@@ -44,11 +42,7 @@ internal sealed record CollectionOpener(
         where TKey : notnull
     {
         public TextCollection Visit<T>(TextType<T> type)
-            where T : notnull => new TextMap<TKey, T>(
-            Opener.IsWriter
-                ? Opener.Collections.Map<TKey, T>(Opener.Name, Opener.Options)
-                : Opener.Collections.MapReader<TKey, T>(Opener.Name, Opener.Options),
-            Key, type);
+            where T : notnull => new TextMap<TKey, T>(Opener.Collections.Map<TKey, T>(Opener.Name, Opener.Options), Key, type);
     }
 
     private sealed record QueuePriority(CollectionOpener Opener, TextType Key, TextType Value) : ITextTypeVisitor
@@ -70,10 +64,7 @@ internal sealed record CollectionOpener(
     {
         public TextCollection Visit<T>(TextType<T> type)
             where T : notnull => new TextQueue<TPriority, TKey, T>(
-            Opener.IsWriter
-                ? Opener.Collections.PriorityQueue<TPriority, TKey, T>(Opener.Name, Opener.Capacity, Opener.Options)
-                : Opener.Collections.PriorityQueueReader<TPriority, TKey, T>(Opener.Name, Opener.Capacity, Opener.Options),
-            Priority, Key, type);
+            Opener.Collections.PriorityQueue<TPriority, TKey, T>(Opener.Name, Opener.Capacity, Opener.Options), Priority, Key, type);
     }
 
     private sealed record Element(CollectionOpener Opener, string Kind) : ITextTypeVisitor
@@ -82,16 +73,12 @@ internal sealed record CollectionOpener(
             where T : notnull
         {
             var (collections, name, options) = (Opener.Collections, Opener.Name, Opener.Options);
-            return (Kind, Opener.IsWriter) switch
+            return Kind switch
             {
-                ("set", true) => new TextSet<T>(collections.Set<T>(name, options), type),
-                ("set", false) => new TextSet<T>(collections.SetReader<T>(name, options), type),
-                ("vec", true) => new TextVec<T>(collections.Vec<T>(name, options), type),
-                ("vec", false) => new TextVec<T>(collections.VecReader<T>(name, options), type),
-                ("register", true) => new TextValue<T>(collections.Register<T>(name, options), type),
-                ("register", false) => new TextValue<T>(collections.RegisterReader<T>(name, options), type),
-                ("once", true) => new TextValue<T>(collections.Once<T>(name, options), type),
-                _ => new TextValue<T>(collections.OnceReader<T>(name, options), type),
+                "set" => new TextSet<T>(collections.Set<T>(name, options), type),
+                "vec" => new TextVec<T>(collections.Vec<T>(name, options), type),
+                "register" => new TextValue<T>(collections.Register<T>(name, options), type),
+                _ => new TextValue<T>(collections.Once<T>(name, options), type),
             };
         }
     }

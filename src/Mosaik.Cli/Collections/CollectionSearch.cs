@@ -1,4 +1,3 @@
-using Mosaik.Collections;
 using Mosaik.Collections.Protocol;
 using Mosaik.Discovery;
 using Mosaik.Groups;
@@ -9,7 +8,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Cli.Collections;
 
 /// <summary>
-/// Finds the types and the safety mode of a collection in its members' announcements (docs/protocol/definitions.md#announcements).
+/// Finds the types and the safety mode of a collection or work queue in its members' announcements (docs/protocol/definitions.md#announcements).
 /// </summary>
 /// <param name="node">The command's node.</param>
 /// <param name="name">The name of the collection.</param>
@@ -29,7 +28,7 @@ internal sealed class CollectionSearch(Node node, string name, CollectionShape a
     /// <summary>Describes a collection of the same name that the command cannot open, if a member has announced one.</summary>
     public string? Mismatch { get; private set; }
 
-    private GroupKey Key => CollectionKind.KeyOf(StoreId.From(name), Secret);
+    private GroupKey Key => GroupKey.FromName(StoreId.From(name), Secret);
 
     /// <summary>Waits until a member of the collection is known.</summary>
     public async Task<(CollectionShape Shape, Safety Safety)> FindAsync(CancellationToken cancellation)
@@ -86,11 +85,6 @@ internal sealed class CollectionSearch(Node node, string name, CollectionShape a
         return shape;
     }
 
-    private GroupId BaseIdOf(CollectionShape shape)
-    {
-        var (kind, capacity) = (shape.Kind, shape.Kind == CollectionKind.PriorityQueue ? Capacity : default(ulong?));
-        return GroupIdentity.IdOf(
-            Key, new GroupOptions().Consensus, kind.GroupSignatureOf(kind.SignatureOf(StoreId.From(name), shape.WireNames, capacity)),
-            kind.SyncSignatureOf(shape.WireNames, capacity, new CollectionOptions().Sync), [], Safety.Available);
-    }
+    private GroupId BaseIdOf(CollectionShape shape) => (shape.Kind == CollectionKind.PriorityQueue ? CollectionKind.PriorityQueue with { Capacity = Capacity } : shape.Kind)
+        .BaseIdOf(name, shape.WireNames, new ReplicationOptions { Secret = Secret });
 }

@@ -4,7 +4,7 @@ using Mosaik.Collections;
 namespace Mosaik.Cli.Collections;
 
 /// <summary>Adapts a map for <c>mosaik map</c>.</summary>
-internal sealed class TextMap<TKey, TValue>(MapReader<TKey, TValue> map, TextType<TKey> keys, TextType<TValue> values) : TextCollection(map)
+internal sealed class TextMap<TKey, TValue>(Map<TKey, TValue> map, TextType<TKey> keys, TextType<TValue> values) : TextCollection(map)
     where TKey : notnull
     where TValue : notnull
 {
@@ -16,18 +16,14 @@ internal sealed class TextMap<TKey, TValue>(MapReader<TKey, TValue> map, TextTyp
         return map.TryGetValue(parsed, out var value) ? Row(parsed, value) : null;
     }
 
-    public override ValueTask<Revision> WriteAsync(string verb, string[] arguments, CancellationToken cancellation)
-    {
-        var writer = (Map<TKey, TValue>)map; // write commands open a writer
-        return verb == "set"
-            ? writer.SetAsync(keys.Parse(arguments[0]), values.Parse(arguments[1]), cancellation)
-            : writer.RemoveAsync(keys.Parse(arguments[0]), cancellation);
-    }
+    public override ValueTask<Revision> WriteAsync(string verb, string[] arguments, CancellationToken cancellation) => verb == "set"
+        ? map.SetAsync(keys.Parse(arguments[0]), values.Parse(arguments[1]), cancellation)
+        : map.RemoveAsync(keys.Parse(arguments[0]), cancellation);
 
     public override Task ImportAsync(ItemImport import, CancellationToken cancellation) => import.RunAsync(
         ["key", "value"],
         item => KeyValuePair.Create(keys.Read(item, "key"), values.Read(item, "value")),
-        items => ((Map<TKey, TValue>)map).SetManyAsync(items, cancellation),
+        items => map.SetManyAsync(items, cancellation),
         cancellation);
 
     public override async IAsyncEnumerable<TextChange> WatchAsync([EnumeratorCancellation] CancellationToken cancellation)

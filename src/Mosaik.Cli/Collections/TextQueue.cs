@@ -5,7 +5,7 @@ namespace Mosaik.Cli.Collections;
 
 /// <summary>Adapts a priority queue for <c>mosaik queue</c>.</summary>
 internal sealed class TextQueue<TPriority, TKey, TValue>(
-    PriorityQueueReader<TPriority, TKey, TValue> queue, TextType<TPriority> priorities, TextType<TKey> keys, TextType<TValue> values)
+    PriorityQueue<TPriority, TKey, TValue> queue, TextType<TPriority> priorities, TextType<TKey> keys, TextType<TValue> values)
     : TextCollection(queue)
     where TPriority : notnull
     where TKey : notnull
@@ -15,18 +15,14 @@ internal sealed class TextQueue<TPriority, TKey, TValue>(
 
     public override TextRow? Find(string key) => queue.Snapshot().TryGet(keys.Parse(key), out var entry) ? Row(entry) : null;
 
-    public override ValueTask<Revision> WriteAsync(string verb, string[] arguments, CancellationToken cancellation)
-    {
-        var writer = (PriorityQueue<TPriority, TKey, TValue>)queue; // write commands open a writer
-        return verb == "set"
-            ? writer.SetAsync(priorities.Parse(arguments[0]), keys.Parse(arguments[1]), values.Parse(arguments[2]), cancellation)
-            : writer.RemoveAsync(keys.Parse(arguments[0]), cancellation);
-    }
+    public override ValueTask<Revision> WriteAsync(string verb, string[] arguments, CancellationToken cancellation) => verb == "set"
+        ? queue.SetAsync(priorities.Parse(arguments[0]), keys.Parse(arguments[1]), values.Parse(arguments[2]), cancellation)
+        : queue.RemoveAsync(keys.Parse(arguments[0]), cancellation);
 
     public override Task ImportAsync(ItemImport import, CancellationToken cancellation) => import.RunAsync(
         ["priority", "key", "value"],
         item => new PriorityEntry<TPriority, TKey, TValue>(priorities.Read(item, "priority"), keys.Read(item, "key"), values.Read(item, "value")),
-        items => ((PriorityQueue<TPriority, TKey, TValue>)queue).SetManyAsync(items, cancellation),
+        items => queue.SetManyAsync(items, cancellation),
         cancellation);
 
     public override async IAsyncEnumerable<TextChange> WatchAsync([EnumeratorCancellation] CancellationToken cancellation)

@@ -4,23 +4,19 @@ using Mosaik.Collections;
 namespace Mosaik.Cli.Collections;
 
 /// <summary>Adapts a set for <c>mosaik set</c>.</summary>
-internal sealed class TextSet<T>(SetReader<T> set, TextType<T> elements) : TextCollection(set)
+internal sealed class TextSet<T>(Set<T> set, TextType<T> elements) : TextCollection(set)
     where T : notnull
 {
     public override IEnumerable<TextRow> Rows => set.Select(Row);
 
     public override TextRow? Find(string key) => set.Contains(elements.Parse(key)) ? Row(elements.Parse(key)) : null;
 
-    public override ValueTask<Revision> WriteAsync(string verb, string[] arguments, CancellationToken cancellation)
-    {
-        var writer = (Set<T>)set; // write commands open a writer
-        return verb == "add"
-            ? writer.AddAsync(elements.Parse(arguments[0]), cancellation)
-            : writer.RemoveAsync(elements.Parse(arguments[0]), cancellation);
-    }
+    public override ValueTask<Revision> WriteAsync(string verb, string[] arguments, CancellationToken cancellation) => verb == "add"
+        ? set.AddAsync(elements.Parse(arguments[0]), cancellation)
+        : set.RemoveAsync(elements.Parse(arguments[0]), cancellation);
 
     public override Task ImportAsync(ItemImport import, CancellationToken cancellation) => import.RunAsync(
-        ["element"], item => elements.Read(item, "element"), items => ((Set<T>)set).AddManyAsync(items, cancellation), cancellation);
+        ["element"], item => elements.Read(item, "element"), items => set.AddManyAsync(items, cancellation), cancellation);
 
     public override async IAsyncEnumerable<TextChange> WatchAsync([EnumeratorCancellation] CancellationToken cancellation)
     {

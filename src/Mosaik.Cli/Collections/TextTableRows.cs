@@ -73,7 +73,7 @@ internal sealed class TextTableRows<TKey, TValue>(Table<TKey, TValue> table, Tex
 
     public override async IAsyncEnumerable<TextChange> WatchAsync([EnumeratorCancellation] CancellationToken cancellation)
     {
-        await foreach (var change in table.ChangesAsync(default, cancellation).ConfigureAwait(false))
+        await foreach (var change in table.WatchAsync(default, cancellation).ConfigureAwait(false))
         {
             yield return change.Row is { } row ? new TextChange("set", Row(row))
                 : change.Kind == TableChangeKind.Reset ? new TextChange("reset", new TextRow())

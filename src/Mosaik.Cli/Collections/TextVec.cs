@@ -4,25 +4,21 @@ using Mosaik.Collections;
 namespace Mosaik.Cli.Collections;
 
 /// <summary>Adapts a list for <c>mosaik vec</c>.</summary>
-internal sealed class TextVec<T>(VecReader<T> vec, TextType<T> elements) : TextCollection(vec)
+internal sealed class TextVec<T>(Vec<T> vec, TextType<T> elements) : TextCollection(vec)
     where T : notnull
 {
     public override IEnumerable<TextRow> Rows => vec.Select((element, index) => Row(index, element));
 
     public override TextRow? Find(string key) => vec.TryGet(IndexOf(key), out var element) ? Row(IndexOf(key), element) : null;
 
-    public override ValueTask<Revision> WriteAsync(string verb, string[] arguments, CancellationToken cancellation)
-    {
-        var writer = (Vec<T>)vec; // write commands open a writer
-        return verb == "push"
-            ? writer.PushBackAsync(elements.Parse(arguments[0]), cancellation)
-            : writer.RemoveAtAsync(IndexOf(arguments[0]), cancellation);
-    }
+    public override ValueTask<Revision> WriteAsync(string verb, string[] arguments, CancellationToken cancellation) => verb == "push"
+        ? vec.PushBackAsync(elements.Parse(arguments[0]), cancellation)
+        : vec.RemoveAtAsync(IndexOf(arguments[0]), cancellation);
 
     public override Task ImportAsync(ItemImport import, CancellationToken cancellation) => vec.Count > 0
         ? throw new ToolException("the list is not empty, so an import could duplicate its elements; nothing was imported")
         : import.RunAsync(
-            ["element"], item => elements.Read(item, "element"), items => ((Vec<T>)vec).PushBackManyAsync(items, cancellation), cancellation);
+            ["element"], item => elements.Read(item, "element"), items => vec.PushBackManyAsync(items, cancellation), cancellation);
 
     /// <summary>Reports every element from the first changed index onward.</summary>
     public override async IAsyncEnumerable<TextChange> WatchAsync([EnumeratorCancellation] CancellationToken cancellation)

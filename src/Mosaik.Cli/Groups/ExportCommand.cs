@@ -4,13 +4,14 @@ using Mosaik.Cli.Folders;
 using Mosaik.Cli.Values;
 using Mosaik.Codecs.Json;
 using Mosaik.Codecs.Protocol;
+using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
 using Mosaik.Groups;
 using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Groups.Protocol.Raft;
-using Mosaik.Tables.Protocol;
+using Mosaik.Services.Protocol;
 
 namespace Mosaik.Cli.Groups;
 
@@ -20,7 +21,7 @@ internal static class ExportCommand
     public static Command Create()
     {
         var command = new Command(
-            "export", "Writes one member's copy of a collection as JSON Lines, without a network. Safe to use while the node is running.")
+            "export", "Writes one member's copy of a collection or work queue as JSON Lines, without a network. Safe to use while the node is running.")
         {
             GroupCommands.Group, ItemExport.Target, GroupCommands.Data,
         };
@@ -37,11 +38,11 @@ internal static class ExportCommand
         var shape = CollectionShape.Parse(GroupFile.DescriptionOf(group.Metadata.Label), static name => new RawType(name))
             ?? throw new ToolException($"group {id:S} is a state machine, not a collection; use 'mosaik group backup'");
         shape.ApplyLayout(group.Metadata.Layout is { } layout ? LayoutRecord.Parse(layout) : null);
-        var items = shape.Kind == CollectionKind.Table
-            ? RowsOf(group, cancellation)
-            : ItemsOf(group, new Replica(CreateCore(shape), node.Peer, TimeProvider.System.GetUtcNow, TimeSpan.Zero), cancellation);
-        var rows = items.Select(item => shape.RowOf(i => item.Part(i).ToArray(), (item as TableItem)?.ExpiresAt ?? 0));
-        ItemExport.Write(parsed, rows, items.Count, cancellation);
+        var state = shape.Kind.CreateOfflineReplica() is { } replica ? StateOf(group, replica, shape.Kind.AgreesOnTime, cancellation)
+            : shape.Kind is CollectionKind kind
+                ? kind.Export(ItemsOf(group, new Replica(CreateCore(shape), node.Peer, TimeProvider.System.GetUtcNow, TimeSpan.Zero), cancellation))
+            : throw new ToolException($"the directory of a {shape.Kind.Name} cannot be exported; use 'mosaik group backup'");
+        ItemExport.Write(parsed, state.Items.Select(shape.RowOf), state.Count, cancellation);
     }
 
     private static CollectionCore CreateCore(CollectionShape shape)
@@ -56,25 +57,23 @@ internal static class ExportCommand
             : throw new ToolException("the directory of a queue does not record its capacity and order; use 'mosaik queue export' with a running member");
     }
 
-    private static List<StoredItem> ItemsOf(StoredGroup group, Replica replica, CancellationToken cancellation)
+    private static Tree<StoredItem> ItemsOf(StoredGroup group, Replica replica, CancellationToken cancellation)
     {
         Replay(group, (chunks, cursor) => new ItemSnapshotStore(replica).Restore(chunks, cursor), command => replica.Core.Apply(command.ToArray()), cancellation);
-        return [.. replica.Core.FreezeItems()];
+        return replica.Core.FreezeItems();
     }
 
-    private static List<StoredItem> RowsOf(StoredGroup group, CancellationToken cancellation)
+    private static ExportedState StateOf(StoredGroup group, OfflineReplica replica, bool agreesOnTime, CancellationToken cancellation)
     {
         // The group's time precedes the snapshot and each command.
-        var table = new TableCore(TableLimits.Default);
-        Replay(group, (chunks, _) => table.Load(new(chunks.Skip(1))), Apply, cancellation);
-        List<StoredItem> rows = [.. table.Freeze().Items];
-        return rows.FindAll(static row => row is TableItem { Owner: 0 });
+        Replay(group, (chunks, _) => replica.Load(new(chunks.Skip(agreesOnTime ? 1 : 0))), agreesOnTime ? Apply : command => replica.Apply(command, 0), cancellation);
+        return replica.Export();
 
         void Apply(ReadOnlySpan<byte> command)
         {
             if (!AgreedClock.TryRead(ref command, out var time))
                 throw new InvalidDataException("A command lacks its time.");
-            table.Apply(command, term: 0, time);
+            replica.Apply(command, time);
         }
     }
 

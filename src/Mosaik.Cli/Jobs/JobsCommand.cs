@@ -1,15 +1,19 @@
 using System.CommandLine;
+using Mosaik.Cli.Cluster;
 using Mosaik.Cli.Collections;
 using Mosaik.Cli.Commands;
 using Mosaik.Cli.Groups;
 using Mosaik.Codecs.Json;
+using Mosaik.Groups;
+using Mosaik.Hosting.Settings;
+using Mosaik.Jobs;
 using Mosaik.Jobs.Driver;
 using Mosaik.Jobs.Protocol;
 using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Jobs;
 
-/// <summary><c>mosaik jobs list|running|dead|requeue|remove|remove-group</c>.</summary>
+/// <summary><c>mosaik jobs list|running|dead|export|requeue|remove|remove-group</c>.</summary>
 internal static class JobsCommand
 {
     private static readonly Argument<string> Queue = GroupCommands.NonEmptyArgument("QUEUE", "The name of the work queue.");
@@ -32,6 +36,7 @@ internal static class JobsCommand
         List(),
         WithQueueAction(new("running", "Prints the running jobs of a queue, the longest-running first.") { Queue, Limit }, static (node, queue, _) => PrintAsync(node, queue, isDead: false)),
         WithQueueAction(new("dead", "Prints the dead letters of a queue with their errors.") { Queue, Group, Limit }, static (node, queue, _) => PrintAsync(node, queue, isDead: true)),
+        WithQueueAction(new("export", "Writes all jobs of a queue, including its dead letters, as JSON Lines.") { Queue, ItemExport.Target, StaleExport.From }, ExportAsync),
         CreateDeadLetterCommand("requeue", "Runs dead letters again.", Verb.Requeue),
         CreateDeadLetterCommand("remove", "Deletes dead letters.", Verb.Remove),
         WithQueueAction(new("remove-group", "Deletes a consumer group that has no workers, with all its jobs.") { Queue, RetiredGroup }, RemoveGroupAsync),
@@ -75,16 +80,55 @@ internal static class JobsCommand
         CollectionCommands.Secret.AddTo(command);
         NodeOptions.AddTo(command, hasDataOption: false);
         command.SetAction((parsed, cancellation) => Node.RunAsync(
-            parsed, NodeSettings.Of(parsed) with { ShowsAddress = false, Goal = "the work queue answered" }, RunAsync, cancellation));
+            parsed, (parsed.GetValue(StaleExport.From) is null ? NodeSettings.Of(parsed) : NodeSettings.ForObserver(parsed)) with { ShowsAddress = false, Goal = "the work queue answered" },
+            RunAsync, cancellation));
         return command;
 
         async Task<int> RunAsync(Node node, CancellationToken cancellation)
         {
-            var secret = CollectionCommands.Secret.ValueOf(node.Parsed) is { } text ? UniqueId.From(text) : default(UniqueId?);
-            await using var queue = await QueueOpener.OpenAsync(node, node.Parsed.GetRequiredValue(Queue), secret, WaitOf(node), cancellation);
-            await run(node, queue, cancellation);
+            var (name, wait) = (node.Parsed.GetRequiredValue(Queue), WaitOf(node));
+            if (node.Parsed.GetValue(StaleExport.From) is not null && await StaleExport.TryRunAsync(node, QueueType.Instance, name, wait, cancellation))
+                return ExitCode.Success;
+            await using var queue = await OpenAsync(node, name, wait, cancellation);
+            if (queue is not null)
+                await run(node, queue, cancellation);
+            else if (!command.Options.Contains(StaleExport.From) || !await StaleExport.TryRunAsync(node, QueueType.Instance, name, wait, cancellation))
+                throw new ToolException($"the work queue '{name}' has no leader, or its jobs did not arrive within {DurationText.Format(wait)}; run 'mosaik status' to see why, or increase --wait");
             return ExitCode.Success;
         }
+    }
+
+    /// <summary>Joins a queue as a learner, with the type and the safety mode that its members announce. Returns null if no leader answers.</summary>
+    private static async Task<JobDriver?> OpenAsync(Node node, string name, TimeSpan wait, CancellationToken cancellation)
+    {
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        timeout.CancelAfter(wait);
+        var (queue, secret) = (default(JobDriver), CollectionCommands.SecretOf(node.Parsed));
+        try
+        {
+            // The members of a queue with a secret do not announce its type.
+            var assumed = new CollectionShape(QueueType.Instance, [new RawType(DatumFormat.Json().WireName ?? "")]);
+            var (shape, safety) = await new CollectionSearch(node, name, assumed, isGiven: []) { Secret = secret }.FindAsync(timeout.Token);
+            var options = new WorkQueueOptions { Safety = safety, Secret = secret, Role = GroupRole.Learner, IsStored = false };
+            queue = node.Network.Jobs.Open(new QueueIdentity(name, shape.WireNames[0]), options, null).Driver;
+            var leader = await queue.Group.QueryAsync(default, Consistency.Strong, new CallOptions { Timeout = Timeout.InfiniteTimeSpan }, timeout.Token);
+            await queue.Group.When.Committed().Reaches(leader.Position).WaitAsync(timeout.Token);
+            return queue;
+        }
+        catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
+        {
+            if (node.Network.Discovery.Catalog.PeersCount == 0)
+                throw await SeedDiagnostics.NoPeersErrorAsync(node, wait, cancellation);
+            return queue is not null ? null : throw new ToolException(
+                $"no member of the work queue '{name}' was found within {DurationText.Format(wait)}; check its name with 'mosaik jobs list', and --collection-secret");
+        }
+    }
+
+    private static async Task ExportAsync(Node node, JobDriver queue, CancellationToken cancellation)
+    {
+        var (shape, state) = (new CollectionShape(QueueType.Instance, [new RawType(queue.Identity.Type)]), queue.Read(QueueType.Export));
+        shape.ApplyLayout(await queue.Group.GetPeerLayoutAsync());
+        ItemExport.Write(node.Parsed, state.Items.Select(shape.RowOf), state.Count, cancellation);
     }
 
     private static async Task PrintAsync(Node node, JobDriver queue, bool isDead)

@@ -6,7 +6,7 @@ using Microsoft.Extensions.Options;
 
 namespace Mosaik.Hosting.Driver;
 
-/// <summary>Resolves optional host services, with a default for each.</summary>
+/// <summary>Resolves the host services that a node and the integrations use.</summary>
 internal static class HostServices
 {
     extension(IServiceProvider provider)
@@ -18,5 +18,24 @@ internal static class HostServices
 
         /// <summary>How long services may take to stop; it may be infinite.</summary>
         public TimeSpan ShutdownTimeout => (provider.GetService<IOptions<HostOptions>>()?.Value ?? new HostOptions()).ShutdownTimeout;
+
+        /// <summary>Returns the node that an integration uses. The error for a missing node names the integration's registration method.</summary>
+        public Network RequireNode(string method, string? key = null) =>
+            (key is null ? provider.GetService<Network>() : provider.GetKeyedService<Network>(key)) ?? throw new InvalidOperationException(key is null
+                ? $"{method} requires a Mosaik node. Call services.AddMosaik(\"network name\") before or after it."
+                : $"The NodeKey of {method} does not match a registered node. Call services.AddKeyedMosaik(\"{key}\").");
     }
+}
+
+/// <summary>Resolves a service when the host starts, so that the service joins the network before its first use.</summary>
+internal sealed class EagerActivator<TService>(IServiceProvider provider, object? key = null) : IHostedService
+    where TService : notnull
+{
+    public Task StartAsync(CancellationToken cancellationToken)
+    {
+        _ = key is null ? provider.GetRequiredService<TService>() : provider.GetRequiredKeyedService<TService>(key);
+        return Task.CompletedTask;
+    }
+
+    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 }

@@ -15,7 +15,7 @@ internal sealed record NodeSettings
         "Network", "Secret", "Listen", "Peers", "Key", "PreviousKey", "Replicas", "Zone", "Format", "Mdns", "DhtNodes", "Relays", "RelayToken", "RelayOnly",
         "ClusterId",
         "PortMapping", "PortGuessing", "Tags", "ShutdownTimeout", "ElectionTimeout", "MaxDatagramSize", "CongestionControl", "DataDirectory", "Name",
-        "Groups", "Collections", "Networks",
+        "Groups", "Collections", "Locks", "Networks",
     ];
 
     public string? Network { get; init; }

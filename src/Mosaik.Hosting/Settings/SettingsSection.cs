@@ -12,7 +12,10 @@ internal readonly struct SettingsSection(IConfiguration? configuration, string p
 {
     private readonly IConfigurationSection? _section = configuration?.GetSection(path);
 
-    public SettingsSection Section(string name) => new(configuration, $"{path}:{name}");
+    public SettingsSection(IConfigurationSection section)
+        : this(null, section.Path) => _section = section;
+
+    public SettingsSection Section(string name) => _section is null ? new(null, $"{path}:{name}") : new(_section.GetSection(name));
 
     /// <summary>Returns a trimmed value, or null if it is not set.</summary>
     public string? Text(string name)

@@ -20,11 +20,6 @@ internal sealed class ClusteringProviderBuilder : IProviderBuilder<ISiloBuilder>
     public void Configure(IClientBuilder builder, string? name, IConfigurationSection configurationSection) =>
         builder.UseMosaikClustering(options => Read(configurationSection, options));
 
-    private static void Read(IConfigurationSection section, MosaikClusteringOptions options)
-    {
-        var settings = new ProviderSettings(section, "clustering", "Timeout", "AffectsReadiness", "NodeKey");
-        options.Timeout = settings.Duration("Timeout") ?? options.Timeout;
-        options.AffectsReadiness = settings.Switch("AffectsReadiness") ?? options.AffectsReadiness;
-        options.NodeKey = settings.Text("NodeKey") ?? options.NodeKey;
-    }
+    private static void Read(IConfigurationSection section, MosaikClusteringOptions options) =>
+        (options.Shared, options.Timeout, options.NodeKey) = ProviderSettings.Read(section, options.Shared, options.Timeout, options.NodeKey);
 }

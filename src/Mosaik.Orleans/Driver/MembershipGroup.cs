@@ -1,9 +1,10 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Mosaik.Groups;
-using Mosaik.Networking;
+using Mosaik.Hosting.Driver;
 using Mosaik.Orleans.Protocol;
 using Mosaik.Primitives;
+using Mosaik.Services.Protocol;
 using Mosaik.Waiting;
 using Orleans.Configuration;
 
@@ -17,6 +18,8 @@ internal sealed class MembershipGroup : IAsyncDisposable, IDisposable
 {
     private const int MaxCommandBytes = 32 * 1024;
 
+    private static readonly DataType Type = new("membership-table") { PartitionHazard = "form their own cluster" };
+
     private readonly Group<MembershipCommand, MembershipQuery, MembershipSnapshot, MembershipReply> _group;
     private readonly TimeProvider _time;
     private readonly CallOptions _callOptions;
@@ -27,13 +30,8 @@ internal sealed class MembershipGroup : IAsyncDisposable, IDisposable
     /// <param name="role">The member's role. A client is a learner, which does not count toward the quorum.</param>
     public MembershipGroup(Network network, ClusterOptions cluster, MosaikClusteringOptions options, GroupRole role)
     {
-        var safety = options.Safety ?? network.Groups.DefaultSafety;
-        if (safety == Safety.Available)
-            throw Invalid(nameof(options.Safety),
-                "must be Majority or Strict, or each side of a network partition would form its own cluster. "
-                + "Set Mosaik:Replicas to the number of silos");
-        if (options.Timeout <= TimeSpan.Zero || options.Timeout > TimeSpan.FromDays(1))
-            throw Invalid(nameof(options.Timeout), "must be greater than zero and at most one day");
+        var shared = (options.Replication?.Invoke(options.Shared) ?? options.Shared).WithQuorumHold(options.Timeout, nameof(MosaikClusteringOptions));
+        var group = Type.GroupOptionsOf(cluster.ClusterId, role == GroupRole.Learner ? shared with { Role = role, IsStored = false } : shared, network.Groups.DefaultSafety);
         _time = network.TimeProvider;
         _callOptions = new CallOptions { Timeout = options.Timeout };
         ClusterId = cluster.ClusterId;
@@ -42,20 +40,7 @@ internal sealed class MembershipGroup : IAsyncDisposable, IDisposable
         _group = network.Groups.Join(
             GroupKey.FromName(name),
             static () => new MembershipMachine(), // with a factory, a client can follow silos that have bootstrapped the table again
-            new GroupOptions
-            {
-                Name = "orleans",
-                Safety = safety,
-                Role = role,
-                IsStored = role == GroupRole.Learner ? false : null,
-                RepeatableCalls = true,
-                AffectsReadiness = options.AffectsReadiness,
-                Format = DatumFormat.Postcard,
-                MaxCommandBytes = MaxCommandBytes,
-
-                // When all silos stop together, the slowest needs a quorum to write that it is dead, which Orleans retries for minutes.
-                QuorumHoldTime = options.Timeout,
-            });
+            group with { Name = "orleans", RepeatableCalls = true, MaxCommandBytes = MaxCommandBytes });
     }
 
     public string ClusterId { get; }
@@ -70,7 +55,7 @@ internal sealed class MembershipGroup : IAsyncDisposable, IDisposable
     public static MembershipGroup Create(IServiceProvider services, GroupRole role)
     {
         var options = services.GetRequiredService<IOptions<MosaikClusteringOptions>>().Value;
-        var network = SiloTables.NodeOf(services, options.NodeKey, "UseMosaikClustering", nameof(MosaikClusteringOptions));
+        var network = services.RequireNode("UseMosaikClustering()", options.NodeKey);
         return new MembershipGroup(network, services.GetRequiredService<IOptions<ClusterOptions>>().Value, options, role);
     }
 
@@ -85,9 +70,6 @@ internal sealed class MembershipGroup : IAsyncDisposable, IDisposable
     public ValueTask DisposeAsync() => _group.DisposeAsync();
 
     public void Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
-
-    private static MosaikConfigurationException Invalid(string property, string problem) =>
-        new($"{nameof(MosaikClusteringOptions)}.{property}", problem);
 
     private async ValueTask<T> TranslateErrorsAsync<T>(ValueTask<T> call)
     {

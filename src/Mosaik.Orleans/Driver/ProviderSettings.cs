@@ -1,34 +1,22 @@
-using System.Globalization;
 using Microsoft.Extensions.Configuration;
+using Mosaik.Groups;
+using Mosaik.Hosting.Settings;
 using Mosaik.Networking;
-using Mosaik.Primitives;
 
 namespace Mosaik.Orleans.Driver;
 
-/// <summary>The configuration section of a provider. Each getter returns null for a missing setting.</summary>
-internal sealed class ProviderSettings
+/// <summary>Reads and checks the options that all providers have.</summary>
+internal static class ProviderSettings
 {
-    // Aspire writes the last two for every provider.
-    private static readonly string[] Common = ["ProviderType", "ServiceKey", "ConnectionName"];
+    /// <summary>Overrides options with a provider's configuration section. Aspire adds <c>ServiceKey</c> and <c>ConnectionName</c> to every such section.</summary>
+    public static (ReplicationOptions Shared, TimeSpan Timeout, string? NodeKey) Read(
+        IConfigurationSection section, ReplicationOptions shared, TimeSpan timeout, string? nodeKey, params string[] ownKeys) => (
+        new SettingsSection(section).Bind(shared, [.. ownKeys, "Timeout", "NodeKey", "ProviderType", "ServiceKey", "ConnectionName"]),
+        new SettingsSection(section).Value("Timeout", DurationText.Parse, timeout),
+        section["NodeKey"] is [_, ..] key ? key : nodeKey);
 
-    private readonly IConfigurationSection _section;
-
-    /// <exception cref="MosaikConfigurationException">The section has an unknown key.</exception>
-    public ProviderSettings(IConfigurationSection section, string provider, params string[] keys)
-    {
-        _section = section;
-        if (section.GetChildren().FirstOrDefault(setting => !keys.Concat(Common).Contains(setting.Key, StringComparer.OrdinalIgnoreCase)) is { } unknown)
-            throw Invalid(unknown.Key, $"is not a setting of Mosaik {provider}. The settings are {string.Join(", ", keys[..^1])} and {keys[^1]}");
-    }
-
-    public string? Text(string key) => _section[key] is { Length: > 0 } text ? text : null;
-
-    public bool? Switch(string key) =>
-        !_section.GetSection(key).Exists() ? null : bool.TryParse(_section[key], out var value) ? value : throw Invalid(key, "must be true or false");
-
-    public TimeSpan? Duration(string key) => !_section.GetSection(key).Exists() ? null
-        : TimeSpan.TryParseExact(_section[key], @"hh\:mm\:ss", CultureInfo.InvariantCulture, out var value) ? value
-        : throw Invalid(key, "must be a duration such as 00:00:10");
-
-    private MosaikConfigurationException Invalid(string key, string problem) => new(SettingText.Visible($"{_section.Path}:{key}"), problem);
+    /// <summary>When all silos stop together, the slowest still needs a quorum to save its grains and to write that it is dead.</summary>
+    public static ReplicationOptions WithQuorumHold(this ReplicationOptions options, TimeSpan timeout, string owner) => timeout.TotalDays is > 0 and <= 1
+        ? options with { QuorumHoldTime = options.QuorumHoldTime ?? timeout }
+        : throw new MosaikConfigurationException($"{owner}.Timeout", "must be greater than zero and at most one day");
 }

@@ -4,6 +4,7 @@ using System.Text.Unicode;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Mosaik.Collections;
+using Mosaik.Hosting.Driver;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 using Orleans.Configuration;
@@ -11,37 +12,19 @@ using Orleans.Runtime;
 
 namespace Mosaik.Orleans.Driver;
 
-/// <summary>Helpers that the providers share: resolving the node, opening tables, and converting keys, ETags and errors.</summary>
+/// <summary>Helpers that the providers share: opening tables, and converting keys, ETags and errors.</summary>
 internal static class SiloTables
 {
-    public static Network NodeOf(IServiceProvider services, string? key, string method, string options) =>
-        (key is null ? services.GetService<Network>() : services.GetKeyedService<Network>(key))
-        ?? throw new InvalidOperationException(key is null
-            ? $"{method}() requires a Mosaik node. Call builder.Services.AddMosaik(\"network name\")."
-            : $"{options}.NodeKey does not match a registered node. Call builder.Services.AddKeyedMosaik(\"{key}\").");
-
     /// <summary>Opens a table without waiting for it, so that a rolling update can add a provider.</summary>
     public static Table<TKey, TValue> Open<TKey, TValue>(IServiceProvider services, string name, MosaikTableOptions options, string method)
         where TKey : notnull
     {
         var (owner, service) = (options.GetType().Name, services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId);
-        var network = NodeOf(services, options.NodeKey, method, owner);
-        if (options.Timeout <= TimeSpan.Zero || options.Timeout > TimeSpan.FromDays(1))
-            throw new MosaikConfigurationException($"{owner}.{nameof(options.Timeout)}", "must be greater than zero and at most one day");
+        var shared = (options.Replication?.Invoke(options.Shared) ?? options.Shared).WithQuorumHold(options.Timeout, owner);
         try
         {
-            return network.Collections.Table<TKey, TValue>($"orleans/{Uri.EscapeDataString(service)}/{name}", new CollectionOptions
-            {
-                Safety = options.Safety ?? network.Groups.DefaultSafety,
-                Format = DatumFormat.Postcard,
-                WriteTimeout = options.Timeout,
-                IsStored = options.IsStored,
-                AllowBootstrap = options.AllowBootstrap,
-                AffectsReadiness = options.AffectsReadiness,
-
-                // When all silos stop together, the grains of the slowest still write their state as they deactivate.
-                QuorumHoldTime = options.Timeout,
-            });
+            return services.RequireNode($"{method}()", options.NodeKey).Collections.Table<TKey, TValue>(
+                $"orleans/{Uri.EscapeDataString(service)}/{name}", new CollectionOptions(shared) { Format = DatumFormat.Postcard, WriteTimeout = options.Timeout });
         }
         catch (MosaikConfigurationException error) when (error.Property == nameof(options.IsStored))
         {

@@ -14,23 +14,16 @@ namespace Mosaik.Orleans.Driver;
 /// <summary>Adds grain storage when the setting <c>Orleans:GrainStorage:NAME:ProviderType</c> is <c>Mosaik</c>.</summary>
 internal sealed class StorageProviderBuilder : IProviderBuilder<ISiloBuilder>
 {
-    public static ProviderSettings Read(IConfigurationSection section, MosaikTableOptions options, string provider, params string[] moreKeys)
-    {
-        var settings = new ProviderSettings(section, provider, ["Timeout", "IsStored", "AllowBootstrap", "AffectsReadiness", "NodeKey", .. moreKeys]);
-        options.Timeout = settings.Duration("Timeout") ?? options.Timeout;
-        options.IsStored = settings.Switch("IsStored") ?? options.IsStored;
-        options.AllowBootstrap = settings.Switch("AllowBootstrap") ?? options.AllowBootstrap;
-        options.AffectsReadiness = settings.Switch("AffectsReadiness") ?? options.AffectsReadiness;
-        options.NodeKey = settings.Text("NodeKey") ?? options.NodeKey;
-        return settings;
-    }
+    public static void Read(IConfigurationSection section, MosaikTableOptions options, params string[] ownKeys) =>
+        (options.Shared, options.Timeout, options.NodeKey) = ProviderSettings.Read(section, options.Shared, options.Timeout, options.NodeKey, ownKeys);
 
     public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection)
     {
         name ??= ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME;
         builder.AddMosaikGrainStorage(name).Services.AddOptions<MosaikStorageOptions>(name).Configure<IServiceProvider>((options, services) =>
         {
-            if (Read(configurationSection, options, "grain storage", "SerializerKey").Text("SerializerKey") is { } key)
+            Read(configurationSection, options, "SerializerKey");
+            if (configurationSection["SerializerKey"] is [_, ..] key)
                 options.GrainStorageSerializer = services.GetRequiredKeyedService<IGrainStorageSerializer>(key);
         });
     }
@@ -40,5 +33,5 @@ internal sealed class StorageProviderBuilder : IProviderBuilder<ISiloBuilder>
 internal sealed class RemindersProviderBuilder : IProviderBuilder<ISiloBuilder>
 {
     public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection) =>
-        builder.UseMosaikReminders(options => StorageProviderBuilder.Read(configurationSection, options, "reminders"));
+        builder.UseMosaikReminders(options => StorageProviderBuilder.Read(configurationSection, options));
 }

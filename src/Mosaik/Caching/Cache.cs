@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using Mosaik.Caching.Driver;
@@ -61,6 +62,9 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     /// </summary>
     public bool IsWarm => _driver.Warm.IsCompletedSuccessfully;
 
+    /// <summary>Gets awaitable conditions of the cache, as in <c>await pages.When.Online()</c>.</summary>
+    public CacheWhen When => field ??= new(_driver);
+
     /// <summary>Waits until <see cref="IsWarm"/> is true.</summary>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <exception cref="NetworkClosedException">The cache was closed, or the node is shutting down.</exception>
@@ -70,7 +74,7 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     /// <param name="key">The key.</param>
     /// <param name="value">The value, if this node has it.</param>
     /// <returns>True if this node has a value for the key.</returns>
-    public bool TryGet(TKey key, [MaybeNullWhen(false)] out TValue value)
+    public bool TryGetValue(TKey key, [MaybeNullWhen(false)] out TValue value)
     {
         var bytes = Find(key);
         if (bytes is null)
@@ -78,6 +82,11 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
         value = bytes is null ? default : _values.Decode(bytes);
         return bytes is not null;
     }
+
+    /// <summary>The former name of <see cref="TryGetValue"/>.</summary>
+    /// <inheritdoc cref="TryGetValue"/>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public bool TryGet(TKey key, [MaybeNullWhen(false)] out TValue value) => TryGetValue(key, out value);
 
     /// <summary>
     /// Gets the value of a key. On a local miss, it asks the other nodes and returns the first value found.

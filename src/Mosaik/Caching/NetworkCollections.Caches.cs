@@ -8,6 +8,7 @@ namespace Mosaik.Collections;
 /// <content>Opening caches, which do not use groups.</content>
 public sealed partial class NetworkCollections
 {
+    private readonly Lock _lock = new();
     private readonly Dictionary<string, CacheDriver> _caches = new(StringComparer.Ordinal);
 
     /// <summary>

@@ -1,5 +1,4 @@
 using System.ComponentModel;
-using Mosaik.Discovery;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Networking;
@@ -12,36 +11,22 @@ namespace Mosaik.Collections;
 /// </summary>
 /// <remarks>
 /// All members must agree on the options that are marked with <see cref="AffectsGroupIdAttribute"/>, except for the numbers of
-/// <see cref="Safety.Majority(int)"/>. A node with other values is suspended, unless it sets <see cref="AllowEmptyStart"/>.
+/// <see cref="Safety.Majority(int)"/>. A node with other values is suspended, unless it sets <see cref="ReplicationOptions.AllowEmptyStart"/>.
 /// </remarks>
-public sealed record CollectionOptions
+public sealed record CollectionOptions : ReplicationOptions
 {
+    /// <summary>Creates the default options.</summary>
+    public CollectionOptions()
+    {
+    }
+
+    internal CollectionOptions(ReplicationOptions shared)
+        : base(shared)
+    {
+    }
+
     /// <summary>The options for how new and lagging members fetch the state.</summary>
     public SnapshotSyncOptions Sync { get; init; } = new();
-
-    /// <summary>
-    /// The ticket validators that every member must satisfy, including this node. All members must list them in the
-    /// same order. The default is none.
-    /// </summary>
-    [AffectsGroupId]
-    public IReadOnlyList<ITicketValidator> Tickets { get; init; } = [];
-
-    /// <summary>
-    /// A shared secret that nodes must know to join the collection. If null (the default), any node in the network that
-    /// knows the name can join.
-    /// </summary>
-    [AffectsGroupId]
-    public UniqueId? Secret { get; init; }
-
-    /// <summary>
-    /// The safety mode: whether the collection favors availability or consistency in a network partition. The default
-    /// is derived from <see cref="NetworkOptions.Replicas"/> if that is set, and is <see cref="Safety.Available"/>
-    /// otherwise.
-    /// </summary>
-    [AffectsGroupId]
-    public Safety Safety { get; init => (field, HasExplicitSafety) = (value, new(true)); } = Safety.Available;
-
-    internal Uncompared<bool> HasExplicitSafety { get; private init; }
 
     /// <summary>
     /// How willing this node is to become leader while it has a writer open. Readers become leader only when no writer
@@ -50,38 +35,9 @@ public sealed record CollectionOptions
     /// </summary>
     public LeadershipPreference Preference { get; init; }
 
-    /// <summary>
-    /// Whether the collection is persisted in <see cref="NetworkOptions.DataDirectory"/>. Null (the default) persists
-    /// it if the node has a data directory, true requires a data directory, and false keeps the collection in memory
-    /// only.
-    /// </summary>
-    public bool? IsStored { get; init; }
-
-    /// <summary>
-    /// Whether this node may bootstrap a new, empty collection. The default is true. Set it to false once the system
-    /// holds data, so that a missing volume is not mistaken for a first start.
-    /// </summary>
-    public bool AllowBootstrap { get; init; } = true;
-
-    /// <summary>The former name of <see cref="AllowBootstrap"/>.</summary>
+    /// <summary>The former name of <see cref="ReplicationOptions.AllowBootstrap"/>.</summary>
     [EditorBrowsable(EditorBrowsableState.Never)]
     public bool MayFound { get => AllowBootstrap; init => AllowBootstrap = value; }
-
-    /// <summary>
-    /// Whether the collection is included in <see cref="Network.CheckReadiness()"/> and in the .NET host's health
-    /// checks. The default is true. The first handle that this node opens determines the value.
-    /// </summary>
-    public bool AffectsReadiness { get; init; } = true;
-
-    /// <summary>
-    /// Whether this node may start the collection empty although its name already exists with a different definition,
-    /// in the data directory or on a peer. The default is false: the node suspends the collection, fails its calls and
-    /// reports the difference. The existing data is never changed.
-    /// </summary>
-    public bool AllowEmptyStart { get; init; }
-
-    /// <inheritdoc cref="GroupOptions.ConflictFix"/>
-    internal string? ConflictFix { get; init; }
 
     /// <summary>
     /// How long a restarted member waits before it becomes leader without a majority of the members that were present
@@ -93,13 +49,6 @@ public sealed record CollectionOptions
     /// <summary>The former name of <see cref="RejoinTimeout"/>.</summary>
     [EditorBrowsable(EditorBrowsableState.Never)]
     public TimeSpan ReunionTimeout { get => RejoinTimeout; init => RejoinTimeout = value; }
-
-    /// <summary>
-    /// How long the leader may be silent before this node starts an election. It must be longer than 500 ms and at most 30 s, and may differ
-    /// between nodes. If null (the default), <see cref="GroupsOptions.ElectionTimeout"/> applies. The first handle that this node opens
-    /// determines the value.
-    /// </summary>
-    public TimeSpan? ElectionTimeout { get; init; }
 
     /// <summary>
     /// The serialization format of values. If null (the default), <see cref="NetworkOptions.Format"/> applies, except that
@@ -142,20 +91,11 @@ public sealed record CollectionOptions
     /// </summary>
     public bool IgnoreLateWrites { get; init; }
 
-    /// <summary>
-    /// How long a voter that is shutting down, and has no standby, stays for members that would otherwise lose their quorum. If null (the
-    /// default), it leaves without waiting for them.
-    /// </summary>
-    public TimeSpan? QuorumHoldTime { get; init; }
-
-    /// <summary>For tests and the simulation: the bounds of a table.</summary>
-    internal Tables.Protocol.TableLimits TableLimits { get; init; } = Tables.Protocol.TableLimits.Default;
+    /// <summary>For tests and the simulation: settings that only a custom state machine interprets, such as the bounds of a table.</summary>
+    internal object? MachineSettings { get; init; }
 
     /// <summary>The options that a host's settings give the source of the <see cref="Migration"/>.</summary>
     internal CollectionOptions? SourceSettings { get; init; }
-
-    /// <summary>For tests and the simulation: the member neither sends nor reads .NET extensions, like a Rust node.</summary>
-    internal bool IsPlain { get; init; }
 
     /// <summary>For the simulation: receives everything that this member applies.</summary>
     internal Protocol.Merging.IHistoryObserver? Observer { get; init; }
@@ -175,11 +115,4 @@ public sealed record CollectionOptions
         OptionCheck.NotNegative(WriteTimeout);
         OptionCheck.Require(WriteTimeout <= TimeSpan.FromDays(1), nameof(WriteTimeout), "must be at most one day");
     }
-
-    /// <summary>Returns the options as a string, with the secret redacted.</summary>
-    /// <returns>The string representation.</returns>
-    public override string ToString() =>
-        $"{nameof(CollectionOptions)} {{ Safety = {Safety}, Preference = {Preference}, Secret = {(Secret is null ? "none" : "(hidden)")}, "
-        + $"Tickets = {Tickets?.Count ?? 0}, MaxCommandBytes = {MaxCommandBytes}, WriteTimeout = {WriteTimeout}, "
-        + $"Format = {Format}, PriorityOrder = {PriorityOrder}, Sync = {Sync} }}";
 }

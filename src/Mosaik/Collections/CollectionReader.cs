@@ -110,8 +110,10 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     public async ValueTask DisposeAsync()
     {
         GC.SuppressFinalize(this);
-        if (Interlocked.Exchange(ref _disposed, 1) == 0)
-            await _handle.Collections.ReleaseAsync(_handle).ConfigureAwait(false);
+        if (Interlocked.Exchange(ref _disposed, 1) != 0)
+            return;
+        Instance.CountWriter(_handle.Preference, -1);
+        await _handle.Collections.Services.ReleaseAsync(Instance).ConfigureAwait(false);
     }
 
     /// <summary>Blocks on <see cref="DisposeAsync"/>, for service providers that are disposed synchronously.</summary>
@@ -184,7 +186,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
             if (after == CollectionState.Unloaded)
             {
                 // A table's feed resumes from its checkpoint, so it releases the old rows too. Other watches need the old values.
-                if (Instance.TableDriver is not null)
+                if (Instance.Custom is not null)
                     yield return (before = null, after);
                 await updated.WaitAsync(cancellationToken).ConfigureAwait(false);
                 continue;
@@ -248,7 +250,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private async ValueTask<Revision> ObserveAsync<TArguments>(TArguments arguments, ValueTask<LogIndex> write)
+    private protected async ValueTask<Revision> ObserveAsync<TArguments>(TArguments arguments, ValueTask<LogIndex> write)
     {
         try
         {

@@ -45,7 +45,7 @@ public sealed class CollectionWhen
     /// <param name="revision">The revision that a write returned, on any node.</param>
     /// <returns>The condition.</returns>
     public CollectionCondition Reaches(Revision revision) =>
-        On(s => (_instance.TableDriver is null ? s.Committed.Index.Value : _instance.Published.Revision) >= revision.Value && !_instance.IsMigrating);
+        On(s => (_instance.Custom is null ? s.Committed.Index.Value : _instance.Published.Revision) >= revision.Value && !_instance.IsMigrating);
 
     /// <summary>
     /// Returns a condition that is met while this node's tickets satisfy the collection's validators. It is always met

@@ -207,12 +207,11 @@ public sealed partial class NetworkCollections
         var priorities = PrioritiesOf<TPriority, TKey>(store, options?.PriorityOrder ?? PriorityOrder.Unspecified);
         var values = ValuesOf<TValue>(store, options?.Format);
         return Open(
-            CollectionKind.PriorityQueue, store, options, isWriter,
+            CollectionKind.PriorityQueue with { Capacity = capacity }, store, options, isWriter,
             () => new QueueCore(priorities, ValueForm<TKey>.Instance, values.ComparedForm, capacity),
             [typeof(TPriority), typeof(TKey), typeof(TValue)], values, [KeyRole<TPriority>("priority"), KeyRole<TKey>("key")],
             MigrationPlan.Of<PriorityEntry<TPriority, TKey, TValue>>(
-                entry => QueueCommands<TPriority, TKey, TValue>.SetOne(entry, values), QueueCommands<TPriority, TKey, TValue>.ClearAll),
-            capacity);
+                entry => QueueCommands<TPriority, TKey, TValue>.SetOne(entry, values), QueueCommands<TPriority, TKey, TValue>.ClearAll));
     }
 
     private static (string, LayoutUse, PostcardConverter) KeyRole<T>(string role) => (role, LayoutUse.Key, ValueForm<T>.Instance.Converter);

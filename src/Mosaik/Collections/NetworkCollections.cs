@@ -15,9 +15,8 @@ using Mosaik.Networking;
 using Mosaik.Postcard;
 using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
+using Mosaik.Services.Driver;
 using Mosaik.Streams;
-using Mosaik.Tables.Driver;
-using Mosaik.Tables.Protocol;
 
 namespace Mosaik.Collections;
 
@@ -36,164 +35,106 @@ namespace Mosaik.Collections;
 /// </remarks>
 public sealed partial class NetworkCollections
 {
-    private readonly Lock _lock = new();
-    private readonly Dictionary<GroupId, CollectionInstance> _open = [];
-    private readonly NetworkGroups _groups;
     private readonly NetworkStreams _streams;
     private readonly GroupsContext _context;
     private readonly ILogger _logger;
     private readonly WireNameResolver _names;
 
-    internal NetworkCollections(NetworkGroups groups, NetworkStreams streams, ILogger logger)
+    internal NetworkCollections(ServiceRegistry services, NetworkStreams streams, ILogger logger)
     {
-        (_groups, _streams, _context, _logger) = (groups, streams, groups.Context, logger);
+        (Services, _streams, _context, _logger) = (services, streams, services.Groups.Context, logger);
         Decoded = new DecodedValues(_context.Memory.HeapLimit / 16);
         _names = new WireNameResolver(logger);
     }
 
     internal GroupsContext Context => _context;
 
+    internal ServiceRegistry Services { get; }
+
     /// <inheritdoc cref="DecodedValues"/>
     internal DecodedValues Decoded { get; }
 
-    /// <summary>Closes a handle; the last one leaves the collection.</summary>
-    internal async ValueTask ReleaseAsync(CollectionHandle handle)
+    /// <summary>The local content of an open collection; null if none has the name. The target of a migration hides a source of the same name.</summary>
+    /// <exception cref="MosaikException">The collection cannot be read on this node.</exception>
+    internal (ItemTable Table, CollectionState State)? Browse(StoreId store) =>
+        Services.List<CollectionInstance>().Where(open => open.StoreId == store).MaxBy(static open => open.Gate is not null) is { } instance
+            ? (instance.Table.Value, instance.Read())
+            : null;
+
+    /// <inheritdoc cref="ICustomMachine.CreateScratch"/>
+    private static Func<byte[], int> CreateScratch(CollectionCore core) => command =>
     {
-        var instance = handle.Instance;
-        if (instance is { HandleCount: 1, TableDriver: { } table })
-            await table.ReleaseRowsAsync().ConfigureAwait(false);
-        ValueTask leaving;
-        lock (_lock)
-        {
-            instance.UpdateHandleCount(handle.Preference, -1);
-            instance.Group.Loop.Wake(); // its preference may have changed
-            if (instance.HandleCount > 0)
-                return;
-            if (_open.TryGetValue(instance.Group.ConfiguredId, out var current) && current == instance)
-                _open.Remove(instance.Group.ConfiguredId);
+        core.Apply(command);
+        return core.Count;
+    };
 
-            // Leaving starts under the lock, so that a later open joins a new group instead of the one that is stopping.
-            leaving = instance.Group.DisposeAsync();
-            instance.Warnings.Dispose();
-        }
-
-        await leaving.ConfigureAwait(false);
-        await (instance.TableDriver?.Completion ?? Task.CompletedTask).ConfigureAwait(false);
-        await instance.Merger.WhenStoppedAsync().ConfigureAwait(false);
-        if (instance.Migrator is { } migrator)
-            await migrator.DisposeAsync().ConfigureAwait(false);
-    }
-
-    /// <summary>Returns a function that applies a command to an empty collection, and counts its items.</summary>
-    private static Func<byte[], int> CreateScratchCollection(Func<CollectionCore>? createCore)
-    {
-        var (core, table) = (createCore?.Invoke(), createCore is null ? new TableCore(TableLimits.Default) : null);
-        return command =>
-        {
-            core?.Apply(command);
-            table?.Apply(command, term: 0, time: 0);
-            return core?.Count ?? table?.Count ?? 0;
-        };
-    }
-
-    // createCore is null for a table, which has its own state machine.
+    // A kind passes either createCore or createMachine.
     private CollectionHandle Open(
-        CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter, Func<CollectionCore>? createCore,
-        Type[] types, ValueCodec? values, (string, LayoutUse, PostcardConverter)[] keys, MigrationPlan plan, ulong? capacity = null)
+        CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter, Func<CollectionCore>? createCore, Type[] types, ValueCodec? values,
+        (string Role, LayoutUse Use, PostcardConverter Converter)[] keys, MigrationPlan plan, Func<CollectionInstance, UniqueId, ICustomMachine>? createMachine = null)
     {
-        if (options is not { HasExplicitSafety.Value: true })
-            options = (options ?? new CollectionOptions()) with { Safety = _context.DefaultSafety };
-        options.Validate();
+        (options ??= new CollectionOptions()).Validate();
+        options = options with { Safety = kind.GroupOptionsOf($"{store:N}", options, _context.DefaultSafety).Safety };
+        kind = kind with { Options = options };
         var names = options.TypeNames ?? NamesOf(types, values);
-        var signature = kind.SignatureOf(store, names, capacity);
-        if (capacity is not null && options.PriorityOrder == PriorityOrder.ByComparer)
-            signature = signature.Derive("mosaik.net/collections/priority-comparer/1");
-        var sync = kind.SyncSignatureOf(names, capacity, options.Sync);
-        var key = CollectionKind.KeyOf(store, options.Secret);
-        var isMajority = options.Safety?.Digest is not null;
-        LeadershipPreference? preference = isWriter && !options.Preference.IsObserver ? options.Preference : null;
-        var group = new GroupOptions
+        var (definition, baseId) = (new ServiceDefinition(kind, store, types, names), kind.BaseIdOf(store, names, options));
+        LeadershipPreference? preference = isWriter && options is { Preference.IsObserver: false, Role: not GroupRole.Learner } ? options.Preference : null;
+        var group = new GroupOptions(options)
         {
-            Safety = options.Safety!, // checked with the other options of the group
-            Role = isMajority ? preference is null ? GroupRole.Learner : GroupRole.Voter : null,
-            Tickets = options.Tickets,
-            AgreesOnTime = kind.AgreesOnTime,
-            QuorumHoldTime = options.QuorumHoldTime,
+            Role = options.Safety.Digest is null ? null : preference is null ? GroupRole.Learner : GroupRole.Voter,
             MaxCommandBytes = RaftWire.MaxCommand, // each handle enforces its own limit
-            IsPlain = options.IsPlain,
-            IsStored = options.IsStored,
-            AllowBootstrap = options.AllowBootstrap,
-            AffectsReadiness = options.AffectsReadiness,
-            AllowEmptyStart = options.AllowEmptyStart,
-            ConflictFix = options.ConflictFix,
             RejoinTimeout = options.RejoinTimeout,
-            Consensus = new ConsensusOptions { InheritedElectionTimeout = options.ElectionTimeout },
-            Label = $"{kind.Name} {store} of {string.Join(", ", names)}",
-            Collection = (store.Name, IsReported: options.Secret is null),
         };
-        group.Validate();
-        var id = GroupIdentity.IdOf(key, group.Consensus, kind.GroupSignatureOf(signature), sync, group.Tickets, group.Safety);
-        var migrationHandles = options.Migration is not { } declared ? null : OpenMigration(
-            declared, store, GroupIdentity.IdOf(key, group.Consensus, kind.GroupSignatureOf(signature), sync, group.Tickets, Safety.Available),
-            options, plan, preference is not null);
+        var migrationHandles = options.Migration is { } declared ? OpenMigration(declared, store, baseId, options, plan, preference is not null) : null;
         try
         {
-            lock (_lock)
-                return new CollectionHandle(this, GetOrCreateInstance(), options, preference);
+            return new CollectionHandle(this, Services.Open(definition, group, Create, Share), options, preference);
         }
         finally
         {
             CloseUnused(migrationHandles);
         }
 
-        CollectionInstance GetOrCreateInstance()
+        CollectionInstance Create(GroupOptions groupOptions)
         {
-            if (!_open.TryGetValue(id, out var instance) || instance.Group.State == GroupState.Terminated)
+            var (id, signature) = (GroupIdentity.WithSafety(baseId, options.Safety), kind.SignatureOf(store, names));
+            var instance = new CollectionInstance(definition, options)
             {
-                instance = new CollectionInstance(store, options, types)
-                {
-                    Values = values,
-                    Table = new(() => TableOf(keys, values, names)),
-                    Gate = migrationHandles is null ? null : new MigrationGate(store, _context),
-                    Metrics = new CollectionMetrics(_context.Meter, _logger, _context.NetworkId, id, kind.Name, store.Name),
-                };
-                instance.Merger = new Merger(instance, _context, _logger);
-                instance.Barrier = new ReadBarrier(instance, _context);
-                instance.UpdateHandleCount(preference, 1);
-                IStateMachine<byte[], Unit, Unit, bool> machine = createCore is null
-                    ? new TableMachine(signature, instance.TableDriver = new TableDriver(instance, _context, _logger))
-                    : CreateMachine(instance, createCore, signature, sync, capacity);
-                instance.Group = _groups.Join(key, machine, group with { Layouts = LayoutsOf(keys, values) });
-                instance.Warnings = new OfflineWarnings(instance, _logger, _context);
-                instance.Merger.Start();
-                instance.TableDriver?.Start();
-                if (migrationHandles is not null && options.Migration is { } migration)
-                    (instance.Migrator, migrationHandles) = (new Migrator(instance, migrationHandles, new MigrationCopier(instance, migration, plan, () => CreateScratchCollection(createCore)), _context, _logger), null);
-                _open[id] = instance;
-                CollectionsLog.Opened(_logger, kind.Name, store, string.Join(", ", names), id);
-            }
-            else if (!instance.Types.SequenceEqual(types))
+                Values = values,
+                Table = new(() => new([.. names.Select((name, i) => (kind.Roles[i], name, i < keys.Length ? keys[i].Converter : values?.Converter))])),
+                Gate = migrationHandles is null ? null : new MigrationGate(store, _context),
+                Metrics = new CollectionMetrics(_context.Meter, _logger, _context.NetworkId, id, kind.Name, store.Name),
+            };
+            instance.Merger = new Merger(instance, _context, _logger);
+            instance.Barrier = new ReadBarrier(instance, _context);
+            instance.CountWriter(preference, 1);
+            IStateMachine<byte[], Unit, Unit, bool>? machine = instance.Custom = createMachine?.Invoke(instance, signature);
+            machine ??= CreateMachine(instance, createCore!, signature, kind.SyncSignatureOf(names), kind.Capacity); // set without createMachine
+            instance.Group = Services.Groups.Join(GroupKey.FromName(store), machine, groupOptions with { Layouts = LayoutsOf(keys, values), Service = instance });
+            instance.Warnings = new OfflineWarnings(instance, _logger, _context);
+            instance.Merger.Start();
+            instance.Custom?.Start();
+            if (migrationHandles is not null && options.Migration is { } migration)
             {
-                throw new MosaikConfigurationException(
-                    string.Join(", ", types.Select(static t => t.Name)),
-                    $"are not the types that the collection was opened with ({string.Join(", ", instance.Types.Select(static t => t.Name))}), "
-                    + "although they have the same wire names");
-            }
-            else
-            {
-                OptionCheck.Require(
-                    migrationHandles is null || instance.Migrator is not null, nameof(options.Migration), $"must be set on the first handle of {store:N} that this node opens");
-                if (migrationHandles is not null && instance.Migrator?.TryUpgradeToWriter(migrationHandles) is true)
-                    migrationHandles = null;
-                if (options.Sync != instance.Options.Sync || !Equals(values?.Format, instance.Values?.Format))
-                    CollectionsLog.OpenedAgain(_logger, store);
-                instance.UpdateHandleCount(preference, 1);
-                instance.Group.Loop.Wake(); // its preference may have changed
-                if (group.Role == GroupRole.Voter)
-                    instance.Group.BecomeVoter(); // an earlier handle may have joined as a learner
+                var copier = new MigrationCopier(instance, migration, plan, () => instance.Custom?.CreateScratch() ?? CreateScratch(createCore!())); // as above
+                (instance.Migrator, migrationHandles) = (new Migrator(instance, migrationHandles, copier, _context, _logger), null);
             }
 
+            CollectionsLog.Opened(_logger, kind.Name, store, string.Join(", ", names), id);
             return instance;
+        }
+
+        void Share(CollectionInstance instance)
+        {
+            OptionCheck.Require(
+                migrationHandles is null || instance.Migrator is not null, nameof(options.Migration), $"must be set on the first handle of {store:N} that this node opens");
+            if (migrationHandles is not null && instance.Migrator?.TryUpgradeToWriter(migrationHandles) is true)
+                migrationHandles = null;
+            if (options.Sync != instance.Options.Sync || !Equals(values?.Format, instance.Values?.Format))
+                CollectionsLog.OpenedAgain(_logger, store);
+            instance.CountWriter(preference, 1);
+            if (group.Role == GroupRole.Voter)
+                instance.Group.BecomeVoter(); // an earlier handle may have joined as a learner
         }
     }
 

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Mosaik.Collections.Driver;
 using Mosaik.Networking;
 
@@ -15,19 +16,18 @@ public class OnceReader<T> : ValueReader<T>
     {
     }
 
-    /// <summary>Waits until the value has been written, and returns it.</summary>
+    /// <summary>Waits until the value has been written, and returns it. The call also waits through a migration or a suspension.</summary>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>The value.</returns>
     /// <exception cref="NetworkClosedException">The collection was closed, or the node is shutting down.</exception>
     public async ValueTask<T> WaitForValueAsync(CancellationToken cancellationToken = default)
     {
-        while (true)
+        await foreach (var (_, state) in WatchStatesAsync(cancellationToken).ConfigureAwait(false))
         {
-            var updated = When.Updated(); // created before the state is read, so that no update is missed
-            Instance.ThrowIfFailed();
-            if (ValueOf(Instance.State) is { HasValue: true } known) // State would log a warning about an early read
+            if (ValueOf(state) is { HasValue: true } known)
                 return known.Value!; // HasValue is true
-            await updated.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
+
+        throw new UnreachableException("A watch stops only with an exception.");
     }
 }

@@ -23,7 +23,7 @@ namespace Mosaik.Groups;
 /// </para>
 /// <para>
 /// Calls from all handles on one node keep their order while leadership is stable. Whether an acknowledged command can
-/// be lost depends on <see cref="GroupOptions.Safety"/>.
+/// be lost depends on <see cref="ReplicationOptions.Safety"/>.
 /// </para>
 /// <para>Handles are thread-safe and lightweight. The node leaves the group when its last handle is disposed.</para>
 /// </remarks>
@@ -50,9 +50,6 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// already exists with a different voter count.
     /// </summary>
     public GroupId Id => _driver.GroupId;
-
-    /// <summary>The id that is derived from this node's options.</summary>
-    internal GroupId ConfiguredId => _driver.Context.Definition.Id;
 
     /// <summary>The definition that the application has opened.</summary>
     internal Protocol.Definitions.GroupDefinition Definition => _driver.Context.Definition;
@@ -109,9 +106,6 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// leader.
     /// </summary>
     public CancellationToken LeadershipToken => _driver.LeadershipToken;
-
-    /// <summary>The state machine's signature, which is part of the group id.</summary>
-    internal UniqueId Signature => _instance.Machine.Signature;
 
     /// <inheritdoc cref="GroupShutdown.Failure"/>
     internal Exception? Failure => _driver.Failure;

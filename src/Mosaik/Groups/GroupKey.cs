@@ -34,6 +34,9 @@ public sealed class GroupKey : IEquatable<GroupKey>
     /// <summary>Creates a key that only identifies its group, and does not protect it.</summary>
     internal static GroupKey FromName(UniqueId name) => new(name) { IsSecret = false };
 
+    /// <summary>Derives a key from a name and its optional <see cref="ReplicationOptions.Secret"/>.</summary>
+    internal static GroupKey FromName(UniqueId name, UniqueId? secret) => secret is { } id ? new(name.Derive(id)) : FromName(name);
+
     /// <summary>Creates a key from 32 bytes.</summary>
     /// <param name="secret">The bytes.</param>
     /// <returns>The key.</returns>
@@ -98,7 +101,7 @@ public sealed class GroupKey : IEquatable<GroupKey>
     /// <summary>
     /// Derives a key from a validator's signature, for a group that is open to all nodes that the validator accepts.
     /// Anyone who knows the validator's configuration can derive this key, so also set
-    /// <see cref="GroupOptions.Tickets"/>.
+    /// <see cref="ReplicationOptions.Tickets"/>.
     /// </summary>
     /// <param name="validator">The validator.</param>
     /// <returns>The key.</returns>

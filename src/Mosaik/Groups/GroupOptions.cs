@@ -1,5 +1,4 @@
 using System.ComponentModel;
-using Mosaik.Discovery;
 using Mosaik.Groups.Protocol;
 using Mosaik.Networking;
 using Mosaik.Primitives;
@@ -11,31 +10,23 @@ namespace Mosaik.Groups;
 /// </summary>
 /// <remarks>
 /// The heartbeat options of <see cref="Consensus"/>, <see cref="Safety"/>, <see cref="RepeatableCalls"/>,
-/// <see cref="AgreesOnTime"/> and <see cref="Tickets"/> are part of the group id, together with the group key and the
+/// <see cref="AgreesOnTime"/> and <see cref="ReplicationOptions.Tickets"/> are part of the group id, together with the group key and the
 /// state machine, so all members must use the same values. The other options may differ between nodes.
 /// </remarks>
-public sealed record GroupOptions
+public sealed record GroupOptions : ReplicationOptions
 {
+    /// <summary>Creates the default options.</summary>
+    public GroupOptions()
+    {
+    }
+
+    internal GroupOptions(ReplicationOptions shared)
+        : base(shared)
+    {
+    }
+
     /// <summary>The Raft timing options: heartbeats, elections and request timeouts.</summary>
     public ConsensusOptions Consensus { get; init; } = new();
-
-    /// <summary>
-    /// The safety mode: whether the group favors availability or consistency in a network partition. The default is
-    /// derived from <see cref="NetworkOptions.Replicas"/> if that is set, and is <see cref="Safety.Available"/>
-    /// otherwise.
-    /// </summary>
-    [AffectsGroupId]
-    public Safety Safety { get; init => (field, HasExplicitSafety) = (value, new(true)); } = Safety.Available;
-
-    /// <summary>Whether <see cref="Safety"/> was set explicitly.</summary>
-    internal Uncompared<bool> HasExplicitSafety { get; private init; }
-
-    /// <summary>
-    /// Whether this node may vote under <see cref="Safety.Majority(int)"/>. Null (the default) means
-    /// <see cref="GroupRole.Voter"/>. Under <see cref="Safety.Strict"/>, nodes that are not listed as voters are
-    /// learners. This option must not be set with <see cref="Safety.Available"/>.
-    /// </summary>
-    public GroupRole? Role { get; init; }
 
     /// <summary>
     /// How long a voter may be disconnected from the leader before a standby voter replaces it, under
@@ -44,46 +35,9 @@ public sealed record GroupOptions
     /// </summary>
     public TimeSpan VoterReplacementDelay { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>
-    /// The ticket validators that every member must satisfy, including this node. All members must list them in the
-    /// same order. The default is none.
-    /// </summary>
-    [AffectsGroupId]
-    public IReadOnlyList<ITicketValidator> Tickets { get; init; } = [];
-
-    /// <summary>
-    /// Whether the group is persisted in <see cref="NetworkOptions.DataDirectory"/>. Null (the default) persists it if
-    /// the node has a data directory, true requires a data directory, and false keeps the group in memory only.
-    /// </summary>
-    public bool? IsStored { get; init; }
-
-    /// <summary>
-    /// Whether this node may bootstrap a new, empty group. The default is true. Set it to false once the system holds
-    /// data, so that a missing volume is not mistaken for a first start.
-    /// </summary>
-    public bool AllowBootstrap { get; init; } = true;
-
-    /// <summary>The former name of <see cref="AllowBootstrap"/>.</summary>
+    /// <summary>The former name of <see cref="ReplicationOptions.AllowBootstrap"/>.</summary>
     [EditorBrowsable(EditorBrowsableState.Never)]
     public bool MayFound { get => AllowBootstrap; init => AllowBootstrap = value; }
-
-    /// <summary>
-    /// Whether the group is included in <see cref="Network.CheckReadiness()"/> and in the .NET host's health checks.
-    /// The default is true. The first handle that this node opens determines the value.
-    /// </summary>
-    public bool AffectsReadiness { get; init; } = true;
-
-    /// <summary>
-    /// Whether this node may start the group empty although its name already exists with a different definition, in the
-    /// data directory or on a peer. The default is false: the node suspends the group, fails its calls and reports the
-    /// difference. The existing data is never changed.
-    /// </summary>
-    public bool AllowEmptyStart { get; init; }
-
-    /// <summary>
-    /// The advice for a definition conflict, for types that do not offer <see cref="AllowEmptyStart"/>. Null selects the default advice.
-    /// </summary>
-    internal string? ConflictFix { get; init; }
 
     /// <summary>
     /// How long a restarted member waits before it becomes leader without a majority of the members that were present
@@ -201,17 +155,17 @@ public sealed record GroupOptions
     /// <summary>Whether <see cref="Name"/> identifies the group within its application, as in a .NET host.</summary>
     internal bool IsHosted { get; init; }
 
+    /// <summary>Whether the key alone identifies the group, as for the library's data types. Other tickets are then a definition conflict.</summary>
+    internal bool IsNamed { get; init; }
+
+    /// <summary>The name that the key is derived from. An operator who knows the secret needs it to derive the key again.</summary>
+    internal StoreId KeyName { get; init; }
+
+    /// <summary>The open instance of the data type that owns the group, or null. Only the modules above this one interpret it.</summary>
+    internal object? Service { get; init; }
+
     /// <summary>Whether commands have spans. A work queue traces its jobs instead of its batches and lease renewals.</summary>
     internal bool IsTraced { get; init; } = true;
-
-    /// <summary>For simulations: whether to act like a Rust member, which neither sends nor reads the .NET extensions.</summary>
-    internal bool IsPlain { get; init; }
-
-    /// <summary>
-    /// Gets how long a voter that is shutting down, and has no standby, stays for members that would otherwise lose their quorum. The node's
-    /// shutdown timeout also limits it. The default, null, leaves without waiting for them.
-    /// </summary>
-    public TimeSpan? QuorumHoldTime { get; init; }
 
     /// <summary>A description of the group for operators who inspect its directory. If null, the state machine's type name is used.</summary>
     internal string? Label { get; init; }
@@ -233,6 +187,7 @@ public sealed record GroupOptions
         OptionCheck.NotNull(Consensus);
         OptionCheck.NotNull(Safety);
         OptionCheck.NoNulls(Tickets);
+        ConsensusOptions.ValidateInherited(ElectionTimeout);
         Consensus.Validate();
         Safety.Validate();
         ValidateRole();

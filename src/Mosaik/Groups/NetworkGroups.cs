@@ -228,10 +228,10 @@ public sealed class NetworkGroups
 
     /// <summary>
     /// Returns the id shared by all definitions that conflict with this one. For a collection, they have the same name. For a hosted group,
-    /// they have the same key and signature. Otherwise they differ only in the safety mode, the format or the state machine's class name.
+    /// they have the same key and signature. Otherwise they differ only in the safety mode, the secret, the format or the state machine's class name.
     /// </summary>
     private static UniqueId FamilyOf(GroupKey key, GroupId namelessId, UniqueId signature, GroupOptions options) =>
-        options.Collection is not null ? GroupDefinition.FamilyOfCollection(key)
+        options.Collection is not null ? GroupDefinition.FamilyOfCollection(GroupKey.FromName(key.Secret, options.Secret))
         : options.IsHosted ? key.Secret.Hashed().Derive("hosted").Derive(signature)
         : namelessId.Derive("group");
 
@@ -248,9 +248,13 @@ public sealed class NetworkGroups
         ArgumentNullException.ThrowIfNull(key);
         options = WithSafety(options ?? new GroupOptions(), () => machine.Preference);
         if (options.Consensus is { InheritedElectionTimeout: null } consensus)
-            options = options with { Consensus = consensus with { InheritedElectionTimeout = Context.Options.ElectionTimeout } };
+            options = options with { Consensus = consensus with { InheritedElectionTimeout = options.ElectionTimeout ?? Context.Options.ElectionTimeout } };
         options.Validate();
         options = ForThisNode(options);
+        OptionCheck.Require(options.Secret is null || !key.IsSecret, nameof(options.Secret), "must not be set for a group that has its own key");
+        var givenKey = key;
+        if (options.Secret is not null || options.Collection is not null)
+            (options, key) = (options with { KeyName = (StoreId)key.Secret }, GroupKey.FromName(key.Secret, options.Secret));
         if (options.AnnouncedRole == GroupRole.Voter && machine.Preference.IsObserver)
             throw new MosaikConfigurationException(nameof(GroupOptions.Role), "must be Learner for a state machine "
                 + "whose Preference is Observer");
@@ -272,10 +276,10 @@ public sealed class NetworkGroups
         var signature = options.RepeatableCalls ? machine.Signature.Derive(CallEnvelope.Signature) : machine.Signature;
         if (options.AgreesOnTime)
             signature = signature.Derive(AgreedClock.Signature);
-        GroupId BaseIdWith(string? machineName) => GroupIdentity.IdOf(
-            key, options.Consensus, signature, TransferStore.SignatureOf(machine, MachineFormat.WithMachineName(sync, machineName)), options.Tickets, Safety.Available);
-        var family = FamilyOf(key, BaseIdWith(""), machine.Signature, options);
-        var definition = new GroupDefinition(BaseIdWith(adapter.Format.WireName), family, options.Safety, GroupFile.DescriptionOf(LabelOf(adapter, options)))
+        GroupId BaseIdWith(GroupKey groupKey, string? machineName, IEnumerable<ITicketValidator> tickets) => GroupIdentity.IdOf(
+            groupKey, options.Consensus, signature, TransferStore.SignatureOf(machine, MachineFormat.WithMachineName(sync, machineName)), tickets, Safety.Available);
+        var family = FamilyOf(givenKey, BaseIdWith(givenKey, "", options.IsNamed ? [] : options.Tickets), machine.Signature, options);
+        var definition = new GroupDefinition(BaseIdWith(key, adapter.Format.WireName, options.Tickets), family, options.Safety, GroupFile.DescriptionOf(LabelOf(adapter, options)))
         {
             AllowsEmptyStart = options.AllowEmptyStart,
         };

@@ -4,85 +4,70 @@ using Mosaik.Codecs.Protocol;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Jobs.Driver;
+using Mosaik.Jobs.Protocol;
 using Mosaik.Networking;
-using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
+using Mosaik.Services.Driver;
 
 namespace Mosaik.Jobs;
 
 /// <summary>Opens durable work queues on a node, through <c>network.Jobs</c>. This class is thread-safe.</summary>
 public sealed class NetworkJobs
 {
-    private readonly Lock _lock = new();
-    private readonly List<JobDriver> _open = [];
-    private readonly NetworkGroups _groups;
+    private readonly ServiceRegistry _services;
     private readonly ILogger _logger;
     private readonly WireNameResolver _names;
 
-    internal NetworkJobs(NetworkGroups groups, ILogger logger) => (_groups, _logger, _names) = (groups, logger, new WireNameResolver(logger));
+    internal NetworkJobs(ServiceRegistry services, ILogger logger) => (_services, _logger, _names) = (services, logger, new WireNameResolver(logger));
 
     /// <summary>The open queues.</summary>
-    internal List<JobDriver> Opened
-    {
-        get
-        {
-            lock (_lock)
-            {
-                _open.RemoveAll(static queue => queue.IsClosed);
-                return [.. _open];
-            }
-        }
-    }
+    internal List<JobDriver> Opened => [.. _services.List<QueueInstance>().Select(static queue => queue.Driver).Where(static driver => !driver.IsClosed)];
 
     /// <summary>Opens a work queue. The method returns immediately, and the queue's calls wait until it is online.</summary>
     /// <typeparam name="T">The type of the jobs' payload.</typeparam>
     /// <param name="name">The name of the queue, with up to 64 characters. No collection may have the same name.</param>
-    /// <param name="options">The options, or null for the defaults.</param>
-    /// <returns>The queue. A node opens a queue once, and shares this handle.</returns>
-    /// <exception cref="MosaikConfigurationException">An option is invalid, or neither the node nor the options specify a quorum.</exception>
-    /// <exception cref="InvalidOperationException">The queue is already open on this node.</exception>
+    /// <param name="options">The options, or null for the defaults. If the queue is already open on this node, null selects its options.</param>
+    /// <returns>A handle. Opening the queue again on the same node returns another handle to the same replica.</returns>
+    /// <exception cref="MosaikConfigurationException">
+    /// An option is invalid, neither the node nor the options specify a quorum, or the queue is already open with another type or other options.
+    /// </exception>
     public WorkQueue<T> WorkQueue<T>(string name, WorkQueueOptions? options = null)
     {
         ArgumentNullException.ThrowIfNull(name);
         OptionCheck.Name(name, nameof(name));
-        options ??= new WorkQueueOptions();
-        var format = options.Format ?? (_groups.Context.DefaultFormat is { IsPostcard: false } chosen ? chosen : DatumFormat.Json());
-        var values = ValueCodec.Create<T>(format, StoreId.From(name));
-        return new WorkQueue<T>(Open(new QueueIdentity(name, options.Secret, format.WireName ?? _names.Resolve(typeof(T))), options, values.LayoutWith([])), values);
+        options ??= Opened.Find(queue => queue.Name == name)?.Options ?? new WorkQueueOptions();
+        var values = ValueCodec.Create<T>(QueueType.Instance.FormatOf(options.Format, _services.Groups.Context.DefaultFormat), StoreId.From(name));
+        return new WorkQueue<T>(_services, Open(new QueueIdentity(name, values.Format.WireName ?? _names.Resolve(typeof(T))), options, values));
     }
 
-    /// <summary>Opens a queue without its payload type.</summary>
-    internal JobDriver Open(QueueIdentity identity, WorkQueueOptions options, Layout? layout)
+    /// <summary>Adds a handle to a queue. The CLI does not know the payload type, and passes no codec.</summary>
+    internal QueueInstance Open(QueueIdentity identity, WorkQueueOptions options, ValueCodec? values)
     {
         options.Validate();
-        var safety = options.Safety ?? _groups.DefaultSafety;
-        OptionCheck.Require(
-            safety != Safety.Available, nameof(options.Safety),
-            $"of the work queue \"{identity.Name}\" must be Majority or Strict, or both sides of a network partition could run the same job. "
-            + "Set Mosaik:Replicas (NetworkOptions.Replicas) to the number of voting replicas: usually 3, or 1 for a single process");
-        var group = new GroupOptions
+        var definition = new ServiceDefinition(QueueType.Instance, identity.Name, values is null ? [] : [values.Type], [identity.Type]);
+        return _services.Open(definition, options, Create, Share);
+
+        QueueInstance Create(GroupOptions group)
         {
-            Safety = safety,
-            Role = options.Role,
-            AgreesOnTime = true,
-            IsTraced = false,
-            Format = DatumFormat.Postcard,
-            IsStored = options.IsStored,
-            AllowBootstrap = options.AllowBootstrap,
-            AllowEmptyStart = options.AllowEmptyStart,
-            AffectsReadiness = options.AffectsReadiness,
-            Label = QueueIdentity.LabelPrefix + identity.Type,
-            Collection = (identity.Name, IsReported: options.Secret is null),
-            Layouts = layout is null ? null : new GroupLayouts(layout),
-        };
-        if (options is { IsStored: null, Role: GroupRole.Voter } && _groups.Context.Data is null)
-            JobsLog.NotStored(_logger, identity.Name);
-        lock (_lock)
-        {
-            if (Opened.Exists(queue => queue.Name == identity.Name))
-                throw new InvalidOperationException($"The work queue \"{identity.Name}\" is already open on this node. Share its handle, or dispose it first.");
-            _open.Add(new JobDriver(_groups, identity, options, group, _logger) { PayloadForm = JsonForm.Of(identity.Type, "value", layout) });
-            return _open[^1];
+            RequireSame(!Opened.Exists(queue => queue.Name == identity.Name));
+            if (options is { IsStored: null, Role: GroupRole.Voter } && _services.Groups.Context.Data is null)
+                JobsLog.NotStored(_logger, identity.Name);
+            var (queue, layout) = (new QueueInstance(definition, values), values?.LayoutWith([]));
+            group = group with { IsTraced = false, Layouts = layout is null ? null : new GroupLayouts(layout), Collection = (identity.Name, options.Secret is null), Service = queue };
+            queue.Driver = new JobDriver(_services.Groups, identity, options, group, _logger) { PayloadForm = JsonForm.Of(identity.Type, "value", layout) };
+            return queue;
         }
+
+        // All handles share one session, so a consumer group that only a later handle lists would miss jobs. The group id covers the
+        // safety mode, the tickets and the format.
+        void Share(QueueInstance queue)
+        {
+            var first = queue.Driver.Options;
+            RequireSame(options.ConsumerGroups.All(first.ConsumerGroups.Contains)
+                && first == options with { ConsumerGroups = first.ConsumerGroups, Safety = first.Safety, Tickets = first.Tickets, Format = first.Format });
+        }
+
+        void RequireSame(bool isSame) => OptionCheck.Require(
+            isSame, nameof(WorkQueueOptions), $"and the payload type must be those that the work queue \"{identity.Name}\" is open with on this node. Pass null to use its options");
     }
 }

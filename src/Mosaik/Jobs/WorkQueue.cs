@@ -6,6 +6,7 @@ using Mosaik.Jobs.Driver;
 using Mosaik.Jobs.Protocol;
 using Mosaik.Networking;
 using Mosaik.Primitives;
+using Mosaik.Services.Driver;
 using Mosaik.Waiting;
 
 namespace Mosaik.Jobs;
@@ -19,9 +20,15 @@ namespace Mosaik.Jobs;
 public sealed class WorkQueue<T> : IAsyncDisposable, IDisposable
 {
     private readonly ValueCodec<T> _values;
+    private readonly ServiceRegistry _services;
+    private readonly QueueInstance _instance;
+
+    [SuppressMessage("Usage", "CA2213", Justification = "The source has no timer, and workers use its token after the handle is disposed.")]
+    private readonly CancellationTokenSource _closing = new();
     private int _isDisposed;
 
-    internal WorkQueue(JobDriver driver, ValueCodec<T> values) => (Driver, _values) = (driver, values);
+    internal WorkQueue(ServiceRegistry services, QueueInstance instance) =>
+        (_services, _instance, _values) = (services, instance, (ValueCodec<T>)instance.Values!); // the type was checked on opening
 
     /// <summary>Gets the name of the queue.</summary>
     public string Name => Driver.Name;
@@ -29,7 +36,9 @@ public sealed class WorkQueue<T> : IAsyncDisposable, IDisposable
     /// <summary>Gets awaitable conditions of the queue's group, such as <c>When.Online()</c>.</summary>
     public GroupWhen When => Driver.Group.When;
 
-    internal JobDriver Driver { get; }
+    internal JobDriver Driver => _instance.Driver;
+
+    private JobDriver OpenDriver => Volatile.Read(ref _isDisposed) == 0 ? Driver : throw new ObjectDisposedException($"Work queue \"{Name}\"");
 
     /// <summary>Enqueues a job. The task completes when a quorum has stored it. A failover never duplicates the job.</summary>
     /// <remarks>The calls of one node are enqueued in order, and concurrent calls share a consensus round trip.</remarks>
@@ -50,7 +59,7 @@ public sealed class WorkQueue<T> : IAsyncDisposable, IDisposable
             var trace = (span ?? Activity.Current) is { IdFormat: ActivityIdFormat.W3C } current ? current : null;
             var state = trace is null ? null : JobBaggage.HeaderOf(trace);
             var job = new NewJob(JobBody.Encode(Encode(value), options?.Id, options?.Key, trace?.Id, state), (long)Math.Ceiling(options?.Delay.TotalMilliseconds ?? 0), null);
-            return await Driver.EnqueueAsync(job, cancellationToken).ConfigureAwait(false) == JobReply.Accepted;
+            return await OpenDriver.EnqueueAsync(job, cancellationToken).ConfigureAwait(false) == JobReply.Accepted;
         }
         catch (Exception error)
         {
@@ -63,7 +72,7 @@ public sealed class WorkQueue<T> : IAsyncDisposable, IDisposable
         }
     }
 
-    /// <summary>Runs a worker on this node until it is canceled or the queue is disposed.</summary>
+    /// <summary>Runs a worker on this node until it is canceled or this handle is disposed.</summary>
     /// <param name="handler">Processes a job, as described for <see cref="IWorker{T}.RunAsync"/>.</param>
     /// <param name="options">The consumer group, concurrency and retry settings, or null for the defaults.</param>
     /// <param name="cancellationToken">Stops the worker. Running handlers are canceled, and their jobs go to other workers.</param>
@@ -74,7 +83,13 @@ public sealed class WorkQueue<T> : IAsyncDisposable, IDisposable
     {
         ArgumentNullException.ThrowIfNull(handler);
         (options ??= new WorkerOptions()).Validate();
-        return Driver.ProcessAsync(new JobWorker(options, Prepare, Driver.Context.Scheduler), cancellationToken);
+        return RunAsync(new JobWorker(options, Prepare, Driver.Context.Scheduler));
+
+        async Task RunAsync(JobWorker worker)
+        {
+            using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _closing.Token);
+            await OpenDriver.ProcessAsync(worker, stop.Token).ConfigureAwait(false);
+        }
 
         Func<CancellationToken, Task> Prepare(JobExecution execution)
         {
@@ -120,12 +135,20 @@ public sealed class WorkQueue<T> : IAsyncDisposable, IDisposable
     {
         ArgumentNullException.ThrowIfNull(consumerGroup);
         OptionCheck.Name(consumerGroup, nameof(consumerGroup));
-        return await Driver.OperateAsync(new Operation(Verb.RemoveGroup, consumerGroup, 0, ""), cancellationToken).ConfigureAwait(false) > 0;
+        return await OpenDriver.OperateAsync(new Operation(Verb.RemoveGroup, consumerGroup, 0, ""), cancellationToken).ConfigureAwait(false) > 0;
     }
 
-    /// <summary>Stops this node's workers, waits up to five seconds for them to return their jobs, and leaves the queue.</summary>
-    /// <returns>A task that completes when the node has left the queue's group.</returns>
-    public ValueTask DisposeAsync() => Interlocked.Exchange(ref _isDisposed, 1) == 0 ? Driver.DisposeAsync() : default;
+    /// <summary>
+    /// Stops the workers of this handle. The node's last handle waits up to five seconds for all workers to return their jobs, and leaves the queue.
+    /// </summary>
+    /// <returns>A task that completes when the handle is closed.</returns>
+    public ValueTask DisposeAsync()
+    {
+        if (Interlocked.Exchange(ref _isDisposed, 1) != 0)
+            return default;
+        _closing.Cancel();
+        return _services.ReleaseAsync(_instance);
+    }
 
     /// <summary>Blocks on <see cref="DisposeAsync"/>, for service providers that are disposed synchronously.</summary>
     void IDisposable.Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
@@ -141,7 +164,7 @@ public sealed class WorkQueue<T> : IAsyncDisposable, IDisposable
         ArgumentNullException.ThrowIfNull(deadLetter);
         if (deadLetter.Values != _values)
             throw new ArgumentException("The dead letter must have been read from this queue.", nameof(deadLetter));
-        return await Driver.OperateAsync(new Operation(verb, deadLetter.ConsumerGroup, deadLetter.Number, ""), cancellationToken).ConfigureAwait(false) > 0;
+        return await OpenDriver.OperateAsync(new Operation(verb, deadLetter.ConsumerGroup, deadLetter.Number, ""), cancellationToken).ConfigureAwait(false) > 0;
     }
 
     private byte[] Encode(T value)

@@ -7,7 +7,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Jobs;
 
 /// <summary>The options of a work queue on one node. Only those that are marked with <see cref="AffectsGroupIdAttribute"/> must match on all nodes.</summary>
-public sealed record WorkQueueOptions
+public sealed record WorkQueueOptions : ReplicationOptions
 {
     /// <summary>
     /// The size of the queue at which this node's enqueue calls wait, and then fail. It includes a copy of each job for each consumer
@@ -42,32 +42,13 @@ public sealed record WorkQueueOptions
 
     /// <summary>The safety mode, which must be Majority or Strict. If null (the default), it is derived from <see cref="NetworkOptions.Replicas"/>.</summary>
     [AffectsGroupId]
-    public Safety? Safety { get; init; }
-
-    /// <summary>A shared secret that nodes must know to open the queue. If null (the default), any node in the network can.</summary>
-    [AffectsGroupId]
-    public UniqueId? Secret { get; init; }
+    public new Safety? Safety { get => ExplicitSafety; init => ExplicitSafety = value; }
 
     /// <summary>
     /// Whether this node may be part of the queue's quorum. The default is <see cref="GroupRole.Voter"/>. Use <see cref="GroupRole.Learner"/>
     /// for a service that has no persistent volume or may be scaled to zero; it can still enqueue and process jobs.
     /// </summary>
-    public GroupRole Role { get; init; } = GroupRole.Voter;
-
-    /// <summary>
-    /// Whether the queue is persisted in <see cref="NetworkOptions.DataDirectory"/>. Null (the default) persists it if the node has a data
-    /// directory, true requires one, and false keeps the queue in memory only.
-    /// </summary>
-    public bool? IsStored { get; init; }
-
-    /// <summary>Whether this node may bootstrap a new, empty queue. The default is true.</summary>
-    public bool AllowBootstrap { get; init; } = true;
-
-    /// <summary>Whether this node may start the queue empty although its name already exists with a different definition. The default is false.</summary>
-    public bool AllowEmptyStart { get; init; }
-
-    /// <summary>Whether the queue is included in <see cref="Network.CheckReadiness()"/> and in the host's health checks. The default is true.</summary>
-    public bool AffectsReadiness { get; init; } = true;
+    public new GroupRole Role { get => base.Role ?? GroupRole.Voter; init => base.Role = value == GroupRole.Voter ? null : value; }
 
     /// <summary>Validates the options.</summary>
     /// <exception cref="MosaikConfigurationException">An option is invalid. <c>Property</c> has its name.</exception>
@@ -82,10 +63,4 @@ public sealed record WorkQueueOptions
         OptionCheck.Require(Lease.TotalMilliseconds is >= 1000 and <= JobLimits.LeaseMs, nameof(Lease), "must be between one second and one day");
         OptionCheck.PositiveUpTo(1, WriteTimeout);
     }
-
-    /// <summary>Returns the options as a string, with the secret redacted.</summary>
-    /// <returns>The string representation.</returns>
-    public override string ToString() =>
-        $"{nameof(WorkQueueOptions)} {{ MaxBytes = {MaxBytes}, Lease = {Lease}, Safety = {Safety}, Role = {Role}, Format = {Format}, "
-        + $"Secret = {(Secret is null ? "none" : "(hidden)")} }}";
 }

@@ -1,4 +1,3 @@
-using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Migrating;
 using Mosaik.Networking;
 using Mosaik.Primitives;
@@ -21,10 +20,6 @@ public sealed partial class NetworkCollections
     public Table<TKey, TValue> Table<TKey, TValue>(StoreId store, CollectionOptions? options = null)
         where TKey : notnull
     {
-        OptionCheck.Require(
-            (options is { HasExplicitSafety.Value: true } ? options.Safety : _context.DefaultSafety)?.Digest is not null, nameof(options.Safety),
-            $"must be Majority or Strict for the table {store:N}, because transactions need a quorum. Set NetworkOptions.Replicas (Mosaik:Replicas) "
-            + "to the number of replicas, or to 1 for a single process");
         RequireKey<TKey>(nameof(TKey));
         try
         {
@@ -36,18 +31,11 @@ public sealed partial class NetworkCollections
             throw new MosaikConfigurationException(nameof(TKey), $"cannot be ordered: {error.Message.TrimEnd('.')}");
         }
 
-        var codec = new RowCodec<TKey, TValue>(store, ValuesOf<TValue>(store, options?.Format ?? (_context.DefaultFormat.IsPostcard ? DatumFormat.Json() : null)));
+        var codec = new RowCodec<TKey, TValue>(store, ValuesOf<TValue>(store, TableKind.Instance.FormatOf(options?.Format, _context.DefaultFormat)));
         var plan = MigrationPlan.Of<KeyValuePair<TKey, TValue>>(
             row => new TableCommand.Copy(codec.Set(codec.SortKeyOf(row.Key), row.Key, row.Value, default)).Encode(), static _ => new TableCommand.Clear().Encode());
-        return new(Open(CollectionKind.Table, store, options, isWriter: true, createCore: null, [typeof(TKey), typeof(TValue)], codec.Values, [KeyRole<TKey>("key")], plan));
-    }
-
-    /// <summary>Removes the ephemeral rows of this node from all tables, at the start of a graceful shutdown.</summary>
-    internal Task ReleaseRowsAsync()
-    {
-        TableDriver[] tables;
-        lock (_lock)
-            tables = [.. _open.Values.Select(static instance => instance.TableDriver).OfType<TableDriver>()];
-        return Task.WhenAll(tables.Select(static table => table.ReleaseRowsAsync()));
+        return new(Open(
+            TableKind.Instance, store, options, isWriter: true, createCore: null, [typeof(TKey), typeof(TValue)], codec.Values, [KeyRole<TKey>("key")], plan,
+            (instance, signature) => new TableMachine(signature, new TableDriver(instance, _context, _logger))));
     }
 }

@@ -56,7 +56,7 @@ public sealed partial class Table<TKey, TValue>
                     }
 
                     (isCurrent, rejected) = (true, proposal);
-                    Instance.Metrics.Conflicted();
+                    _driver.CountConflicts(1);
                 }
 
                 if (conflicts > 0 && _context.Now >= deadline)

@@ -1,8 +1,10 @@
 using System.Collections;
+using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Protocol;
+using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Tables.Driver;
@@ -31,7 +33,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
         : base(handle)
     {
         const int BatchHeaderBytes = 64;
-        _driver = Instance.TableDriver!; // always set for a table
+        _driver = ((TableMachine)Instance.Custom!).Owner; // always set for a table
         (_context, _timeout) = (handle.Collections.Context, handle.Options.WriteTimeout);
         _maxBytes = Math.Min(handle.Options.MaxCommandBytes, RaftWire.MaxCommand - BatchHeaderBytes);
         Codec = new RowCodec<TKey, TValue>(StoreId, ValuesOf<TValue>());
@@ -102,6 +104,31 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     public async ValueTask<bool> TryAddAsync(TKey key, TValue value, RowLifetime lifetime = default, CancellationToken cancellationToken = default) =>
         await CompareAndSetAsync(key, expected: default, value, lifetime, cancellationToken).ConfigureAwait(false) is not null;
 
+    /// <summary>Reads the value of a key linearizably, and adds a row if there is none. Callers that race all receive the value that is stored.</summary>
+    /// <param name="key">The key.</param>
+    /// <param name="make">The value factory. It is called at most once and must not return null.</param>
+    /// <param name="lifetime">When an added row expires. By default it never does.</param>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>The existing or added value.</returns>
+    /// <inheritdoc cref="SetAsync" path="/exception"/>
+    public async ValueTask<TValue> GetOrAddAsync(
+        TKey key, Func<TKey, CancellationToken, ValueTask<TValue>> make, RowLifetime lifetime = default, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(make);
+        if (await GetAsync(key, cancellationToken).ConfigureAwait(false) is { } row)
+            return row.Value;
+        var value = await make(key, cancellationToken).ConfigureAwait(false);
+        return await TransactAsync(AddIfAbsent, cancellationToken).ConfigureAwait(false);
+
+        TValue AddIfAbsent(TableTransaction<TKey, TValue> transaction)
+        {
+            if (transaction.TryGetValue(key, out var stored))
+                return stored;
+            transaction.Set(key, value, lifetime);
+            return value;
+        }
+    }
+
     /// <summary>Sets a row if it still has a revision (compare-and-swap). The value keeps the members that only another release knows.</summary>
     /// <param name="key">The key.</param>
     /// <param name="expected">The revision that the row must have. With the default value, 0, the row must not exist.</param>
@@ -128,6 +155,22 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     /// <inheritdoc cref="SetAsync" path="/exception"/>
     public async ValueTask<bool> RemoveAsync(TKey key, CancellationToken cancellationToken = default) =>
         await WriteAsync(Codec.Change(WriteKind.Remove, key), expected: null, cancellationToken).ConfigureAwait(false) > 0;
+
+    /// <inheritdoc cref="RemoveAsync"/>
+    public ValueTask<bool> TryRemoveAsync(TKey key, CancellationToken cancellationToken = default) => RemoveAsync(key, cancellationToken);
+
+    /// <summary>Removes all rows atomically. The suspended ephemeral rows of a disconnected process still return with that process.</summary>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>A revision of the table that includes the removal.</returns>
+    /// <inheritdoc cref="SetAsync" path="/exception"/>
+    public async ValueTask<Revision> ClearAsync(CancellationToken cancellationToken = default)
+    {
+        // The command is not part of a batch, so it must wait for the writes that this node has already queued.
+        await CommitAsync(new Proposal([], []), _timeout, cancellationToken).ConfigureAwait(false);
+        var clear = ((Group<byte[], Unit, Unit>)Instance.Group).ExecuteAsync(new TableCommand.Clear().Encode(), new CallOptions { Timeout = _timeout }, cancellationToken);
+        await ObserveAsync(default(Unit), clear).ConfigureAwait(false);
+        return Revision;
+    }
 
     /// <summary>Removes a row if it still has a revision.</summary>
     /// <param name="key">The key.</param>
@@ -158,7 +201,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     /// <param name="cancellationToken">Stops the feed.</param>
     /// <returns>The changes. The feed waits through outages.</returns>
     /// <exception cref="CollectionClosedException">The table was closed or has failed, or the node is shutting down.</exception>
-    public async IAsyncEnumerable<TableChange<TKey, TValue>> ChangesAsync(
+    public async IAsyncEnumerable<TableChange<TKey, TValue>> WatchAsync(
         TableCheckpoint after = default, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
         ThrowIfDisposed();
@@ -180,6 +223,12 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
             after = state.Checkpoint;
         }
     }
+
+    /// <summary>The former name of <see cref="WatchAsync"/>.</summary>
+    /// <inheritdoc cref="WatchAsync"/>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public IAsyncEnumerable<TableChange<TKey, TValue>> ChangesAsync(TableCheckpoint after = default, CancellationToken cancellationToken = default) =>
+        WatchAsync(after, cancellationToken);
 
     /// <summary>Enumerates a snapshot of this node's replica, in key order.</summary>
     /// <returns>The enumerator.</returns>

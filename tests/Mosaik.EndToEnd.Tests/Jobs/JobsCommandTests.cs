@@ -50,5 +50,49 @@ public sealed class JobsCommandTests
             ["jobs", .. words, "-n", "jobs", "-l", "127.0.0.1:0", "-p", $"{node.Local.Id}@{node.Local.Address.EndPoints.First()}", "--wait", "100s"]);
     }
 
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task A_queue_is_exported_from_the_leader_a_member_and_a_directory(bool isPostcard)
+    {
+        var data = Directory.CreateTempSubdirectory();
+        try
+        {
+            var options = new NetworkOptions { Replicas = 2, BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] };
+            await using var node = await Network.StartAsync("jobs", options with { Name = "a", DataDirectory = data.FullName });
+            await using var other = await Network.StartAsync("jobs", options);
+            await other.SyncWithAsync(node.Local.Address);
+            var queues = Array.ConvertAll([node, other], one => one.Jobs.WorkQueue<Mail>(
+                "mails", new() { Format = isPostcard ? DatumFormat.Postcard : null, WriteTimeout = BusyMachine.Patience, Lease = BusyMachine.Patience }));
+            var (queue, running) = (queues[0], new TaskCompletionSource());
+            foreach (var to in (string[])["dead", "running", "waiting", "delayed"])
+                await queue.EnqueueAsync(new Mail(to), new() { Id = to, Key = "k", Delay = TimeSpan.FromHours(to == "delayed" ? 1 : 0) });
+            _ = queue.ProcessAsync(async (job, stop) =>
+            {
+                if (job.Number == 1)
+                    await job.FailAsync("no \"mailbox\"\n");
+                else if (running.TrySetResult())
+                    await Task.Delay(Timeout.Infinite, stop);
+            });
+            await running.Task.WaitAsync(BusyMachine.Patience);
+
+            string[] export = ["jobs", "export", "mails", "-", "-n", "jobs", "-l", "127.0.0.1:0", "-p", $"{node.Local.Id}@{node.Local.Address.EndPoints.First()}"];
+            var output = (await ToolCall.RunAsync([.. export, "--wait", "100s"])).Output;
+            var jobs = Array.ConvertAll(output.Split('\n', StringSplitOptions.RemoveEmptyEntries), static line => JsonElement.Parse(line));
+            Assert.Equal([1, 2, 3, 4], jobs.Select(static job => job.GetProperty("job").GetInt32()));
+            Assert.All(jobs, static job => Assert.Equal(job.GetProperty("value").GetProperty("To").GetString(), job.GetProperty("state").GetString()));
+            Assert.Equal("no \"mailbox\"\n", jobs[0].GetProperty("error").GetString());
+            Assert.Equal(output, (await ToolCall.RunAsync(["group", "export", "mails", "-", "--data", data.FullName])).Output);
+
+            other.Abort();
+            await queue.When.Offline().WaitAsync(BusyMachine.Patience);
+            var stale = await ToolCall.RunAsync(isPostcard ? [.. export, "--from", "a", "--wait", "100s"] : export);
+            Assert.Contains("may be stale", stale.Errors, StringComparison.Ordinal);
+            Assert.Equal(output, stale.Output);
+        }
+        finally
+        {
+            data.Delete(recursive: true);
+        }
+    }
+
     public sealed record Mail(string To);
 }

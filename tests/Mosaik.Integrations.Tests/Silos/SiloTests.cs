@@ -89,7 +89,8 @@ public sealed class SiloTests : IDisposable
 
     [Theory]
     [InlineData("Timeout", "00:00:42", null)]
-    [InlineData("Timeout", "42", "Orleans:Clustering:Timeout")]
+    [InlineData("Timeout", "42s", null)]
+    [InlineData("Timeout", "soon", "Orleans:Clustering:Timeout")]
     [InlineData("Timeuot", "00:00:42", "Orleans:Clustering:Timeuot")]
     public void The_provider_is_selected_by_name(string key, string value, string? error)
     {

@@ -50,7 +50,7 @@ internal sealed class CollectionNode
     public CollectionState? LastSeen { get; set; }
 
     /// <summary>Whether it has changes of a history that has ended, and they are not written again yet.</summary>
-    public bool IsMerging => Handle is { } handle && Network?.Collections.IsMerging(handle.GroupId) == true;
+    public bool IsMerging => Handle is { } handle && Network is not null && handle.Shared.Merger.IsMerging;
 
     /// <summary>Whether something is being done to it.</summary>
     public bool IsBusy { get; set; }

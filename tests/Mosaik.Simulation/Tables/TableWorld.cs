@@ -26,7 +26,7 @@ internal sealed class TableWorld : NodeWorld
         (_script, _history) = (RandomOf("script"), new TableHistory(Fail));
         _options = new CollectionOptions
         {
-            TableLimits = new TableLimits(Tombstones: _script.Pick(1, 3, 1000), SweepRows: _script.Pick(1, 1024), RetainedCommands: _script.Pick(2, 1000)),
+            MachineSettings = new TableLimits(Tombstones: _script.Pick(1, 3, 1000), SweepRows: _script.Pick(1, 1024), RetainedCommands: _script.Pick(2, 1000)),
             WriteTimeout = TimeSpan.FromSeconds(_script.Pick(2, 15, 15)),
         };
         Transports.Links.Default = Links(TimeSpan.FromMilliseconds(_script.Pick(2, 10, 25)), 0);
@@ -106,7 +106,7 @@ internal sealed class TableWorld : NodeWorld
         Transports.Links.Partition([victim.Address], _running.Where(r => r != victim).Select(static r => r.Address));
 
         // A lease may expire only if the table has room to remember the suspended row.
-        await DelayAsync(_options.TableLimits.Tombstones > 100 && _script.OneIn(2) ? TimeSpan.FromSeconds(14) : _script.Milliseconds(300, 3500));
+        await DelayAsync(_options.MachineSettings is TableLimits { Tombstones: > 100 } && _script.OneIn(2) ? TimeSpan.FromSeconds(14) : _script.Milliseconds(300, 3500));
         Transports.Links.Heal();
         await UntilAsync(() => victim.Table.Revision == _running.Max(static r => r.Table.Revision), 60, "the table recovers", "the isolated replica catches up");
     }
@@ -151,7 +151,7 @@ internal sealed class TableWorld : NodeWorld
         }
 
         await ExpectAsync(replica.Network.DisposeAsync().AsTask(), 30, "a shutdown completes", $"{replica.Name} stops");
-        await ExpectAsync(replica.Table.Shared.TableDriver!.Completion, 1, "a shutdown completes", $"the loops of {replica.Name} exit"); // it is a table
+        await ExpectAsync(replica.Table.Shared.Custom!.Completion, 1, "a shutdown completes", $"the loops of {replica.Name} exit"); // it is a table
     }
 
     private void Watch(Replica replica) =>

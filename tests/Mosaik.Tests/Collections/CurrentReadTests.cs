@@ -101,7 +101,7 @@ public sealed class CurrentReadTests : IDisposable
     });
 
     private int LeaderOf(Map<string, List<int>>[] maps) =>
-        Enumerable.Range(0, maps.Length).Single(i => _nodes[i].Collections.StatusOf(maps[i].GroupId).IsLeader);
+        Enumerable.Range(0, maps.Length).Single(i => maps[i].Shared.Group.When.Status.Current.IsLeader);
 
     private async Task<Map<string, List<int>>[]> OpenAsync()
     {

@@ -1,5 +1,4 @@
 using Mosaik.Groups.Protocol.Calls;
-using Mosaik.Jobs.Driver;
 using Mosaik.Jobs.Protocol;
 using Mosaik.Postcard;
 
@@ -23,7 +22,7 @@ public sealed class JobTableTests
     [Fact]
     public void The_stored_format_is_unchanged()
     {
-        string[] written = [$"{new QueueIdentity("mails", null, "format::json").BaseId}", Hex(First), Hex(Second), .. Hex(Filled())];
+        string[] written = [$"{QueueType.Instance.BaseIdOf("mails", ["format::json"], new())}", Hex(First), Hex(Second), .. Hex(Filled())];
         var stored = File.ReadAllLines(Repository.PathOf("tests", "vectors", "work-queue-1.txt"));
         var table = new JobTableCore().Load(new(stored[3..].Select(static line => (ReadOnlyMemory<byte>)Convert.FromHexString(line))));
 

@@ -1,6 +1,7 @@
 using Mosaik.Groups;
 using Mosaik.Jobs;
 using Mosaik.Monitoring.Driver;
+using Mosaik.Networking;
 using Mosaik.Primitives;
 using Mosaik.Testing;
 
@@ -149,7 +150,7 @@ public sealed class WorkQueueTests : IDisposable
 
         await Assert.ThrowsAnyAsync<GroupOfflineException>(() => other.EnqueueAsync("lost").AsTask());
         Assert.False(node.CheckReadiness().IsReady);
-        Assert.Throws<InvalidOperationException>(() => node.Jobs.WorkQueue<string>("jobs"));
+        Assert.Throws<MosaikConfigurationException>(() => node.Jobs.WorkQueue<Guid>("jobs"));
     });
 
     [Fact]

@@ -1,5 +1,4 @@
 using Mosaik.Collections;
-using Mosaik.Collections.Protocol;
 using Mosaik.Groups;
 using Mosaik.Monitoring.Driver.Operations;
 using Mosaik.Networking;
@@ -24,7 +23,7 @@ public sealed class ClusterProtocolTests : IDisposable
         var (node, tool, secret) = (await _world.StartAsync("shop", Single), await _world.StartAsync("shop"), UniqueId.From("secret"));
         var map = node.Collections.Map<int, int>("cards", new CollectionOptions { Secret = secret });
         await map.SetManyAsync(Enumerable.Range(0, 5000).Select(static i => KeyValuePair.Create(i, i)));
-        var client = new ClusterClient(tool.Local, member => CollectionKind.KeyOf(member.Store, secret));
+        var client = new ClusterClient(tool.Local, member => GroupKey.FromName(member.Store, secret));
         var report = Assert.Single(await client.SurveyAsync(node.Local.Address, default));
         Assert.Empty(report.Name);
         Assert.Equal(5000, (await client.ExportAsync(report, default)).Items.Count);

@@ -2,6 +2,7 @@ using System.Runtime.InteropServices;
 using Mosaik.Groups;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
+using Mosaik.Services.Protocol;
 using PolyType;
 
 namespace Mosaik.AspNetCore.RateLimits.Protocol;
@@ -35,11 +36,22 @@ internal sealed class BucketTable(int capacity = BucketTable.Capacity)
     // earliest.
     private readonly PriorityQueue<BucketKey, (long End, ulong High, ulong Low)> _refillTimes = new();
 
+    public static DataType Type { get; } = new("rate-limits") { AgreesOnTime = true };
+
+    public static GroupKey Key { get; } = GroupKey.FromName(UniqueId.From("mosaik.net/rate-limits"));
+
     public UniqueId Signature { get; } = UniqueId.From("mosaik.net/rate-limits/1");
 
     public int MaxFeatureLevel => 1;
 
     public IStateSync StateSync { get; } = new SnapshotSync(typeof(BucketTable)) { RetainedCommands = 20_000 };
+
+    /// <summary>Returns the options of the group. Limits favor availability and speed, whatever the node's defaults are.</summary>
+    public static GroupOptions OptionsOf(GroupOptions settings, Func<GroupOptions, GroupOptions>? configure)
+    {
+        var options = settings with { Safety = Safety.Available, IsStored = settings.IsStored ?? false };
+        return Type.GroupOptionsOf(Type.Name, configure?.Invoke(options) ?? options, settings.Safety);
+    }
 
     public Decision Apply(Take command, in ApplyContext context)
     {

@@ -4,29 +4,24 @@ using Mosaik.Collections.Driver.Migrating;
 using Mosaik.Collections.Protocol;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Definitions;
-using Mosaik.Primitives;
-using Mosaik.Tables.Driver;
+using Mosaik.Services.Driver;
+using Mosaik.Services.Protocol;
 
 namespace Mosaik.Collections.Driver;
 
 /// <summary>
-/// Holds the group and the latest state that all handles of a collection share on this node. It counts the handles, and rejects reads
+/// Holds the group and the latest state that all handles of a collection share on this node. It rejects reads
 /// while the state is unavailable.
 /// </summary>
-internal sealed class CollectionInstance(StoreId store, CollectionOptions options, Type[] types)
+internal sealed class CollectionInstance(ServiceDefinition definition, CollectionOptions options) : ServiceInstance(definition)
 {
     // The number of open writers that may lead, by the factor of their leadership preference.
     private readonly SortedDictionary<int, int> _writersByFactor = [];
     private CollectionState _state = CollectionState.Empty;
     private int _lowestFactor;
 
-    public StoreId StoreId => store;
-
     /// <summary>The options of the first handle, which apply to all handles.</summary>
     public CollectionOptions Options => options;
-
-    /// <summary>The handle's type and its type arguments.</summary>
-    public Type[] Types => types;
 
     public Group<byte[], Unit, Unit, bool> Group { get; set; } = null!; // set before the instance is shared
 
@@ -41,8 +36,8 @@ internal sealed class CollectionInstance(StoreId store, CollectionOptions option
     /// <summary>Blocks calls until the collection's migration is complete; null if it has none.</summary>
     public MigrationGate? Gate { get; init; }
 
-    /// <summary>The driver of a table; null for any other kind.</summary>
-    public TableDriver? TableDriver { get; set; }
+    /// <summary>The state machine of a kind that has its own; otherwise null.</summary>
+    public ICustomMachine? Custom { get; set; }
 
     /// <summary>Runs the migration; null if there is none.</summary>
     public Migrator? Migrator { get; set; }
@@ -55,9 +50,6 @@ internal sealed class CollectionInstance(StoreId store, CollectionOptions option
 
     /// <exception cref="CollectionOfflineException">The state is unloaded.</exception>
     public CollectionState State => Published is var state && state != CollectionState.Unloaded ? state : ThrowUnloaded();
-
-    /// <summary>The number of open handles, guarded by the lock of <see cref="NetworkCollections"/>.</summary>
-    public int HandleCount { get; private set; }
 
     /// <summary>
     /// The preference of the writer that is most willing to lead. Without such a writer, the node leads only as a stand-in. A group with a
@@ -82,6 +74,22 @@ internal sealed class CollectionInstance(StoreId store, CollectionOptions option
         Group.When.Status.Current.Suspension is { } suspension
         && (suspension is not { Kind: SuspensionKind.Rejoining, LacksState: false } || Published.Items.Count == 0) ? suspension : null;
 
+    public override int? Count => Published.Items.Count;
+
+    public override ExportedState? Export() => Published is var state && state != CollectionState.Unloaded ? ((CollectionKind)Definition.Type).Export(state.Items) : null;
+
+    public override Task BeforeLeavingAsync() => Custom?.BeforeLeavingAsync() ?? Task.CompletedTask;
+
+    public override async ValueTask CloseAsync()
+    {
+        Warnings.Dispose();
+        await Group.DisposeAsync().ConfigureAwait(false);
+        await (Custom?.Completion ?? Task.CompletedTask).ConfigureAwait(false);
+        await Merger.WhenStoppedAsync().ConfigureAwait(false);
+        if (Migrator is { } migrator)
+            await migrator.DisposeAsync().ConfigureAwait(false);
+    }
+
     /// <summary>Returns the state for an application read. Logs a warning if no state has arrived yet.</summary>
     public CollectionState Read()
     {
@@ -90,7 +98,7 @@ internal sealed class CollectionInstance(StoreId store, CollectionOptions option
             throw gate.PendingError(default(Unit));
         var state = State;
         if (BlockingSuspension is { } suspension)
-            throw new CollectionOfflineException<Unit>(store, default, suspension.Reason);
+            throw new CollectionOfflineException<Unit>(StoreId, default, suspension.Reason);
         if (ReferenceEquals(state, CollectionState.Empty))
             Warnings.OnEmptyRead();
         return state;
@@ -100,7 +108,7 @@ internal sealed class CollectionInstance(StoreId store, CollectionOptions option
     public void ThrowIfFailed()
     {
         if (Group.Failure is { } failure)
-            throw CollectionClosedException.Failed(store, failure);
+            throw CollectionClosedException.Failed(StoreId, failure);
     }
 
     /// <summary>Publishes a new state. Runs on the group's loop.</summary>
@@ -112,19 +120,20 @@ internal sealed class CollectionInstance(StoreId store, CollectionOptions option
         Metrics.RecordSize(state.Items.Count);
     }
 
-    /// <summary>Records that a handle was opened (1) or closed (-1). Requires the lock of <see cref="NetworkCollections"/>.</summary>
-    public void UpdateHandleCount(LeadershipPreference? preference, int delta)
+    /// <summary>Records that a handle with a preference was opened (1) or closed (-1).</summary>
+    public void CountWriter(LeadershipPreference? preference, int delta)
     {
-        HandleCount += delta;
         if (preference is not { Factor: var factor })
             return;
-        var writers = _writersByFactor.GetValueOrDefault(factor) + delta;
-        if (writers > 0)
-            _writersByFactor[factor] = writers;
-        else
-            _writersByFactor.Remove(factor);
-        Volatile.Write(ref _lowestFactor, _writersByFactor.Keys.FirstOrDefault());
+        lock (_writersByFactor)
+        {
+            if ((_writersByFactor[factor] = _writersByFactor.GetValueOrDefault(factor) + delta) == 0)
+                _writersByFactor.Remove(factor);
+            Volatile.Write(ref _lowestFactor, _writersByFactor.Keys.FirstOrDefault());
+        }
+
+        Group?.Loop.Wake(); // the first writer is counted before Group is set
     }
 
-    private CollectionState ThrowUnloaded() => throw new CollectionOfflineException<Unit>(store, default, GroupSuspension.Unloaded.Reason);
+    private CollectionState ThrowUnloaded() => throw new CollectionOfflineException<Unit>(StoreId, default, GroupSuspension.Unloaded.Reason);
 }

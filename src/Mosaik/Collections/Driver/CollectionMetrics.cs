@@ -16,8 +16,6 @@ internal sealed class CollectionMetrics : ISnapshotSyncObserver
     private readonly GuardedCounter _bytes;
     private readonly GuardedCounter _merged;
     private readonly GuardedCounter _mergeConflicts;
-    private readonly GuardedCounter? _expired;
-    private readonly GuardedCounter? _conflicts;
     private readonly GuardedHistogram _duration;
     private readonly ILogger _logger;
     private TagList _labels;
@@ -40,13 +38,13 @@ internal sealed class CollectionMetrics : ISnapshotSyncObserver
         _duration = meter.CreateHistogram(
             "mosaik.collections.sync.duration", "s", "Time to fetch a snapshot.", tags: null, GuardedHistogram.Seconds);
         GuardedCounter.Initialize(_labels, _offered, _sessions, _bytes, _merged, _mergeConflicts);
-        if (kind != Protocol.CollectionKind.Table.Name)
-            return;
-        GuardedCounter expired = meter.CreateCounter<long>("mosaik.collections.table.expired", null, "Rows that expired on this replica.");
-        GuardedCounter conflicts = meter.CreateCounter<long>(
-            "mosaik.collections.table.conflicts", null, "Attempts of this node's transactions that were rejected because of a conflict.");
-        GuardedCounter.Initialize(_labels, expired, conflicts);
-        (_expired, _conflicts) = (expired, conflicts);
+    }
+
+    /// <summary>Returns a function that adds to a further counter, with the labels of this collection.</summary>
+    public Action<long> AddCounter(GuardedCounter counter)
+    {
+        GuardedCounter.Initialize(_labels, counter);
+        return amount => counter.Add(amount, _labels);
     }
 
     /// <summary>Updates the group label, because the node may have joined the collection under another id.</summary>
@@ -57,11 +55,6 @@ internal sealed class CollectionMetrics : ISnapshotSyncObserver
     }
 
     public void RecordSize(int items) => _size.Record(items, _labels);
-
-    public void Expired(long rows) => _expired?.Add(rows, _labels);
-
-    /// <summary>Counts a rejected transaction attempt.</summary>
-    public void Conflicted() => _conflicts?.Add(1, _labels);
 
     /// <summary>Counts the changes that a finished merge has kept and discarded.</summary>
     public void Merged(int merged, int conflicts)

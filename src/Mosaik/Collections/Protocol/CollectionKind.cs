@@ -1,8 +1,8 @@
 using System.Buffers.Binary;
 using System.Globalization;
-using Mosaik.Groups;
-using Mosaik.Groups.Protocol;
+using Mosaik.Collections.Persistent;
 using Mosaik.Primitives;
+using Mosaik.Services.Protocol;
 
 namespace Mosaik.Collections.Protocol;
 
@@ -10,61 +10,48 @@ namespace Mosaik.Collections.Protocol;
 /// <param name="Name">The name in metrics.</param>
 /// <param name="Prefix">The first input of the state machine's signature.</param>
 /// <param name="Machine">The name of the state machine, without type arguments.</param>
-internal sealed record CollectionKind(string Name, string Prefix, string Machine)
+/// <param name="Roles">The parts of an item.</param>
+internal record CollectionKind(string Name, string Prefix, string Machine, params string[] Roles) : DataType(Name, Roles)
 {
     private static readonly UniqueId SyncPrefix = UniqueId.From("mosaik_collections_snapshot_sync");
 
-    public static CollectionKind Map { get; } = Of("map", "map::MapStateMachine");
+    public static CollectionKind Map { get; } = Of(nameof(Map), "map", "map::MapStateMachine", "key", "value");
 
-    public static CollectionKind Vec { get; } = Of("vec", "vec::VecStateMachine");
+    public static CollectionKind Vec { get; } = Of(nameof(Vec), "vec", "vec::VecStateMachine", "value");
 
-    public static CollectionKind Set { get; } = Of("set", "set::SetStateMachine");
+    public static CollectionKind Set { get; } = Of(nameof(Set), "set", "set::SetStateMachine", "element");
 
-    public static CollectionKind Register { get; } = Of("register", "register::RegisterStateMachine");
+    public static CollectionKind Register { get; } = Of(nameof(Register), "register", "register::RegisterStateMachine", "value");
 
     /// <summary>A register, under the name that Rust members use.</summary>
-    public static CollectionKind Cell { get; } = Of("cell", "cell::CellStateMachine");
+    public static CollectionKind Cell { get; } = Of(nameof(Cell), "cell", "cell::CellStateMachine", "value");
 
-    public static CollectionKind Once { get; } = Of("once", "once::OnceStateMachine");
+    public static CollectionKind Once { get; } = Of(nameof(Once), "once", "once::OnceStateMachine", "value");
 
-    public static CollectionKind PriorityQueue { get; } = Of("depq", "depq::DepqStateMachine");
+    public static CollectionKind PriorityQueue { get; } = Of(nameof(PriorityQueue), "depq", "depq::DepqStateMachine", "priority", "key", "value");
 
-    /// <summary>Ordered rows with revisions and lifetimes. Rust has no such kind.</summary>
-    public static CollectionKind Table { get; } = new("table", "mosaik.net/collections/table/1", "") { AgreesOnTime = true };
+    /// <summary>The capacity of a priority queue; otherwise null.</summary>
+    public ulong? Capacity { get; init; }
 
-    /// <summary>The state sync of tables.</summary>
-    public static SnapshotSync TableSync { get; } = new(typeof(Unit)) { MachineName = "mosaik::collections::Table" };
+    /// <summary>The options of the instance. Its snapshot settings and its priority order are part of the signatures.</summary>
+    public CollectionOptions Options { get; init; } = new();
 
-    /// <summary>Whether its commands carry the leader's time.</summary>
-    public bool AgreesOnTime { get; private init; }
+    public override string LabelOf(StoreId store, string[] types) => $"{Name} {store} of {string.Join(", ", types)}";
 
-    /// <summary>Derives the signature in the group id from the state machine's signature.</summary>
-    public UniqueId GroupSignatureOf(UniqueId machine) => AgreesOnTime ? machine.Derive(AgreedClock.Signature) : machine;
-
-    /// <summary>Returns the state machine's signature.</summary>
-    /// <param name="store">The collection's name.</param>
-    /// <param name="types">The wire names of its types.</param>
-    /// <param name="capacity">The capacity of a priority queue; otherwise null.</param>
-    public UniqueId SignatureOf(StoreId store, IEnumerable<string> types, ulong? capacity)
+    public override UniqueId SignatureOf(StoreId store, string[] types)
     {
         var id = types.Aggregate(UniqueId.From(Prefix).Derive(store), static (id, type) => id.Derive(type));
-        if (capacity is not { } limit)
+        if (Capacity is not { } limit)
             return id;
         Span<byte> number = stackalloc byte[sizeof(ulong)];
         BinaryPrimitives.WriteUInt64LittleEndian(number, limit);
-        return id.Derive(number);
+        return Options.PriorityOrder == PriorityOrder.ByComparer ? id.Derive(number).Derive("mosaik.net/collections/priority-comparer/1") : id.Derive(number);
     }
 
-    /// <summary>Returns the signature of the state sync.</summary>
-    /// <param name="types">The wire names of the collection's types.</param>
-    /// <param name="capacity">The capacity of a priority queue; otherwise null.</param>
-    /// <param name="options">The snapshot sync options.</param>
-    public UniqueId SyncSignatureOf(IEnumerable<string> types, ulong? capacity, SnapshotSyncOptions options)
+    public override UniqueId SyncSignatureOf(string[] types)
     {
-        if (this == Table)
-            return TableSync.Signature;
-        var arguments = string.Join(", ", types);
-        if (capacity is { } limit)
+        var (arguments, options) = (string.Join(", ", types), Options.Sync);
+        if (Capacity is { } limit)
             arguments += limit == ulong.MaxValue ? ", u64::MAX" : string.Create(CultureInfo.InvariantCulture, $", {limit}");
         Span<byte> number = stackalloc byte[16];
         BinaryPrimitives.WriteUInt64LittleEndian(number, (ulong)options.FetchBatchSize);
@@ -78,12 +65,24 @@ internal sealed record CollectionKind(string Name, string Prefix, string Machine
         return id;
     }
 
-    /// <summary>Derives the group key from the collection's name and its optional secret.</summary>
-    /// <param name="store">The collection's name.</param>
-    /// <param name="secret">The secret.</param>
-    public static GroupKey KeyOf(StoreId store, UniqueId? secret) =>
-        secret is { } id ? GroupKey.FromSecret(store.Derive(id)) : GroupKey.FromName(store);
+    /// <summary>Converts the items as they are read. The tree is immutable, so a slow reader delays nothing.</summary>
+    public ExportedState Export(Tree<StoredItem> items)
+    {
+        return new(items.Count, Enumerate());
 
-    private static CollectionKind Of(string name, string machine) =>
-        new(name, $"mosaik_collections_{name}", $"mosaik::collections::{machine}");
+        IEnumerable<ExportedItem> Enumerate()
+        {
+            foreach (var item in items)
+            {
+                if (ExpiryOf(item) is { } expiresAt)
+                    yield return new([.. Roles.Select((_, part) => item.Part(part).ToArray())], expiresAt);
+            }
+        }
+    }
+
+    /// <summary>Returns the <see cref="ExportedItem.ExpiresAt"/> of an item, or null if exports omit it.</summary>
+    protected virtual long? ExpiryOf(StoredItem item) => 0;
+
+    private static CollectionKind Of(string title, string name, string machine, params string[] roles) =>
+        new(name, $"mosaik_collections_{name}", $"mosaik::collections::{machine}", roles) { Title = title };
 }

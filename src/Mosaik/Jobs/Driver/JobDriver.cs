@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Logging;
 using Mosaik.Codecs.Json;
-using Mosaik.Collections.Driver;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Protocol.Sync;
@@ -223,7 +222,7 @@ internal sealed partial class JobDriver : IAsyncDisposable
     }
 
     /// <summary>The state machine. Status reports show its name.</summary>
-    [WireName(QueueIdentity.MachineName)]
+    [WireName(QueueType.MachineName)]
     private sealed class WorkQueue(JobDriver driver)
         : IStateMachine<JobCommand, Unit, Unit>, ISnapshotable, IResettable, IHousekeeping, ILargeState, IFeatureLevels<JobCommand>
     {
@@ -231,7 +230,7 @@ internal sealed partial class JobDriver : IAsyncDisposable
 
         public int MaxFeatureLevel => 1;
 
-        public IStateSync StateSync => QueueIdentity.Sync;
+        public IStateSync StateSync => QueueType.Instance.Sync;
 
         public IDatumCodec<JobCommand> CommandCodec => JobCommandCodec.Instance;
 

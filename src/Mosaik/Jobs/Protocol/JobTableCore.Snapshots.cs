@@ -8,6 +8,9 @@ internal sealed partial class JobTableCore
 {
     private const int ChunkBytes = 256 * 1024;
 
+    /// <summary>Whether <see cref="TryUnload"/> has dropped jobs, so that an export would be incomplete.</summary>
+    public bool IsUnloaded { get; private set; }
+
     /// <summary>Copies the references to all jobs now, and serializes them as the chunks are read.</summary>
     public IEnumerable<ReadOnlyMemory<byte>> Save()
     {
@@ -46,6 +49,7 @@ internal sealed partial class JobTableCore
         if (_jobBytes == 0)
             return false;
         _groups.ForEach(static group => group.Unload());
+        IsUnloaded = true;
         return true;
     }
 

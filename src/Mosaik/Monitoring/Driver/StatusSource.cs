@@ -1,5 +1,4 @@
 using System.Reflection;
-using Mosaik.Collections;
 using Mosaik.Diagnostics;
 using Mosaik.Discovery;
 using Mosaik.Groups;
@@ -12,6 +11,7 @@ using Mosaik.Monitoring.Protocol;
 using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Networking;
 using Mosaik.Primitives;
+using Mosaik.Services.Driver;
 using Mosaik.Streams;
 
 namespace Mosaik.Monitoring.Driver;
@@ -19,7 +19,7 @@ namespace Mosaik.Monitoring.Driver;
 /// <summary>Builds this node's status report from state and counters that the node maintains anyway.</summary>
 /// <remarks><c>seeds</c> is the value of <see cref="NodeConfiguration.Seeds"/>.</remarks>
 internal sealed class StatusSource(
-    NetworkDiscovery discovery, NetworkStreams streams, NetworkGroups groups, NetworkCollections collections, NetworkJobs jobs, PeerNameCache peerNames, int seeds)
+    NetworkDiscovery discovery, NetworkStreams streams, NetworkGroups groups, NetworkJobs jobs, PeerNameCache peerNames, int seeds)
 {
     private static readonly string Version =
         typeof(StatusSource).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion.Split('+')[0] ?? "";
@@ -75,7 +75,7 @@ internal sealed class StatusSource(
                        select (figure.Id, voter),
                 ],
                 Probes = _prober.KeepProbing(request.ProbeFor),
-                Conflicts = [.. groups.Drivers.Where(static one => one.Status.Current.Core.Conflict is not null).OrderBy(static one => one.GroupId).Select(one => MemberReports.Of(one, collections))],
+                Conflicts = [.. groups.Drivers.Where(static one => one.Status.Current.Core.Conflict is not null).OrderBy(static one => one.GroupId).Select(MemberReports.Of)],
                 Events = EventsAfter(request.EventsAfter),
                 Configuration = ReadConfiguration() with { Groups = [.. report.Groups.Take(StatusCodec.MaxListed).Select(ConfigurationOf)] },
                 Queues = [.. jobs.Opened.Where(static queue => queue.Options.Secret is null).Select(static queue => (queue.Group.Id, queue.GetStatistics()))],
@@ -149,19 +149,19 @@ internal sealed class StatusSource(
         if (groups.Find(id) is not { } group)
             return null; // the node is leaving the group
         var status = group.Status.Current;
-        var collection = collections.Describe(id);
+        var collection = group.Options.Service is ServiceInstance { Count: not null } service ? service : null;
         return new GroupFigures
         {
             Id = id,
-            Machine = collection is { } c ? $"{c.Kind}<{string.Join(", ", c.Types.Select(NameOf))}>" : NameOf(group.MachineType),
+            Machine = collection?.Definition is { } c ? $"{c.Type.Title}<{string.Join(", ", c.Types.Select(NameOf))}>" : NameOf(group.MachineType),
             Role = status.IsVoter ? GroupRole.Voter : GroupRole.Learner,
             IsOnline = status.IsOnline,
             Leader = status.Leader,
             Committed = status.Committed.Index,
             LogEnd = status.Log.Index,
             Bonds = group.Bonds.Count,
-            Store = collection?.Store,
-            Items = collection?.Items,
+            Store = collection?.StoreId,
+            Items = collection?.Count,
             MissingVoters = MissingVotersText.Of(status.Core),
             Persistence = status.Voters.Count > 0 || group.Disk is not null
                 ? new PersistenceStatus([.. status.Voters.Select(static voter => voter.PeerId)], group.Disk)

@@ -23,6 +23,7 @@ internal sealed class TableDriver
     private readonly ILogger _logger;
     private readonly UpkeepCore _upkeep;
     private readonly Signal _signal;
+    private readonly Action<long> _countExpired;
     private TableCore _core;
     private CancellationTokenSource _discarded = new();
     private bool _wasSuspended;
@@ -36,6 +37,10 @@ internal sealed class TableDriver
         _upkeep = new UpkeepCore(Session);
         _signal = new Signal(context.Scheduler, context.TimeProvider);
         _core = NewCore();
+        _countExpired = instance.Metrics.AddCounter(
+            context.Meter.CreateCounter<long>("mosaik.collections.table.expired", null, "Rows that expired on this replica."));
+        CountConflicts = instance.Metrics.AddCounter(context.Meter.CreateCounter<long>(
+            "mosaik.collections.table.conflicts", null, "Attempts of this node's transactions that were rejected because of a conflict."));
     }
 
     public ulong Session { get; }
@@ -47,7 +52,9 @@ internal sealed class TableDriver
     /// <inheritdoc cref="TableCore.CopiedValues"/>
     public List<ReadOnlyMemory<byte>> CopiedValues { get; } = [];
 
-    public TableLimits Limits => _instance.Options.TableLimits;
+    public Action<long> CountConflicts { get; }
+
+    public TableLimits Limits => _instance.Options.MachineSettings as TableLimits ?? TableLimits.Default;
 
     /// <summary>
     /// Canceled when the current history is discarded in favor of another, in which the same revisions stand for other values.
@@ -77,7 +84,7 @@ internal sealed class TableDriver
             if (_core.Revision != revision)
                 _instance.Publish(_core.Freeze());
             if (_core.ExpiredRows != expired)
-                _instance.Metrics.Expired(_core.ExpiredRows - expired);
+                _countExpired(_core.ExpiredRows - expired);
             if (_core.NextExpiry >= expiry && !hadLeases && _core.Leases.Count == 0)
                 return;
         }

@@ -1,6 +1,5 @@
 using Mosaik.Collections;
 using Mosaik.Collections.Driver;
-using Mosaik.Collections.Protocol;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Protocol.Sync;
@@ -12,13 +11,13 @@ namespace Mosaik.Tables.Driver;
 /// <summary>A table as the state machine of a group. Callers find their outcomes in the session table, so the replies are unused.</summary>
 [WireName("mosaik::collections::Table")]
 internal sealed class TableMachine(UniqueId signature, TableDriver driver)
-    : IStateMachine<byte[], Unit, Unit, bool>, ISnapshotable, IResettable, IHousekeeping, ILargeState, IFeatureLevels<byte[]>
+    : ICustomMachine, ISnapshotable, IResettable, IHousekeeping, ILargeState, IFeatureLevels<byte[]>
 {
     public UniqueId Signature => signature;
 
     public int MaxFeatureLevel => 1;
 
-    public IStateSync StateSync { get; } = CollectionKind.TableSync with { RetainedCommands = driver.Limits.RetainedCommands };
+    public IStateSync StateSync { get; } = TableKind.Instance.Sync with { RetainedCommands = driver.Limits.RetainedCommands };
 
     public bool RequiresExtendedPeers => true;
 
@@ -27,6 +26,24 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
     public List<ReadOnlyMemory<byte>> CopiedValues => driver.CopiedValues;
 
     public bool TryUnload() => driver.TryUnload();
+
+    public TableDriver Owner => driver;
+
+    public Task Completion => driver.Completion;
+
+    public void Start() => driver.Start();
+
+    public Task BeforeLeavingAsync() => driver.ReleaseRowsAsync();
+
+    public Func<byte[], int> CreateScratch()
+    {
+        var table = new TableCore(TableLimits.Default);
+        return command =>
+        {
+            table.Apply(command, term: 0, time: 0);
+            return table.Count;
+        };
+    }
 
     public bool Apply(byte[] command, in ApplyContext context)
     {

@@ -44,6 +44,6 @@ internal abstract partial record TableCommand
     /// <summary>Adds a row for a migration.</summary>
     internal sealed record Copy(RowWrite Write) : TableCommand;
 
-    /// <summary>Discards the rows of an incomplete migration.</summary>
+    /// <summary>Removes all rows.</summary>
     internal sealed record Clear : TableCommand;
 }

@@ -330,11 +330,11 @@ internal sealed class SplitsWorld : NodeWorld
     private static bool MayBeResent(GroupStatus before, GroupStatus after) =>
         before.IsOnline ? after.Core.Term != before.Core.Term : after.TimesOnline > before.TimesOnline + 1;
 
-    private GroupStatus StatusOf(int node) => _nodes[node]!.Collections.StatusOf(_handles[node].GroupId); // callers pass running nodes
+    private GroupStatus StatusOf(int node) => _handles[node].Shared.Group.When.Status.Current; // callers pass running nodes
 
     private bool IsLedByRust(int node) => _plan.Rust.Any(i => _nodes[i] is { } rust && rust.Local.Id == StatusOf(node).Leader);
 
-    private bool IsMerging(int node) => _nodes[node]?.Collections.IsMerging(_handles[node].GroupId) == true;
+    private bool IsMerging(int node) => _nodes[node] is not null && _handles[node].Shared.Merger.IsMerging;
 
     private bool AreEqual()
     {

@@ -67,9 +67,9 @@ internal sealed class Member
 
         bool Has(Primitives.GroupId group, int write)
         {
-            foreach (var item in network.Collections.CopyOf(group)?.State.Items ?? default)
+            foreach (var item in (network.Groups.Find(group)?.Options.Service as Services.Driver.ServiceInstance)?.Export()?.Items ?? [])
             {
-                if (item.Part(0)[0] == write)
+                if (item.Parts[0][0] == write)
                     return true;
             }
 

@@ -61,10 +61,11 @@ public sealed class IdentityTests
             : kind == CollectionKind.PriorityQueue ? ulong.MaxValue : null;
         var types = vector.Texts("wireTypes").ToArray();
         StoreId store = vector.Text("store");
-        var machine = kind.SignatureOf(store, types, capacity);
-        var sync = kind.SyncSignatureOf(types, capacity, options);
+        kind = kind with { Capacity = capacity, Options = new() { Sync = options } };
+        var machine = kind.SignatureOf(store, types);
+        var sync = kind.SyncSignatureOf(types);
         UniqueId? secret = vector.TryGetProperty("secret", out var word) ? UniqueId.From(word.GetString()!) : null;
-        var key = CollectionKind.KeyOf(store, secret);
+        var key = GroupKey.FromName(store, secret);
         var validators = vector.TryGetProperty("validatorSignatures", out _) ? vector.Texts("validatorSignatures") : [];
         return (machine, sync, GroupIdentity.IdOf(
             key, new ConsensusOptions(), machine, sync, validators.Select(s => new Signed(UniqueId.From(s))), Safety.Available));

@@ -24,7 +24,8 @@ internal sealed record DirectoryScan(IReadOnlyList<GroupSighting> Groups, IReadO
     public static DirectoryScan Run(DataFolder data, GroupContext context, ILocalGroups local)
     {
         var (own, metadata) = (context.Definition, context.Metadata);
-        var related = data.Index.Find(file => file.Family == metadata.Family || (metadata.Identity is not null && file.Identity == metadata.Identity));
+        var related = data.Index.Find(file =>
+            file.Family == metadata.Family || file.Definition == metadata.Definition || (metadata.Identity is not null && file.Identity == metadata.Identity));
         related.RemoveAll(r => local.IsOpen(r.Id));
         var others = related.Where(r => r.Id != own.Id).Select(static r => r.Id).ToList();
         var competitors = related.FindAll(r => Competes(context, r.Id, r.File));

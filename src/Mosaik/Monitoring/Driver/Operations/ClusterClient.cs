@@ -6,6 +6,7 @@ using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Networking.Protocol;
 using Mosaik.Primitives;
+using Mosaik.Services.Protocol;
 
 namespace Mosaik.Monitoring.Driver.Operations;
 

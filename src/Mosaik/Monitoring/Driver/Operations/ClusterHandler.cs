@@ -1,6 +1,4 @@
 using Microsoft.Extensions.Logging;
-using Mosaik.Collections;
-using Mosaik.Collections.Protocol;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Bonds;
@@ -12,12 +10,13 @@ using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Networking.Protocol;
 using Mosaik.Primitives;
-using Mosaik.Tables.Protocol;
+using Mosaik.Services.Driver;
+using Mosaik.Services.Protocol;
 
 namespace Mosaik.Monitoring.Driver.Operations;
 
 /// <summary>Serves one request of an operator per connection (docs/protocol/cluster.md). Only a caller that could join a group may operate it.</summary>
-internal sealed partial class ClusterHandler(NetworkGroups groups, NetworkCollections collections) : IProtocolHandler
+internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHandler
 {
     /// <summary>The timeout for each message of a response.</summary>
     public static readonly TimeSpan ReplyTimeout = TimeSpan.FromMinutes(1);
@@ -65,23 +64,21 @@ internal sealed partial class ClusterHandler(NetworkGroups groups, NetworkCollec
         return (group.Status.Current.Core.History?.Id ?? GroupHistory.Unnamed) == request.History ? null : "its history has changed in the meantime";
     }
 
-    // The state is immutable, so a slow reader delays nothing. Ephemeral rows are omitted, as in every export.
-    private static IEnumerable<ClusterReply> Export(GroupContext group, CollectionState state, int parts)
+    private static IEnumerable<ClusterReply> Export(GroupContext group, ExportedState state)
     {
-        yield return new ClusterReply.Content(GroupFile.DescriptionOf(group.Label), group.Layouts?.Record.Text ?? "", state.Items.Count);
+        yield return new ClusterReply.Content(GroupFile.DescriptionOf(group.Label), group.Layouts?.Record.Text ?? "", state.Count);
         var (batch, bytes) = (new List<ExportedItem>(), 0);
         foreach (var item in state.Items)
         {
-            if (item is TableItem { Owner: not 0 })
-                continue;
-            if (batch.Count == ClusterReply.MaxItems || (batch.Count > 0 && bytes + item.Bytes.Length > BatchBytes))
+            var size = item.Parts.Sum(static part => part.Length);
+            if (batch.Count == ClusterReply.MaxItems || (batch.Count > 0 && bytes + size > BatchBytes))
             {
                 yield return new ClusterReply.Batch(batch);
                 (batch, bytes) = ([], 0);
             }
 
-            batch.Add(new ExportedItem([.. Enumerable.Range(0, parts).Select(i => item.Part(i).ToArray())], (item as TableItem)?.ExpiresAt ?? 0));
-            bytes += item.Bytes.Length;
+            batch.Add(item);
+            bytes += size;
         }
 
         if (batch.Count > 0)
@@ -96,7 +93,7 @@ internal sealed partial class ClusterHandler(NetworkGroups groups, NetworkCollec
         if (request.Operation == ClusterOperation.Survey)
         {
             return (groups.Drivers.Where(static one => one.Context.RequiresQuorum).OrderBy(static one => one.GroupId)
-                .Select(one => new ClusterReply.Member(MemberReports.Of(one, collections))), null);
+                .Select(static one => new ClusterReply.Member(MemberReports.Of(one))), null);
         }
 
         if (groups.Find(request.Group) is not { Context.RequiresQuorum: true } group)
@@ -108,9 +105,9 @@ internal sealed partial class ClusterHandler(NetworkGroups groups, NetworkCollec
         {
             ClusterOperation.Recover => ([], await group.RecoverAsync().ConfigureAwait(false)),
             ClusterOperation.Keep => ([], await group.KeepHistoryAsync(request.Rivals).ConfigureAwait(false)),
-            ClusterOperation.Export when !group.Status.Current.Committed.IsZero && collections.CopyOf(request.Group) is var (state, parts) =>
-                (Export(group.Context, state, parts), null),
-            ClusterOperation.Export => ([], "this node has no copy of such a collection"),
+            ClusterOperation.Export when !group.Status.Current.Committed.IsZero && (group.Options.Service as ServiceInstance)?.Export() is { } state =>
+                (Export(group.Context, state), null),
+            ClusterOperation.Export => ([], "this node has no copy of such a collection or work queue"),
             _ => ([], "this node's version does not support the operation"),
         };
     }

@@ -1,4 +1,3 @@
-using Mosaik.Collections;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Protocol.Raft;
@@ -10,7 +9,7 @@ namespace Mosaik.Monitoring.Driver.Operations;
 /// <summary>Builds the <see cref="MemberReport"/> of a local group from its published status.</summary>
 internal static class MemberReports
 {
-    public static MemberReport Of(GroupDriver group, NetworkCollections collections)
+    public static MemberReport Of(GroupDriver group)
     {
         var (context, status) = (group.Context, group.Status.Current.Core);
         var flags = If(status.Voters.Count > 0, MemberReportFlags.HasData)
@@ -23,7 +22,7 @@ internal static class MemberReports
         return new MemberReport(context.LocalId, group.GroupId, flags)
         {
             Name = group.Statistics.Name ?? "",
-            Store = collections.Describe(group.GroupId)?.Store ?? (group.Options.Collection?.Name is { } name ? StoreId.From(name) : default),
+            Store = group.Options.KeyName,
             KeyCheck = context.Key.IsSecret ? MemberReport.CheckOf(context.Key) : default(UniqueId?),
             History = status.History,
             Rival = status.Conflict?.Rival,

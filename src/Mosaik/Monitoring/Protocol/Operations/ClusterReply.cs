@@ -4,6 +4,7 @@ using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
+using Mosaik.Services.Protocol;
 using static Mosaik.Monitoring.Protocol.Details.DetailFields;
 
 namespace Mosaik.Monitoring.Protocol.Operations;
@@ -128,8 +129,3 @@ internal abstract record ClusterReply
         }
     }
 }
-
-/// <summary>An item of a collection.</summary>
-/// <param name="Parts">Its encoded priority, key and value, as far as its kind has them.</param>
-/// <param name="ExpiresAt">The Unix time in milliseconds at which a row of a table expires, or 0.</param>
-internal sealed record ExportedItem(byte[][] Parts, long ExpiresAt);

@@ -1,0 +1,45 @@
+using Mosaik.Groups;
+using Mosaik.Primitives;
+
+namespace Mosaik.Hosting.Settings;
+
+/// <summary>Binds <see cref="ReplicationOptions"/> to a configuration section, with the same keys for every data type.</summary>
+internal static class ReplicationSettings
+{
+    /// <summary>Overrides the options that the section sets, and rejects all other keys except <paramref name="ownKeys"/>.</summary>
+    public static T Bind<T>(this SettingsSection section, T options, params string[] ownKeys)
+        where T : ReplicationOptions
+    {
+        section.RejectUnknownKeys(
+            [.. ownKeys, "Safety", "Role", "Secret", "IsStored", "AllowBootstrap", "AllowEmptyStart", "AffectsReadiness", "ElectionTimeout", "QuorumHoldTime", "Stored", "MayFound"]);
+        return options with
+        {
+            ExplicitSafety = section.Value("Safety", SafetyText.Parse, options.ExplicitSafety),
+            Role = section.Value("Role", ParseRole, options.Role),
+            Secret = section.Value<UniqueId?>("Secret", static text => UniqueId.From(SettingText.Read(text)), options.Secret),
+            IsStored = RenamedSwitch(section, "IsStored", "Stored") ?? options.IsStored,
+            AllowBootstrap = RenamedSwitch(section, "AllowBootstrap", "MayFound") ?? options.AllowBootstrap,
+            AllowEmptyStart = section.Value("AllowEmptyStart", SwitchText.Parse, options.AllowEmptyStart),
+            AffectsReadiness = section.Value("AffectsReadiness", SwitchText.Parse, options.AffectsReadiness),
+            ElectionTimeout = section.Value("ElectionTimeout", static text => DurationText.Parse(text), options.ElectionTimeout),
+            QuorumHoldTime = section.Value("QuorumHoldTime", static text => DurationText.Parse(text), options.QuorumHoldTime),
+        };
+    }
+
+    private static GroupRole? ParseRole(string text) => text.ToUpperInvariant() switch
+    {
+        "VOTER" => GroupRole.Voter,
+        "LEARNER" => GroupRole.Learner,
+        _ => throw new FormatException("the value must be Voter or Learner"),
+    };
+
+    /// <summary>Reads a setting or its former name. Neither overrides the other, because a wrong guess could start a group empty.</summary>
+    private static bool? RenamedSwitch(SettingsSection section, string name, string formerName)
+    {
+        var current = section.Value<bool?>(name, static text => SwitchText.Parse(text), null);
+        var former = section.Value<bool?>(formerName, static text => SwitchText.Parse(text), null);
+        return current is not null && former is not null && current != former
+            ? throw section.Invalid(name, $"contradicts {formerName}, which is its former name; remove one of them")
+            : current ?? former;
+    }
+}

@@ -1,0 +1,97 @@
+using System.Text;
+using Mosaik.Discovery;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups;
+
+/// <summary>
+/// The options that everything with a Raft group has in common: groups, collections, tables, work queues, locks, rate limits and the Orleans
+/// providers. The first handle that a node opens determines their values.
+/// </summary>
+public record ReplicationOptions
+{
+    /// <summary>
+    /// The safety mode: whether the group favors availability or consistency in a network partition. The default is derived from
+    /// <see cref="NetworkOptions.Replicas"/> if that is set, and is <see cref="Safety.Available"/> otherwise.
+    /// </summary>
+    [AffectsGroupId]
+    public Safety Safety { get; init => (field, HasExplicitSafety) = (value, new(true)); } = Safety.Available;
+
+    /// <summary>
+    /// Whether this node may vote under <see cref="Safety.Majority(int)"/>. Null (the default) means <see cref="GroupRole.Voter"/>. Use
+    /// <see cref="GroupRole.Learner"/> for a service that has no persistent volume or may be scaled to zero; it can still write. Under
+    /// <see cref="Safety.Strict"/>, nodes that are not listed as voters are learners. This option must not be set with <see cref="Safety.Available"/>.
+    /// </summary>
+    public GroupRole? Role { get; init; }
+
+    /// <summary>
+    /// A shared secret that nodes must know to join. If null (the default), any node in the network that knows the name can join. It must not
+    /// be set for a group that has a <see cref="GroupKey"/> of its own.
+    /// </summary>
+    [AffectsGroupId]
+    public UniqueId? Secret { get; init; }
+
+    /// <summary>
+    /// The ticket validators that every member must satisfy, including this node. All members must list them in the same order. The default is none.
+    /// </summary>
+    [AffectsGroupId]
+    public IReadOnlyList<ITicketValidator> Tickets { get; init; } = [];
+
+    /// <summary>
+    /// Whether the data is persisted in <see cref="NetworkOptions.DataDirectory"/>. Null (the default) persists it if the node has a data
+    /// directory, true requires a data directory, and false keeps the data in memory only.
+    /// </summary>
+    public bool? IsStored { get; init; }
+
+    /// <summary>
+    /// Whether this node may bootstrap a new, empty group. The default is true. Set it to false once the system holds data, so that a missing
+    /// volume is not mistaken for a first start.
+    /// </summary>
+    public bool AllowBootstrap { get; init; } = true;
+
+    /// <summary>
+    /// Whether this node may start the group empty although its name already exists with a different definition, in the data directory or on
+    /// a peer. The default is false: the node suspends the group, fails its calls and reports the difference. The existing data is never changed.
+    /// </summary>
+    public bool AllowEmptyStart { get; init; }
+
+    /// <summary>Whether the group is included in <see cref="Network.CheckReadiness()"/> and in the .NET host's health checks. The default is true.</summary>
+    public bool AffectsReadiness { get; init; } = true;
+
+    /// <summary>
+    /// How long the leader may be silent before this node starts an election. It must be longer than 500 ms and at most 30 s, and may differ
+    /// between nodes. If null (the default), <see cref="GroupsOptions.ElectionTimeout"/> applies.
+    /// </summary>
+    public TimeSpan? ElectionTimeout { get; init; }
+
+    /// <summary>
+    /// How long a voter that is shutting down, and has no standby, stays for members that would otherwise lose their quorum. The node's
+    /// shutdown timeout also limits it. If null (the default), the voter leaves without waiting for them.
+    /// </summary>
+    public TimeSpan? QuorumHoldTime { get; init; }
+
+    /// <summary>The safety mode, or null if the node's default applies.</summary>
+    internal Safety? ExplicitSafety
+    {
+        get => HasExplicitSafety.Value ? Safety : null;
+        init => (Safety, HasExplicitSafety) = (value ?? Safety.Available, new(value is not null));
+    }
+
+    internal Uncompared<bool> HasExplicitSafety { get; private init; }
+
+    /// <summary>The advice for a definition conflict, where <see cref="AllowEmptyStart"/> does not apply. Null selects the default advice.</summary>
+    internal string? ConflictFix { get; init; }
+
+    /// <summary>For tests and the simulation: the member neither sends nor reads .NET extensions, like a Rust node.</summary>
+    internal bool IsPlain { get; init; }
+
+    /// <summary>Formats the main options for <see cref="ToString"/>, with the secret redacted.</summary>
+    /// <param name="builder">Receives the text.</param>
+    /// <returns>True.</returns>
+    protected virtual bool PrintMembers(StringBuilder builder)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        builder.Append(null, $"Safety = {Safety}, Role = {Role}, Secret = {(Secret is null ? "none" : "(hidden)")}, Tickets = {Tickets?.Count}, IsStored = {IsStored}");
+        return true;
+    }
+}

@@ -1,0 +1,61 @@
+using System.Text;
+using Mosaik.Codecs.Json;
+using Mosaik.Groups;
+using Mosaik.Primitives;
+using Mosaik.Services.Protocol;
+
+namespace Mosaik.Jobs.Protocol;
+
+/// <summary>The descriptor of work queues (docs/protocol/jobs.md#identity).</summary>
+internal sealed record QueueType() : DataType("work-queue", "value")
+{
+    public const string MachineName = "mosaik::jobs";
+
+    public static QueueType Instance { get; } = new()
+    {
+        PartitionHazard = "run the same job",
+        AgreesOnTime = true,
+        PrefersJson = true,
+
+        // The log duplicates the payloads in the backlog, so little of it is retained.
+        Sync = new(typeof(Unit)) { MachineName = MachineName, RetainedCommands = 10_000, RetainedBytes = 16 * 1024 * 1024 },
+    };
+
+    /// <summary>Copies the references to all jobs now. They are sorted and converted as the items are read, outside the driver's lock.</summary>
+    public static ExportedState Export(JobTableCore table)
+    {
+        List<(string Group, string State, StoredJob Job)> jobs =
+        [
+            .. table.Holders.SelectMany(static holder => holder.Running.Values, static (_, attempt) => (attempt.Group, "running", attempt.Job)),
+            .. table.Groups.SelectMany(static backlog => backlog.Copy().SelectMany(static part => part.Jobs, (part, job) =>
+                (backlog.Name, part.Place switch { JobPlace.Dead => "dead", JobPlace.Delayed => "delayed", _ => "waiting" }, job))),
+        ];
+        return new(jobs.Count, jobs.OrderBy(static row => row.Job.Number).ThenBy(static row => row.Group, StringComparer.Ordinal).Select(ItemOf));
+    }
+
+    public override UniqueId SignatureOf(StoreId store, string[] types) => UniqueId.From("mosaik.net/jobs/1").Derive(types[0]);
+
+    public override OfflineReplica CreateOfflineReplica()
+    {
+        var table = new JobTableCore();
+        return new(chunks => table.Load(chunks), Apply, () => Export(table));
+
+        void Apply(ReadOnlySpan<byte> bytes, long time) => table.Apply(
+            JobCommandCodec.Instance.TryDecode(bytes, out var command) ? command : throw new InvalidDataException("A command of the work queue is malformed."), time);
+    }
+
+    private static ExportedItem ItemOf((string Group, string State, StoredJob Job) row) => new([new JobBody(row.Job.Body).Payload.ToArray(), Encoding.UTF8.GetBytes(JsonText.Write(writer =>
+    {
+        var body = new JobBody(row.Job.Body);
+        writer.WriteStartObject();
+        writer.WriteNumber("job", row.Job.Number);
+        writer.WriteString("group", row.Group);
+        writer.WriteString("state", row.State);
+        writer.WriteString("id", JobBody.TextOf(body.Id));
+        writer.WriteString("key", JobBody.TextOf(body.Key));
+        writer.WriteString("dueAt", DateTimeOffset.FromUnixTimeMilliseconds(row.Job.DueAt));
+        writer.WriteNumber("attempts", row.Job.CountAttempts());
+        writer.WriteString("error", row.Job.History?.Error is [_, ..] error ? error : null);
+        writer.WriteEndObject();
+    }))], 0);
+}

@@ -1,0 +1,30 @@
+using Mosaik.Collections.Protocol;
+using Mosaik.Groups;
+using Mosaik.Primitives;
+using Mosaik.Services.Protocol;
+
+namespace Mosaik.Tables.Protocol;
+
+/// <summary>The descriptor of tables (docs/protocol/tables.md). Rust has no such kind.</summary>
+internal sealed record TableKind() : CollectionKind("table", "mosaik.net/collections/table/1", "", "key", "value")
+{
+    public static TableKind Instance { get; } = new()
+    {
+        Title = "Table",
+        PartitionHazard = "commit conflicting transactions",
+        AgreesOnTime = true,
+        PrefersJson = true,
+        Sync = new(typeof(Unit)) { MachineName = "mosaik::collections::Table" },
+    };
+
+    public override UniqueId SyncSignatureOf(string[] types) => Sync.Signature;
+
+    public override OfflineReplica CreateOfflineReplica()
+    {
+        var table = new TableCore(TableLimits.Default);
+        return new(table.Load, (command, time) => table.Apply(command, term: 0, time), () => Export(table.Freeze().Items));
+    }
+
+    // An ephemeral row belongs to a running process, so no export has it.
+    protected override long? ExpiryOf(StoredItem item) => item is TableItem { Owner: 0 } row ? row.ExpiresAt : null;
+}
