@@ -41,7 +41,9 @@ public static class MosaikRateLimitExtensions
             var logger = services.GetRequiredService<ILoggerFactory>().CreateLogger("Mosaik.RateLimits");
             var time = services.GetService<TimeProvider>() ?? TimeProvider.System;
             var group = services.GetRequiredService<Group<Take, Unit, int, Decision>>();
-            return new MosaikRateLimits(new PermitBatcher(group, timeout, time, TaskScheduler.Default, logger), logger);
+            var batcher = new PermitBatcher(group, timeout, time, logger);
+            batcher.Start(group);
+            return new MosaikRateLimits(batcher, logger);
         });
         mosaik.Services.PostConfigure<RateLimiterOptions>(AddRetryAfter);
         mosaik.Services.PostConfigure<RateLimiterOptions>(static options => options.GlobalLimiter = options.GlobalLimiter is { } original ? new SinglePassLimiter(original) : null);

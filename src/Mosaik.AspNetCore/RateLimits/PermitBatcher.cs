@@ -2,30 +2,32 @@ using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
 using Mosaik.AspNetCore.RateLimits.Protocol;
 using Mosaik.Groups;
+using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
+using Mosaik.Services.Driver.Sessions;
 using Mosaik.Waiting;
 
 namespace Mosaik.AspNetCore.RateLimits;
 
-/// <summary>Submits permit requests to the rate limit group in batches, with a timeout.</summary>
-/// <remarks>
-/// One batch is in flight at a time, and requests that arrive meanwhile form the next. A message costs as much as a hundred requests in it.
-/// </remarks>
-internal sealed partial class PermitBatcher(
-    Group<Take, Unit, int, Decision> group, TimeSpan responseTimeout, TimeProvider time, TaskScheduler scheduler, ILogger logger)
+/// <summary>The client session of rate limits. The requests of a batch share one timeout and one completion, so that a request allocates little.</summary>
+internal sealed partial class PermitBatcher(Group<Take, Unit, int, Decision> group, TimeSpan responseTimeout, TimeProvider time, ILogger logger)
+    : SessionDriver<Take, int>(group.Node)
 {
     private const int MaxBatch = 65_536;
 
-    private static readonly TimeSpan WarningInterval = TimeSpan.FromMinutes(1);
-
-    private readonly Lock _lock = new();
-    private readonly CallOptions _options = new() { Timeout = responseTimeout };
+    private readonly LogLimiter _warnings = new(time, TimeSpan.FromMinutes(1));
     private Batch? _next;
-    private bool _isBusy;
+    private List<Take> _sent = [];
     private volatile bool _lastBatchFailed;
-    private long _quietUntil = long.MinValue;
 
     public TimeProvider Time => time;
+
+    protected override TimeSpan NextBatchAt => _next is null ? TimeSpan.MaxValue : TimeSpan.Zero;
+
+    protected override bool CanSend => true; // the group call waits for a leader
+
+    // The state machine does not deduplicate requests.
+    private CallOptions AtMostOnce => field ??= UntilApplied with { Retry = RetryPolicy.IfNotExecuted, Timeout = responseTimeout };
 
     /// <summary>
     /// Returns the group's decision, or null if there is no leader or it did not respond in time. The permits may be consumed even then.
@@ -37,58 +39,37 @@ internal sealed partial class PermitBatcher(
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<Decision?> TryDecideAsync(Take request, CancellationToken cancellationToken)
     {
-        if ((group.IsOnline || !_lastBatchFailed) && TryAdd(request) is var (batch, index))
-            return (await batch.Decisions.WaitAsync(cancellationToken).ConfigureAwait(false))?[index].Reply;
-        WarnLocalFallback(group.IsOnline ? "too many requests are waiting for the leader" : "there is no leader");
-        return null;
-    }
-
-    [LoggerMessage(7551, LogLevel.Warning,
-        "This server is enforcing rate limits locally, so each server may grant the full limit. Reason: {Reason}", EventName = "DecidesAlone")]
-    private static partial void EnforcingLocally(ILogger logger, string reason);
-
-    private (Batch, int)? TryAdd(Take request)
-    {
-        (Batch, int) slot;
-        lock (_lock)
+        if (TryAdd(request) is not var (batch, index))
         {
-            _next ??= new Batch(time.GetTimestamp(), scheduler);
-            if (_next.Requests.Count == MaxBatch)
-                return null;
-            slot = (_next, _next.Requests.Count);
-            _next.Requests.Add(request);
-            if (_isBusy)
-                return slot;
-            _isBusy = true;
+            WarnLocalFallback(group.IsOnline ? "too many requests are waiting for the leader" : "there is no leader");
+            return null;
         }
 
-        Schedule();
-        return slot;
+        try
+        {
+            return (await batch.Decisions.WaitAsync(cancellationToken).ConfigureAwait(false))?[index].Reply;
+        }
+        catch (OperationCanceledException)
+        {
+            lock (Gate)
+                batch.Requests[index] = request with { Permits = 0 };
+            throw;
+        }
     }
 
-    /// <summary>
-    /// Queues the send behind all pending thread pool work, so that imminent requests join the batch. The request's execution context does
-    /// not flow.
-    /// </summary>
-    private void Schedule()
-    {
-        using (ExecutionContext.SuppressFlow())
-            _ = Task.Factory.StartNew(SendBatchAsync, CancellationToken.None, TaskCreationOptions.PreferFairness | TaskCreationOptions.HideScheduler, scheduler);
-    }
+    /// <summary>Runs the loop after all pending thread pool work, so that imminent requests join the batch. A message costs as much as a hundred requests.</summary>
+    public override void Wake() => Signal.SetDeferred();
 
-    private async Task SendBatchAsync()
+    protected override async ValueTask SendAsync()
     {
-        Batch? batch;
-        lock (_lock)
-            (batch, _next, _isBusy) = (_next, null, _next is not null);
-        if (batch is null)
-            return;
+        Batch batch;
+        lock (Gate)
+            (batch, _sent, _next) = (_next!, _next!.Requests, null); // a batch is due
         IReadOnlyList<ReplyAt<Decision>>? decisions = null;
         try
         {
-            var left = responseTimeout - time.GetElapsedTime(batch.StartedAt);
-            using var timeout = new CancellationTokenSource(left > TimeSpan.Zero ? left : TimeSpan.Zero, time);
-            decisions = await group.ExecuteManyAsync(batch.Requests, _options, timeout.Token).ConfigureAwait(false);
+            using var timeout = new CancellationTokenSource(TimeMath.Max(batch.Deadline - Context.Now, TimeSpan.Zero), Context.TimeProvider);
+            decisions = await group.ExecuteManyAsync(_sent, AtMostOnce, timeout.Token).ConfigureAwait(false);
         }
         catch (Exception error) when (error is OperationCanceledException or MosaikException or ObjectDisposedException)
         {
@@ -98,23 +79,40 @@ internal sealed partial class PermitBatcher(
         {
             _lastBatchFailed = decisions is null;
             batch.Decisions.TrySetResult(decisions);
-            Schedule();
+        }
+    }
+
+    protected override Take[] Rebuild()
+    {
+        lock (Gate)
+            return [.. _sent];
+    }
+
+    protected override void OnClosed() => _next?.Decisions.TrySetResult(null);
+
+    [LoggerMessage(7551, LogLevel.Warning,
+        "This server is enforcing rate limits locally, so each server may grant the full limit. Reason: {Reason}", EventName = "DecidesAlone")]
+    private static partial void EnforcingLocally(ILogger logger, string reason);
+
+    private (Batch, int)? TryAdd(Take request)
+    {
+        lock (Gate)
+        {
+            if (IsClosed || (_lastBatchFailed && !group.IsOnline) || _next?.Requests.Count == MaxBatch)
+                return null;
+            if (_next is null && !IsSending)
+                Wake();
+            _next ??= new Batch(Context.Now + responseTimeout, [], new(Context.Scheduler));
+            _next.Requests.Add(request);
+            return (_next, _next.Requests.Count - 1);
         }
     }
 
     private void WarnLocalFallback(string reason)
     {
-        var (now, quietUntil) = (time.GetUtcNow().UtcTicks, Volatile.Read(ref _quietUntil));
-        if (now >= quietUntil && Interlocked.CompareExchange(ref _quietUntil, now + WarningInterval.Ticks, quietUntil) == quietUntil)
+        if (_warnings.TryPass(nameof(EnforcingLocally), out _))
             EnforcingLocally(logger, reason);
     }
 
-    private sealed class Batch(long startedAt, TaskScheduler scheduler)
-    {
-        public long StartedAt => startedAt;
-
-        public List<Take> Requests { get; } = [];
-
-        public Completion<IReadOnlyList<ReplyAt<Decision>>?> Decisions { get; } = new(scheduler);
-    }
+    private sealed record Batch(TimeSpan Deadline, List<Take> Requests, Completion<IReadOnlyList<ReplyAt<Decision>>?> Decisions);
 }

@@ -2,84 +2,65 @@ using Microsoft.Extensions.Logging;
 using Mosaik.DistributedLock.Protocol;
 using Mosaik.Groups;
 using Mosaik.Primitives;
+using Mosaik.Services.Driver.Sessions;
 using Mosaik.Waiting;
 
 namespace Mosaik.DistributedLock.Driver;
 
 /// <summary>Owns this process's lock session and its replica of the lock table. Sends the session's commands and notifies callers.</summary>
-/// <remarks>
-/// One lock serializes callers, the group's loop and the driver's loop. The driver's loop never waits for a group call, so that a holder
-/// learns of a lost lock in time.
-/// </remarks>
-internal sealed class LockDriver : IAsyncDisposable
+internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDisposable
 {
-    private static readonly CallOptions UntilApplied = new() { Retry = RetryPolicy.Idempotent, Timeout = Timeout.InfiniteTimeSpan };
-
-    private readonly Lock _lock = new();
-    private readonly Network _node;
-    private readonly long _startedAt;
     private readonly LockSessionCore _session;
-    private readonly Signal _signal;
-    private readonly CancellationTokenSource _stop = new();
-    private readonly Task _loop;
-    private readonly Task _watch;
-    private Task _sending = Task.CompletedTask;
-    private bool _isSending;
-    private Exception? _stopReason;
+    private List<LockCommand> _batch = [];
 
     public LockDriver(Network network, GroupKey key, GroupOptions options, TimeSpan lease, ILogger logger)
+        : base(network.Groups.Context)
     {
-        (_node, Lease, Logger) = (network, lease, logger);
-        _startedAt = Time.GetTimestamp();
-        _session = new LockSessionCore(_node.Random.NextUInt64(), lease);
-        _signal = new Signal(_node.Scheduler, _node.TimeProvider);
-        Group = network.Groups.Join(key, new Machine(this), options);
-        _loop = _node.Scheduler.Start(RunAsync);
-        _watch = _node.Scheduler.Start(WatchAsync);
+        (Lease, Logger) = (lease, logger);
+        _session = new LockSessionCore(network.Random.NextUInt64(), lease);
+        Start(network.Groups.Join(key, new Machine(this), options));
     }
-
-    public Group<LockCommand, Unit, int> Group { get; }
 
     public TimeSpan Lease { get; }
 
     public ILogger Logger { get; }
 
-    public TimeProvider Time => _node.TimeProvider;
+    public TimeProvider Time => Context.TimeProvider;
 
-    private TimeSpan Now => Time.GetElapsedTime(_startedAt);
+    protected override TimeSpan NextBatchAt => _session.NextCommandAt;
 
     /// <summary>Requests a lock. The caller must <see cref="Close"/> the returned claim.</summary>
     public (Claim Claim, LockCaller Caller) Open(string name, string key, Ticket? ticket, bool waits)
     {
-        var caller = new LockCaller(name, _node.Scheduler);
+        var caller = new LockCaller(name, Context.Scheduler);
         Claim claim;
-        lock (_lock)
+        lock (Gate)
         {
-            if (_stopReason is not null)
+            if (IsClosed)
                 throw StoppedError();
             if (_session.Count >= LockTableCore.Capacity)
                 throw TableFullError();
             claim = _session.Open(key, waits, caller, ticket);
         }
 
-        _signal.Set();
+        Wake();
         return (claim, caller);
     }
 
     public void Close(Claim claim)
     {
-        lock (_lock)
+        lock (Gate)
             _session.Close(claim);
-        _signal.Set();
+        Wake();
     }
 
     /// <summary>Releases the lock of a handle that was garbage-collected. It runs on the finalizer thread.</summary>
     public void Abandon(Claim claim, LockCaller caller)
     {
         // A simulation runs on one thread and must not depend on the garbage collector.
-        if (_node.Scheduler is IContinuationScheduler || Volatile.Read(ref _stopReason) is not null)
+        if (Context.Scheduler is IContinuationScheduler || IsClosed)
             return;
-        _node.Scheduler.Post(() => NotifyLostAsync(caller, LossReason.Abandoned));
+        Context.Scheduler.Post(() => NotifyLostAsync(caller, LossReason.Abandoned));
         Close(claim);
     }
 
@@ -91,101 +72,54 @@ internal sealed class LockDriver : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await Group.DisposeAsync().ConfigureAwait(false);
-        await _watch.ConfigureAwait(false);
-        await _loop.ConfigureAwait(false);
-        _stop.Dispose();
+        await Completion.ConfigureAwait(false);
     }
 
-    private InvalidOperationException StoppedError() =>
-        new("This server can no longer acquire locks, because it has left the lock group or the group has failed on "
-            + "this server.", _stopReason);
-
-    private async Task WatchAsync()
+    protected override TimeSpan Advance()
     {
-        Exception reason = new ObjectDisposedException(nameof(MosaikLockProvider));
-        try
+        lock (Gate)
         {
-            await Group.Completion.ConfigureAwait(false);
+            _session.Now = Context.Now;
+            _session.Advance();
+            NotifyCallers(LossReason.LeaseExpired);
+            return _session.LossDeadline;
         }
-        catch (MosaikException error)
-        {
-            reason = error;
-        }
-
-        lock (_lock)
-            _stopReason = reason;
-        _stop.Cancel();
-        _signal.Set();
     }
 
-    private async Task RunAsync()
+    protected override async ValueTask SendAsync()
     {
-        while (true)
+        lock (Gate)
         {
-            TimeSpan next;
-            bool shouldSend;
-            lock (_lock)
-            {
-                if (_stopReason is not null)
-                    break;
-                _session.Now = Now;
-                _session.Advance();
-                NotifyCallers(LossReason.LeaseExpired);
-                shouldSend = !_isSending && _session.NextCommandAt <= _session.Now;
-                _isSending |= shouldSend;
-                next = _isSending || _session.LossDeadline < _session.NextCommandAt ? _session.LossDeadline : _session.NextCommandAt;
-            }
-
-            if (shouldSend)
-                _sending = SendAsync();
-            await _signal.WaitAsync(next == TimeSpan.MaxValue ? Timeout.InfiniteTimeSpan : Max(next - Now, TimeSpan.Zero)).ConfigureAwait(false);
+            _session.Now = Context.Now;
+            _batch = _session.TakeCommands();
+            NotifyCallers(LossReason.LeaseExpired); // refused callers need not wait for this batch
         }
 
-        lock (_lock)
-        {
-            NotifyCallers(LossReason.LeaseExpired); // these locks were lost before the group stopped
-            var open = _session.Stop();
-            NotifyCallers(LossReason.LeftGroup);
-            foreach (var caller in open.Select(static claim => claim.Caller).OfType<LockCaller>())
-            {
-                caller.Result.TrySetException(StoppedError());
-                caller.Removed.TrySetResult();
-            }
-        }
-
-        await _sending.ConfigureAwait(false);
-
-        static TimeSpan Max(TimeSpan a, TimeSpan b) => a > b ? a : b;
+        if (_batch.Count > 0)
+            await Group.ExecuteManyAsync(_batch, UntilApplied).ConfigureAwait(false);
     }
 
-    private async Task SendAsync()
+    protected override LockCommand[] Rebuild()
     {
-        try
-        {
-            await Group.When.Online().WaitAsync(_stop.Token).ConfigureAwait(false);
-            List<LockCommand> commands;
-            lock (_lock)
-            {
-                _session.Now = Now;
-                commands = _session.TakeCommands();
-            }
-
-            _signal.Set(); // refused callers need not wait for this batch
-            if (commands.Count > 0)
-                await Group.ExecuteManyAsync(commands, UntilApplied, _stop.Token).ConfigureAwait(false);
-        }
-        catch (Exception error) when (error is MosaikException or OperationCanceledException or ObjectDisposedException)
-        {
-            // The call is retried until this node leaves the group. Nothing more is sent, and callers are notified when the group has
-            // stopped.
-            LocksLog.Stopped(Logger, error.Message);
-            return;
-        }
-
-        lock (_lock)
-            _isSending = false;
-        _signal.Set();
+        lock (Gate)
+            return [.. _batch.Select(_session.Rebuild)];
     }
+
+    protected override void OnClosed()
+    {
+        NotifyCallers(LossReason.LeaseExpired); // these locks were lost before the group stopped
+        var open = _session.Stop();
+        NotifyCallers(LossReason.LeftGroup);
+        foreach (var caller in open.Select(static claim => claim.Caller).OfType<LockCaller>())
+        {
+            caller.Result.TrySetException(StoppedError());
+            caller.Removed.TrySetResult();
+        }
+    }
+
+    private InvalidOperationException StoppedError() => new(
+        "This server can no longer acquire locks, because it has left the lock group or the group has failed on this server.",
+        Failure ?? new ObjectDisposedException(nameof(MosaikLockProvider)));
 
     /// <summary>Runs under the lock, so it must not call application code.</summary>
     private void NotifyCallers(LossReason loss)
@@ -195,7 +129,7 @@ internal sealed class LockDriver : IAsyncDisposable
             if (item.Claim.Caller is not LockCaller caller)
                 continue;
             if (item.News == ClaimEvent.Lost)
-                _node.Scheduler.Post(() => NotifyLostAsync(caller, loss));
+                Context.Scheduler.Post(() => NotifyLostAsync(caller, loss));
             else if (item.News != ClaimEvent.Released)
                 caller.Result.TrySetResult(item.News);
             if (item.Claim.Phase == ClaimPhase.Removed)
@@ -243,13 +177,13 @@ internal sealed class LockDriver : IAsyncDisposable
 
         public void Apply(LockCommand command, in ApplyContext context)
         {
-            lock (driver._lock)
+            lock (driver.Gate)
             {
-                driver._session.Now = driver.Now;
+                driver._session.Now = driver.Context.Now;
                 _table.Apply(command, context.Time.ToUnixTimeMilliseconds() * 1000);
             }
 
-            driver._signal.Set();
+            driver.Wake();
         }
 
         public void Reset() => Load([]);
@@ -260,13 +194,13 @@ internal sealed class LockDriver : IAsyncDisposable
 
         public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces)
         {
-            lock (driver._lock)
+            lock (driver.Gate)
             {
-                driver._session.Now = driver.Now;
+                driver._session.Now = driver.Context.Now;
                 _table.Load(pieces);
             }
 
-            driver._signal.Set();
+            driver.Wake();
         }
     }
 }

@@ -18,9 +18,6 @@ internal static partial class LocksLog
     [LoggerMessage(7803, LogLevel.Warning, "A HandleLostToken callback of the lock {Name} threw an exception.")]
     public static partial void CallbackFailed(ILogger logger, Exception error, string name);
 
-    [LoggerMessage(7804, LogLevel.Debug, "This server no longer sends lock commands: {Problem}")]
-    public static partial void Stopped(ILogger logger, string problem);
-
     [LoggerMessage(7805, LogLevel.Debug, "The lock {Name} will be released when a quorum responds or when the lease expires.")]
     public static partial void NotReleasedYet(ILogger logger, string name);
 

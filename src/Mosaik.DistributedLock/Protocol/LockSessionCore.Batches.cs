@@ -53,6 +53,12 @@ internal sealed partial class LockSessionCore
         return commands;
     }
 
+    /// <summary>Returns a command for a retry. An acquisition whose caller no longer waits becomes a renewal.</summary>
+    public LockCommand Rebuild(LockCommand command) =>
+        command.Verb is LockVerb.Acquire or LockVerb.TryAcquire && _claims.GetValueOrDefault(command.Request) is null or { Phase: ClaimPhase.Releasing }
+            ? new LockCommand(LockVerb.Renew, self, command.RenewedAt, _lease)
+            : command;
+
     private void RecordWastedGrant(Claim claim)
     {
         claim.WastedGrants++;

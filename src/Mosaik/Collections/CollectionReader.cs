@@ -150,8 +150,8 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
 
     /// <summary>Submits a conditional write and returns whether it took effect.</summary>
     private protected ValueTask<bool> SubmitConditionalAsync<TArguments>(
-        Func<TArguments, byte[]> encode, TArguments arguments, CancellationToken cancellationToken) =>
-        OutcomeOf(ExecuteWithReplyAsync(Encode(encode, arguments), arguments, cancellationToken));
+        Func<TArguments, byte[]> encode, TArguments arguments, CancellationToken cancellationToken, Func<ReadOnlyMemory<byte>[]>? rebuild = null) =>
+        OutcomeOf(ExecuteWithReplyAsync(Encode(encode, arguments), arguments, cancellationToken, rebuild));
 
     /// <summary>Submits a conditional write that contains values.</summary>
     private protected ValueTask<bool> SubmitConditionalAsync<TArguments, TValue>(
@@ -219,17 +219,18 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
 
     private ValueTask<Revision> ExecuteAsync<TArguments>(byte[] command, TArguments arguments, CancellationToken cancellationToken) =>
         ObserveAsync(arguments, Instance.IsMigrating
-            ? AfterMigrationAsync(command, arguments, Instance.Group.ExecuteEncodedAsync, cancellationToken)
+            ? AfterMigrationAsync(command, arguments, Instance.Group.ExecuteEncodedAsync, Retry, cancellationToken)
             : Instance.Group.ExecuteEncodedAsync(command, command, Retry, cancellationToken));
 
-    private ValueTask<ReplyAt<bool>> ExecuteWithReplyAsync<TArguments>(byte[] command, TArguments arguments, CancellationToken cancellationToken) =>
+    private ValueTask<ReplyAt<bool>> ExecuteWithReplyAsync<TArguments>(
+        byte[] command, TArguments arguments, CancellationToken cancellationToken, Func<ReadOnlyMemory<byte>[]>? rebuild = null) =>
         ObserveAsync(arguments, Instance.IsMigrating
-            ? AfterMigrationAsync(command, arguments, Instance.Group.ExecuteEncodedWithReplyAsync, cancellationToken)
-            : Instance.Group.ExecuteEncodedWithReplyAsync(command, command, Retry, cancellationToken));
+            ? AfterMigrationAsync(command, arguments, Instance.Group.ExecuteEncodedWithReplyAsync, Retry with { Rebuild = rebuild }, cancellationToken)
+            : Instance.Group.ExecuteEncodedWithReplyAsync(command, command, Retry with { Rebuild = rebuild }, cancellationToken));
 
     private ValueTask<T> AfterMigrationAsync<TArguments, T>(
-        byte[] command, TArguments arguments, Func<byte[], byte[], RetrySettings, CancellationToken, ValueTask<T>> submit, CancellationToken cancellationToken) =>
-        Instance.Gate!.PassAsync(arguments, () => submit(command, command, Retry, cancellationToken), Retry.Timeout, cancellationToken); // set while migrating
+        byte[] command, TArguments arguments, Func<byte[], byte[], RetrySettings, CancellationToken, ValueTask<T>> submit, RetrySettings retry, CancellationToken cancellationToken) =>
+        Instance.Gate!.PassAsync(arguments, () => submit(command, command, retry, cancellationToken), retry.Timeout, cancellationToken); // set while migrating
 
     private byte[] Encode<TArguments>(Func<TArguments, byte[]> encode, TArguments arguments) =>
         Encode(static (given, encode) => encode(given), encode, arguments);

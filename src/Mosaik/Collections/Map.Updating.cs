@@ -148,6 +148,11 @@ public sealed partial class Map<TKey, TValue>
     /// <summary>Returns the stored bytes, because decoding and re-encoding a value may produce different bytes.</summary>
     private byte[]? EncodedValueOf(TKey key) => StoredItems.TryFind(Instance.State.Items, key, out var item) ? item.Part(1).ToArray() : null;
 
-    private ValueTask<bool> ExchangeEncodedAsync(TKey key, byte[]? expected, byte[]? replacement) =>
-        SubmitConditionalAsync(k => MapCommands<TKey, TValue>.Exchange(k, expected, replacement, Codec), key, CancellationToken.None);
+    private ValueTask<bool> ExchangeEncodedAsync(TKey key, byte[]? expected, byte[]? replacement, Func<bool>? isWithdrawn)
+    {
+        byte[] command = [];
+        return SubmitConditionalAsync(
+            k => command = MapCommands<TKey, TValue>.Exchange(k, expected, replacement, Codec), key, CancellationToken.None,
+            isWithdrawn is null ? null : () => [isWithdrawn() ? MapCommands<TKey, TValue>.RemoveAll([]) : command]);
+    }
 }

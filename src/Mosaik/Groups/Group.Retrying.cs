@@ -9,7 +9,7 @@ namespace Mosaik.Groups;
 public partial class Group<TCommand, TQuery, TResult>
 {
     /// <summary>The options of <c>ExecuteOnceAsync</c> if the caller gives none.</summary>
-    private protected static readonly CallOptions UntilCanceled = new() { Timeout = Timeout.InfiniteTimeSpan };
+    private protected static readonly CallOptions UntilCanceled = new() { Timeout = Timeout.InfiniteTimeSpan }, NoRetries = new() { Timeout = TimeSpan.Zero };
 
     /// <summary>
     /// Executes a command exactly once, even across leader changes. The call is retried until the command is committed
@@ -60,23 +60,16 @@ public partial class Group<TCommand, TQuery, TResult>
     /// <param name="options">How long and in which cases the command is retried.</param>
     /// <param name="cancellationToken">Cancels the wait and further retries. The command may still be executed.</param>
     /// <inheritdoc cref="ExecuteAsync(TCommand, CancellationToken)" path="/returns|/exception"/>
-    public ValueTask<LogIndex> ExecuteAsync(TCommand command, CallOptions options, CancellationToken cancellationToken = default)
-    {
-        var call = Submit(new ReadOnlySpan<TCommand>(in command), SubmitMode.Execute, RetrySettings.Of(options), deduplicated: null, cancellationToken);
-        return Traced(call, AwaitIndexAsync(command, call, cancellationToken));
-    }
+    public ValueTask<LogIndex> ExecuteAsync(TCommand command, CallOptions options, CancellationToken cancellationToken = default) =>
+        ObserveFirstAsync(command, SubmitMode.Execute, RetrySettings.Of(options), cancellationToken);
 
     /// <summary>Executes commands as one contiguous batch, and retries the batch if there is no leader or the leader changes.</summary>
     /// <param name="commands">The commands. There must be at least one.</param>
     /// <param name="options">How long and in which cases the batch is retried.</param>
     /// <param name="cancellationToken">Cancels the wait and further retries. The commands may still be executed.</param>
     /// <inheritdoc cref="ExecuteManyAsync(IEnumerable{TCommand}, CancellationToken)" path="/returns|/exception"/>
-    public ValueTask<LogRange> ExecuteManyAsync(IEnumerable<TCommand> commands, CallOptions options, CancellationToken cancellationToken = default)
-    {
-        var array = ToArray(commands);
-        var call = Submit(array, SubmitMode.Execute, RetrySettings.Of(options), deduplicated: null, cancellationToken);
-        return Traced(call, ObserveAsync(array, call, cancellationToken));
-    }
+    public ValueTask<LogRange> ExecuteManyAsync(IEnumerable<TCommand> commands, CallOptions options, CancellationToken cancellationToken = default) =>
+        ObserveAsync(ToArray(commands), SubmitMode.Execute, RetrySettings.Of(options), cancellationToken);
 
     /// <summary>
     /// Runs a query, and waits for a leader if necessary. A strong query is retried across leader changes. A weak query waits only if this
@@ -106,6 +99,8 @@ public partial class Group<TCommand, TQuery, TResult>
 
         return await QueryAsync(query, consistency, cancellationToken).ConfigureAwait(false);
     }
+
+    internal ReadOnlyMemory<byte>[] Encode(TCommand[] commands) => CommandEncoder.Encode(_instance.Machine.Commands, commands, Options, id: null).Commands;
 
     /// <summary>Executes a command under an id by which the group deduplicates its retries.</summary>
     /// <returns>Its index, and its outcome unless it was applied before this call began.</returns>

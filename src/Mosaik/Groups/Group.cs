@@ -122,6 +122,8 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// <summary>The loop that owns the state machine.</summary>
     internal GroupLoop Loop => _driver.Loop;
 
+    internal GroupsContext Node => _groups.Context;
+
     /// <summary>Promotes this node from learner to voter, in a group with a quorum.</summary>
     internal void BecomeVoter() => _driver.BecomeVoter();
 
@@ -160,7 +162,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// The serialized command exceeds <see cref="GroupOptions.MaxCommandBytes"/>.
     /// </exception>
     public ValueTask<LogIndex> ExecuteAsync(TCommand command, CancellationToken cancellationToken = default) =>
-        ObserveFirstAsync(command, SubmitMode.Execute, cancellationToken);
+        ObserveFirstAsync(command, SubmitMode.Execute, retry: default, cancellationToken);
 
     /// <summary>
     /// Executes commands as one contiguous batch. The task completes when the last command is committed and applied on
@@ -172,7 +174,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// <exception cref="ArgumentException"><paramref name="commands"/> is empty.</exception>
     /// <inheritdoc cref="ExecuteAsync(TCommand, CancellationToken)" path="/exception"/>
     public ValueTask<LogRange> ExecuteManyAsync(IEnumerable<TCommand> commands, CancellationToken cancellationToken = default) =>
-        ObserveAsync(ToArray(commands), SubmitMode.Execute, cancellationToken);
+        ObserveAsync(ToArray(commands), SubmitMode.Execute, retry: default, cancellationToken);
 
     /// <summary>
     /// Submits a command without waiting for the commit. The task completes when the leader has appended the command to
@@ -183,7 +185,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// <returns>The log index of the command.</returns>
     /// <inheritdoc cref="ExecuteAsync(TCommand, CancellationToken)" path="/exception"/>
     public ValueTask<LogIndex> FeedAsync(TCommand command, CancellationToken cancellationToken = default) =>
-        ObserveFirstAsync(command, SubmitMode.Feed, cancellationToken);
+        ObserveFirstAsync(command, SubmitMode.Feed, retry: default, cancellationToken);
 
     /// <summary>
     /// Submits commands as one contiguous batch without waiting for the commit. The task completes when the leader has
@@ -195,7 +197,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// <exception cref="ArgumentException"><paramref name="commands"/> is empty.</exception>
     /// <inheritdoc cref="ExecuteAsync(TCommand, CancellationToken)" path="/exception"/>
     public ValueTask<LogRange> FeedManyAsync(IEnumerable<TCommand> commands, CancellationToken cancellationToken = default) =>
-        ObserveAsync(ToArray(commands), SubmitMode.Feed, cancellationToken);
+        ObserveAsync(ToArray(commands), SubmitMode.Feed, retry: default, cancellationToken);
 
     /// <summary>Runs a query against the group's state.</summary>
     /// <param name="query">The query.</param>
@@ -272,15 +274,15 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     }
 
     /// <summary>Encodes and queues the commands synchronously, and returns a task for the result.</summary>
-    private ValueTask<LogRange> ObserveAsync(TCommand[] commands, SubmitMode mode, CancellationToken cancellationToken)
+    private ValueTask<LogRange> ObserveAsync(TCommand[] commands, SubmitMode mode, RetrySettings retry, CancellationToken cancellationToken)
     {
-        var call = Submit(commands, mode, cancellationToken: cancellationToken);
+        var call = Submit(commands, mode, retry, deduplicated: null, cancellationToken);
         return Traced(call, ObserveAsync(commands, call, cancellationToken));
     }
 
-    private ValueTask<LogIndex> ObserveFirstAsync(TCommand command, SubmitMode mode, CancellationToken cancellationToken)
+    private ValueTask<LogIndex> ObserveFirstAsync(TCommand command, SubmitMode mode, RetrySettings retry, CancellationToken cancellationToken)
     {
-        var call = Submit(new ReadOnlySpan<TCommand>(in command), mode, cancellationToken: cancellationToken);
+        var call = Submit(new ReadOnlySpan<TCommand>(in command), mode, retry, deduplicated: null, cancellationToken);
         return Traced(call, AwaitIndexAsync(command, call, cancellationToken));
     }
 

@@ -30,11 +30,8 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
     /// <param name="cancellationToken">Cancels the wait. The command may still be executed.</param>
     /// <returns>The state machine's reply and the log index of the command.</returns>
     /// <inheritdoc cref="Group{TCommand, TQuery, TResult}.ExecuteAsync(TCommand, CancellationToken)" path="/exception"/>
-    public new ValueTask<ReplyAt<TReply>> ExecuteAsync(TCommand command, CancellationToken cancellationToken = default)
-    {
-        var call = Submit(new ReadOnlySpan<TCommand>(in command), SubmitMode.Execute, cancellationToken: cancellationToken);
-        return Traced(call, FirstReplyAsync(command, (ReplyCall<TReply>)call, cancellationToken)); // see CreateCall
-    }
+    public new ValueTask<ReplyAt<TReply>> ExecuteAsync(TCommand command, CancellationToken cancellationToken = default) =>
+        ExecuteAsync(command, NoRetries, cancellationToken);
 
     /// <summary>
     /// Executes commands as one contiguous batch. The task completes when the last command is committed and applied on
@@ -46,12 +43,7 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
     /// <exception cref="ArgumentException"><paramref name="commands"/> is empty.</exception>
     /// <inheritdoc cref="Group{TCommand, TQuery, TResult}.ExecuteAsync(TCommand, CancellationToken)" path="/exception"/>
     public new ValueTask<IReadOnlyList<ReplyAt<TReply>>> ExecuteManyAsync(
-        IEnumerable<TCommand> commands, CancellationToken cancellationToken = default)
-    {
-        var array = ToArray(commands);
-        var call = (ReplyCall<TReply>)Submit(array, SubmitMode.Execute, cancellationToken: cancellationToken); // see CreateCall
-        return Traced(call, RepliesAsync(array, call, cancellationToken));
-    }
+        IEnumerable<TCommand> commands, CancellationToken cancellationToken = default) => ExecuteManyAsync(commands, NoRetries, cancellationToken);
 
     /// <summary>
     /// Executes a command exactly once, even across leader changes. The call is retried until the command is committed

@@ -71,6 +71,21 @@ public sealed class SharedLimiterTests : IDisposable
         Assert.Empty(_log.Alarms);
     });
 
+    [Theory, InlineData(true), InlineData(false)]
+    public void A_request_that_was_canceled_or_timed_out_consumes_no_permits_later(bool cancels) => _world.Run(async () =>
+    {
+        var servers = await StartAsync(answerTimeout: cancels ? 10 : 0.2);
+        var (orphan, other) = (servers.First(static s => !s.Group.IsLeader), servers.Single(static s => s.Group.IsLeader));
+        _world.Isolate(orphan.Node);
+        await orphan.Group.When.Offline();
+        using var stop = new CancellationTokenSource(TimeSpan.FromSeconds(cancels ? 0.1 : 60), _world.Time);
+        Assert.Equal(cancels, (await Task.WhenAny(orphan.Limiter.AcquireAsync(4, stop.Token).AsTask())).IsCanceled);
+        _world.Heal();
+        await _world.DelayAsync(TimeSpan.FromSeconds(20));
+        Assert.True(orphan.Group.IsOnline);
+        Assert.Equal(10, await PassingAsync(other, 20));
+    });
+
     [Fact]
     public void Each_side_of_a_split_gives_the_full_limit_and_afterwards_there_is_one() => _world.Run(async () =>
     {
@@ -142,7 +157,9 @@ public sealed class SharedLimiterTests : IDisposable
         {
             var node = await _world.StartAsync("shop");
             var group = node.Groups.Join(GroupKey.FromSecret("limits"), static () => new BucketTable(), new GroupOptions { AgreesOnTime = true });
-            var limits = new MosaikRateLimits(new PermitBatcher(group, TimeSpan.FromSeconds(answerTimeout), _world.Time, new WorldScheduler(_world.Time), _log), _log);
+            var batcher = new PermitBatcher(group, TimeSpan.FromSeconds(answerTimeout), _world.Time, _log);
+            batcher.Start(group);
+            var limits = new MosaikRateLimits(batcher, _log);
             servers.Add(new Server(node, group, limits.CreateFixedWindowLimiter("ann", TenAMinute)));
         }
 
@@ -151,14 +168,4 @@ public sealed class SharedLimiterTests : IDisposable
     }
 
     private sealed record Server(Network Node, Group<Take, Unit, int, Decision> Group, RateLimiter Limiter);
-
-    /// <summary>Runs tasks in the world, as its timers.</summary>
-    private sealed class WorldScheduler(TimeProvider time) : TaskScheduler
-    {
-        protected override void QueueTask(Task task) => time.CreateTimer(_ => TryExecuteTask(task), null, TimeSpan.Zero, Timeout.InfiniteTimeSpan);
-
-        protected override bool TryExecuteTaskInline(Task task, bool taskWasPreviouslyQueued) => false;
-
-        protected override IEnumerable<Task> GetScheduledTasks() => [];
-    }
 }

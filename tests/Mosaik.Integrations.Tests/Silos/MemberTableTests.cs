@@ -196,6 +196,19 @@ public sealed class MemberTableTests : IDisposable
         Assert.Contains("Mosaik:Replicas", error.Message);
     });
 
+    [Fact]
+    public void A_write_that_has_timed_out_is_not_resent() => Run(async () =>
+    {
+        var follower = _groups.FindIndex(static group => !group.When.IsLeader().IsMet);
+        var version = (await _tables[follower].ReadAllAsync()).Version.Next();
+        _world.Isolate(_nodes[follower]);
+        await Assert.ThrowsAsync<TimeoutException>(() => _tables[follower].InsertRowAsync(Entry(1), version));
+        await _world.DelayAsync(TimeSpan.FromSeconds(30));
+        _world.Heal();
+        await _groups[follower].When.Online();
+        Assert.True(await _tables[follower].InsertRowAsync(Entry(2), version));
+    });
+
     private static MembershipEntry Entry(int port, SiloStatus status = SiloStatus.Active) => new()
     {
         SiloAddress = SiloAddress.New(IPAddress.Loopback, port, 77),

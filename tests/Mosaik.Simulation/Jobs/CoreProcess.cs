@@ -11,6 +11,7 @@ internal sealed class CoreProcess : IJobProcess
     private readonly JobSessionCore _session;
     private readonly TimeSpan _startedAt;
     private readonly double _clockRate;
+    private readonly HashSet<byte[]> _answered = [];
     private TimeSpan _stalledUntil = TimeSpan.MinValue, _isolatedUntil, _wakeAt;
     private int _applied, _awaited = int.MaxValue;
     private bool _isFetching;
@@ -126,7 +127,7 @@ internal sealed class CoreProcess : IJobProcess
 
     private void Step()
     {
-        _session.Advance(Now, _world.Leader == this);
+        var deadline = _session.Advance(Now, _world.Leader == this);
         var (effects, ledger) = (_session.Effects, _world.Ledger);
         foreach (var attempt in effects.Settled)
         {
@@ -144,6 +145,7 @@ internal sealed class CoreProcess : IJobProcess
         effects.Started.ForEach(Start);
         foreach (var call in effects.Answered.OfType<Call>())
             (call.Planned.IsEnqueued, OpenCalls) = (call.Result == JobReply.Unknown ? null : call.Result == JobReply.Accepted, OpenCalls - 1);
+        _answered.UnionWith(effects.Answered.Select(static request => request.Job.Body));
         effects.Clear();
         if (_session.Workers.Count == 0)
         {
@@ -154,7 +156,7 @@ internal sealed class CoreProcess : IJobProcess
 
         if (_session.NextCommand <= Now)
             Send(_session.TakeCommand(Now));
-        var next = Math.Min(_session.NextCommand.Ticks, _session.NextDeadline.Ticks);
+        var next = Math.Min(_session.NextCommand.Ticks, deadline.Ticks);
         var wait = (TimeSpan.FromTicks(Math.Clamp(next - Now.Ticks, 0, TimeSpan.TicksPerSecond)) / _clockRate) + TimeSpan.FromMilliseconds(1);
         if (_wakeAt > _world.Loop.Now && _wakeAt <= _world.Loop.Now + wait + TimeSpan.FromMilliseconds(1))
             return;
@@ -167,17 +169,26 @@ internal sealed class CoreProcess : IJobProcess
         // An expiration that is retried after a failover may arrive after its holder has renewed the lease.
         if (command.Expirations is not [] && _world.Ledger.HadFaults && _world.Random.OneIn(2))
             Interrupt(_world.Random.Milliseconds(100, 3000), isStall: false);
-        WhenConnected(() => Commit(command));
+
+        // What reaches the log is either the delayed first attempt or a retry.
+        WhenConnected(() => Commit(command.Number.Number % 2 == 0 ? command : Resend(), command));
     }
 
-    private void Commit(JobCommand command)
+    private JobCommand Resend()
+    {
+        var command = _session.RebuildCommand();
+        _world.Ledger.Check(!command.Jobs.Any(job => _answered.Contains(job.Body)), "a failed request is not resent", this);
+        return command;
+    }
+
+    private void Commit(JobCommand command, JobCommand firstAttempt)
     {
         _world.Loop.Record(_index, "sends", command.Number.Number);
         _awaited = _world.Append(command);
         if (!_world.Random.OneIn(20))
             return;
         _world.Loop.Faults.Count(FaultKind.Duplicate);
-        _world.After(_world.Random.Milliseconds(0, _world.Random.Pick(10, 5000)), () => _world.Append(command));
+        _world.After(_world.Random.Milliseconds(0, _world.Random.Pick(10, 5000)), () => _world.Append(firstAttempt));
     }
 
     private void Start(LocalAttempt attempt)

@@ -11,8 +11,8 @@ namespace Mosaik.Collections.Driver;
 /// </summary>
 /// <param name="context">The node's clock and scheduler.</param>
 /// <param name="read">Returns the encoded local value of a key, or null if the key is absent.</param>
-/// <param name="exchange">Writes or removes a value if the key has the expected value, and returns whether it did.</param>
-internal sealed class KeyUpdates<TKey>(GroupsContext context, Func<TKey, byte[]?> read, Func<TKey, byte[]?, byte[]?, ValueTask<bool>> exchange)
+/// <param name="exchange">Executes the CAS and returns whether it succeeded. A retry is a no-op if the last argument returns true.</param>
+internal sealed class KeyUpdates<TKey>(GroupsContext context, Func<TKey, byte[]?> read, Func<TKey, byte[]?, byte[]?, Func<bool>?, ValueTask<bool>> exchange)
 {
     /// <summary>
     /// The leader sees its commits first, so it wins every CAS on a key that it keeps changing. To prevent starvation, a node that has kept
@@ -78,7 +78,12 @@ internal sealed class KeyUpdates<TKey>(GroupsContext context, Func<TKey, byte[]?
         try
         {
             var old = read(key);
-            if (!await exchange(key, old, batch.Aggregate(old, static (value, update) => update.Apply(value))).ConfigureAwait(false))
+            var value = batch.Aggregate(old, static (value, update) => update.Apply(value));
+
+            // A canceled update is not resent. The others then run again without it, as after a conflict.
+            var isWithdrawn = false;
+            bool Withdraw() => isWithdrawn = batch.Exists(static u => u.Token.IsCancellationRequested);
+            if (!await exchange(key, old, value, batch.Exists(static u => u.Token.CanBeCanceled) ? Withdraw : null).ConfigureAwait(false) || isWithdrawn)
                 return false;
             batch.ForEach(static update => update.Complete());
             return true;

@@ -24,4 +24,7 @@ public sealed record CallOptions
     /// <c>ExecuteOnceAsync</c> are always safe to retry, and ignore this setting.
     /// </summary>
     public RetryPolicy Retry { get; init; }
+
+    /// <inheritdoc cref="RetrySettings.Rebuild"/>
+    internal Func<ReadOnlyMemory<byte>[]>? Rebuild { get; init; }
 }

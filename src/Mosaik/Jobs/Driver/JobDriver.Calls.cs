@@ -19,7 +19,7 @@ internal sealed partial class JobDriver
     /// <summary>Runs a worker until it is canceled or the queue is closed, and until its handlers have returned.</summary>
     public async Task ProcessAsync(JobWorker worker, CancellationToken cancellationToken)
     {
-        lock (_lock)
+        lock (Gate)
         {
             ThrowIfClosed();
             if (_session.Workers.Any(other => other.Offer.Group == worker.Offer.Group))
@@ -31,12 +31,12 @@ internal sealed partial class JobDriver
             _session.AddWorker(worker);
         }
 
-        _signal.Set();
+        Wake();
         using (cancellationToken.Register(() => Stop(worker)))
             await worker.Stopped.WaitAsync(CancellationToken.None).ConfigureAwait(false);
         if (worker.IsRejected)
             throw TooManyGroups();
-        if (Volatile.Read(ref _closeReason) is { } failure and not ObjectDisposedException)
+        if (Failure is { } failure)
             throw failure;
     }
 
@@ -44,7 +44,7 @@ internal sealed partial class JobDriver
     public ValueTask<bool> SettleAsync(JobExecution execution, Outcome outcome, TimeSpan delay, string error)
     {
         var settled = new Completion<bool>(Context.Scheduler);
-        lock (_lock)
+        lock (Gate)
         {
             if (!_session.Settle(execution.Attempt, outcome, delay, error))
                 throw new InvalidOperationException("The job already has a result. Call only one of CompleteAsync, PostponeAsync and FailAsync, before the handler returns.");
@@ -53,29 +53,29 @@ internal sealed partial class JobDriver
                 settled.TrySetResult(false);
         }
 
-        _signal.Set();
+        Wake();
         return settled.WaitAsync();
     }
 
     /// <summary>Reports the result of a handler that has returned, unless it has reported one itself.</summary>
     public void Finish(LocalAttempt attempt, Outcome outcome, TimeSpan delay, string error)
     {
-        lock (_lock)
+        lock (Gate)
         {
             _session.Settle(attempt, outcome, delay, error);
             _session.OnHandlerReturned(attempt);
-            if (_closeReason is not null)
-                Advance(Context.Now); // the loop has exited
+            if (IsClosed)
+                OnClosed(); // the loop has exited
         }
 
-        _signal.Set();
+        Wake();
     }
 
     private void Stop(JobWorker worker)
     {
-        lock (_lock)
+        lock (Gate)
             worker.IsStopping = true;
-        _signal.Set();
+        Wake();
     }
 
     private Task WhenIdleAsync() => Group.IsOnline && _lastCall is { } last ? last.WaitAsync().AsTask() : Task.CompletedTask;
@@ -85,7 +85,7 @@ internal sealed partial class JobDriver
         cancellationToken.ThrowIfCancellationRequested();
         var failsFast = Options.WriteTimeout <= RetrySettings.DefaultTimeout && Group.IsAwaitingReplicas;
         bool shouldWake;
-        lock (_lock)
+        lock (Gate)
         {
             ThrowIfClosed();
             if (failsFast)
@@ -94,11 +94,11 @@ internal sealed partial class JobDriver
             _lastCall = call.Done;
 
             // While a command is in flight, the loop has nothing to do for a new call.
-            shouldWake = !_isSending || call.Result is not null || Options.WriteTimeout < CheckInterval;
+            shouldWake = !IsSending || call.Result is not null || Options.WriteTimeout < CheckInterval;
         }
 
         if (shouldWake)
-            _signal.Set();
+            Wake();
         await call.Done.WaitAsync(cancellationToken).ConfigureAwait(false);
         if (call.Result is >= 0 and int result)
             return result;
@@ -110,18 +110,17 @@ internal sealed partial class JobDriver
             JobReply.TooManyGroups => TooManyGroups(),
             JobReply.GroupInUse => new InvalidOperationException(
                 $"The consumer group \"{call.Operation?.Name}\" of the work queue \"{Name}\" still has workers. Stop them before you remove it."),
-            _ => Volatile.Read(ref _closeReason) ?? Offline(OfflineOutcome.NotSubmitted),
+            _ => IsClosed ? ClosedError() : Offline(OfflineOutcome.NotSubmitted),
         };
     }
 
     private void ThrowIfClosed()
     {
-        if (_isDisposing || _closeReason is not null)
-            throw _closeReason is null or ObjectDisposedException ? Disposed() : _closeReason;
+        if (_isDisposing || IsClosed)
+            throw ClosedError();
     }
 
-    private GroupOfflineException<Unit> Offline(OfflineOutcome outcome) =>
-        new(Group.Id, [], outcome, Group.IsOnline ? OfflineReason.ForwardTimeout : OfflineReason.NoLeader, null, Group.MissingVoters);
+    private Exception ClosedError() => Failure ?? new ObjectDisposedException($"Work queue \"{Name}\"", "The work queue was disposed, or its node has stopped.");
 
     private InvalidOperationException TooManyGroups() => new(
         $"The work queue \"{Name}\" has reached the limit of {JobLimits.Groups} consumer groups. Remove unused ones with 'mosaik jobs remove-group'.");

@@ -5,47 +5,31 @@ using Mosaik.Groups.Driver;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Jobs.Protocol;
 using Mosaik.Primitives;
-using Mosaik.Waiting;
+using Mosaik.Services.Driver.Sessions;
 
 namespace Mosaik.Jobs.Driver;
 
 /// <summary>Owns the session and the replica of one work queue on this node.</summary>
-/// <remarks>
-/// Callers, the group's loop and the driver's loop share one lock. The driver's loop never waits for a group call, so that it notices a
-/// lost lease in time.
-/// </remarks>
-internal sealed partial class JobDriver : IAsyncDisposable
+internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyncDisposable
 {
-    private static readonly CallOptions UntilApplied = new() { Retry = RetryPolicy.Idempotent, Timeout = Timeout.InfiniteTimeSpan };
-
-    // The loop reads the leadership and records the gauges at this interval.
+    // The loop checks the timeouts of new calls and records the gauges at this interval.
     private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(1);
 
-    private readonly Lock _lock = new();
     private readonly JobSessionCore _session;
-    private readonly Signal _signal;
-    private readonly CancellationTokenSource _stop = new();
-    private readonly Task _loop, _watch;
-    private Task _sending = Task.CompletedTask;
-    private bool _isSending, _isDisposing;
-    private Exception? _closeReason;
+    private bool _isDisposing;
     private TimeSpan _checkAt;
 
     public JobDriver(NetworkGroups groups, QueueIdentity identity, WorkQueueOptions options, GroupOptions group, ILogger logger)
+        : base(groups.Context)
     {
-        (Context, Identity, Options, Logger) = (groups.Context, identity, options, logger);
+        (Identity, Options, Logger) = (identity, options, logger);
         Telemetry = new JobTelemetry(Context, Name);
         var admission = new Admission(options.MaxBytes, (long)options.DeduplicationWindow.TotalMilliseconds, [.. options.ConsumerGroups]);
         var id = $" ({Context.LocalId:S})"; // replicas on one host have the same name
         var node = JobText.Shorten(Context.LocalName, JobLimits.NameLength - id.Length) + id;
         _session = new JobSessionCore(Context.Random.NextUInt64(), new SessionSettings(node, options.Lease, options.WriteTimeout, admission));
-        _signal = new Signal(Context.Scheduler, Context.TimeProvider);
-        Group = groups.Join(identity.Key, new WorkQueue(this), group);
-        _loop = Context.Scheduler.Start(RunAsync);
-        _watch = Context.Scheduler.Start(WatchAsync);
+        Start(groups.Join(identity.Key, new WorkQueue(this), group));
     }
-
-    public GroupsContext Context { get; }
 
     public QueueIdentity Identity { get; }
 
@@ -60,16 +44,14 @@ internal sealed partial class JobDriver : IAsyncDisposable
 
     public JobTelemetry Telemetry { get; }
 
-    public Group<JobCommand, Unit, Unit> Group { get; }
-
-    public bool IsClosed => Volatile.Read(ref _closeReason) is not null;
-
     public long WallTime => Context.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds();
+
+    protected override TimeSpan NextBatchAt => _session.NextCommand;
 
     /// <summary>Reads the local replica. The result must not refer to its mutable parts.</summary>
     public T Read<T>(Func<JobTableCore, T> read)
     {
-        lock (_lock)
+        lock (Gate)
             return read(_session.Table);
     }
 
@@ -80,7 +62,7 @@ internal sealed partial class JobDriver : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         JobWorker[] workers;
-        lock (_lock)
+        lock (Gate)
             (_isDisposing, workers) = (true, [.. _session.Workers.Cast<JobWorker>()]);
         foreach (var worker in workers)
             Stop(worker);
@@ -89,81 +71,50 @@ internal sealed partial class JobDriver : IAsyncDisposable
         await Task.WhenAll(workers.Select(static worker => worker.Stopped.WaitAsync().AsTask()).Append(WhenIdleAsync()))
             .WaitAsync(TimeSpan.FromSeconds(5), Context.TimeProvider).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await Group.DisposeAsync().ConfigureAwait(false);
-        await _watch.ConfigureAwait(false);
-        await _loop.ConfigureAwait(false);
-        _stop.Dispose();
+        await Completion.ConfigureAwait(false);
     }
 
-    private async Task WatchAsync()
+    protected override TimeSpan Advance()
     {
-        Exception? failure = null;
-        try
+        if (Context.Now >= _checkAt)
         {
-            await Group.Completion.ConfigureAwait(false);
-        }
-        catch (MosaikException error)
-        {
-            failure = error;
+            _checkAt = Context.Now + CheckInterval;
+            if (Telemetry.HasGaugeListener)
+                Telemetry.Record(GetStatistics());
         }
 
-        Close(failure);
-        _stop.Cancel();
+        lock (Gate)
+        {
+            var next = _session.Advance(Context.Now, Group.IsLeader, Group.Loop.TimeoutsStartAt);
+            RunEffects();
+            return TimeMath.Min(next, _checkAt);
+        }
     }
 
-    private void Close(Exception? failure)
+    protected override async ValueTask SendAsync()
     {
-        lock (_lock)
-            _closeReason ??= failure ?? Disposed();
-        _signal.Set();
+        JobCommand command;
+        lock (Gate)
+            command = _session.TakeCommand(Context.Now);
+        foreach (var expiration in command.Expirations)
+            LogExpiration(expiration.Session);
+        await Group.ExecuteAsync(command, UntilApplied).ConfigureAwait(false);
+        lock (Gate)
+            _session.OnExecuted(Context.Now);
     }
 
-    private ObjectDisposedException Disposed() => new($"Work queue \"{Name}\"", "The work queue was disposed, or its node has stopped.");
+    protected override JobCommand[] Rebuild() => [Read(_ => _session.RebuildCommand())];
 
-    private async Task RunAsync()
+    protected override void OnClosed()
     {
-        while (Step() is var (wait, sends))
-        {
-            if (sends)
-                _sending = SendAsync();
-            if (Context.Now >= _checkAt)
-            {
-                _checkAt = Context.Now + CheckInterval;
-                if (Telemetry.HasGaugeListener)
-                    Telemetry.Record(GetStatistics());
-            }
-
-            await _signal.WaitAsync(wait).ConfigureAwait(false);
-        }
-
+        _session.Close();
+        RunEffects();
         Telemetry.Record(new WorkQueueStatistics());
-        await _sending.ConfigureAwait(false);
-    }
-
-    /// <summary>Returns how long to wait and whether to send a command, or null if the group has stopped.</summary>
-    private (TimeSpan Wait, bool Sends)? Step()
-    {
-        lock (_lock)
-        {
-            var now = Context.Now;
-            Advance(now);
-            if (_closeReason is not null)
-                return null;
-            var command = _isSending ? TimeSpan.MaxValue : _session.NextCommand;
-            var sends = command <= now;
-            _isSending |= sends;
-            var next = Math.Min(_session.NextDeadline.Ticks, sends ? long.MaxValue : command.Ticks);
-            return (TimeSpan.FromTicks(Math.Clamp(next, now.Ticks, (now + CheckInterval).Ticks)) - now, sends);
-        }
     }
 
     /// <summary>Runs under the lock, so it only schedules the application's code.</summary>
-    private void Advance(TimeSpan now)
+    private void RunEffects()
     {
-        _session.Postpone(Group.Loop.TimeoutsStartAt);
-        if (_closeReason is null)
-            _session.Advance(now, Group.IsLeader);
-        else
-            _session.Close();
         var effects = _session.Effects;
         foreach (var attempt in effects.Settled)
             (attempt.Execution as JobExecution)?.Settled?.TrySetResult(attempt.IsAccepted == true);
@@ -178,35 +129,6 @@ internal sealed partial class JobDriver : IAsyncDisposable
         effects.Clear();
     }
 
-    private async Task SendAsync()
-    {
-        try
-        {
-            if (!Group.IsOnline)
-                await Group.When.Online().WaitAsync(_stop.Token).ConfigureAwait(false);
-            JobCommand command;
-            lock (_lock)
-                command = _session.TakeCommand(Context.Now);
-            foreach (var expiration in command.Expirations)
-                LogExpiration(expiration.Session);
-            await Group.ExecuteAsync(command, UntilApplied, _stop.Token).ConfigureAwait(false);
-        }
-        catch (Exception error) when (error is MosaikException or OperationCanceledException or ObjectDisposedException)
-        {
-            // The call is retried until this node has left the group or has diverged from it.
-            Close(error is MosaikException and not GroupTerminatedException ? error : Group.Failure);
-            return;
-        }
-
-        lock (_lock)
-        {
-            _session.OnExecuted(Context.Now);
-            _isSending = false;
-        }
-
-        _signal.Set();
-    }
-
     private void LogExpiration(ulong session)
     {
         var (node, jobs) = Read(table => (table.FindHolder(session)?.Presence.Node, table.FindHolder(session)?.Running.Values.ToArray() ?? []));
@@ -216,9 +138,9 @@ internal sealed partial class JobDriver : IAsyncDisposable
 
     private void Install(JobTableCore table)
     {
-        lock (_lock)
+        lock (Gate)
             _session.Install(table, Context.Now);
-        _signal.Set();
+        Wake();
     }
 
     /// <summary>The state machine. Status reports show its name.</summary>
@@ -242,9 +164,9 @@ internal sealed partial class JobDriver : IAsyncDisposable
         {
             foreach (var job in command.Jobs)
                 CopiedValues.Add(job.Body);
-            lock (driver._lock)
+            lock (driver.Gate)
                 driver._session.Apply(command, context.Time.ToUnixTimeMilliseconds(), driver.Context.Now);
-            driver._signal.Set();
+            driver.Wake();
         }
 
         // Workers renew their leases and declare their schedules even if nobody uses the queue.

@@ -9,7 +9,7 @@ namespace Mosaik.Jobs.Protocol;
 /// starts and cancels the jobs that its replica assigns to it. All times are monotonic.
 /// </summary>
 /// <remarks>
-/// The driver calls <see cref="Advance"/> after every input and at <see cref="NextDeadline"/>. At <see cref="NextCommand"/> it takes a
+/// The driver calls <see cref="Advance"/> after every input and at the time that it returns. At <see cref="NextCommand"/> it takes a
 /// command, retries it until it is applied, and then calls <see cref="OnExecuted"/>.
 /// </remarks>
 internal sealed partial class JobSessionCore
@@ -39,8 +39,6 @@ internal sealed partial class JobSessionCore
     public JobTableCore Table { get; private set; } = new();
 
     public JobEffects Effects { get; } = new();
-
-    public TimeSpan NextDeadline => Min(_requests.NextDeadline, NextWorkerDeadline);
 
     /// <summary>When this process has a command to send. Only the leader sends commands for expirations and delayed jobs.</summary>
     public TimeSpan NextCommand
@@ -82,28 +80,29 @@ internal sealed partial class JobSessionCore
 
     public void Submit(JobRequest request, TimeSpan now) => _requests.Add(request, now);
 
-    public void Postpone(TimeSpan start) => _requests.Postpone(start);
-
-    public void Advance(TimeSpan now, bool isLeader)
+    public TimeSpan Advance(TimeSpan now, bool isLeader, TimeSpan timeoutsStartAt = default)
     {
         _expiresFrom = isLeader ? _expiresFrom ?? now + (_settings.Lease / 4) : null;
-        _requests.Expire(now);
         AdvanceWorkers(now);
+        return Min(_requests.Expire(now, timeoutsStartAt), NextWorkerDeadline);
     }
 
     public JobCommand TakeCommand(TimeSpan now)
     {
         _lastRenewal = Math.Max(_lastRenewal + 1, now.Ticks);
-        var (jobs, operations) = _requests.Take(Table, now);
+        _requests.Take(Table, now);
         return _inFlight = new JobCommand(
             Table.Sessions.Stamp(_id, ++_lastNumber),
             new Presence(_settings.Node, _lastRenewal, (long)Math.Ceiling(_settings.Lease.TotalMilliseconds), [.. Offers()]),
             _settings.Admission,
             [.. _settling.Take(JobLimits.BatchItems).Select(static attempt => attempt.Settlement.GetValueOrDefault())],
-            jobs,
-            operations,
+            _requests.BuildJobs(),
+            _requests.BuildOperations(),
             now >= _expiresFrom ? [.. _leases.GetExpired(now).Select(static lease => new Expiration(lease.Holder, lease.Renewal.Ticks))] : []);
     }
+
+    /// <summary>Returns the command in flight without the requests that have failed or were canceled since it was taken.</summary>
+    public JobCommand RebuildCommand() => _inFlight! with { Jobs = _requests.BuildJobs(), Operations = _requests.BuildOperations() }; // only that command is retried
 
     /// <summary>Handles the reply to the command in flight, which the local replica has applied.</summary>
     public void OnExecuted(TimeSpan now)
@@ -113,13 +112,13 @@ internal sealed partial class JobSessionCore
         _inFlight = null;
         if (Table.Sessions.ReplyTo(command.Number) is not { } reply)
         {
-            _requests.OnResults([], now); // the settlements are sent again, which is harmless
+            _requests.OnResults(default, now); // the settlements are sent again, which is harmless
             return;
         }
 
         var results = PostcardSerializer.Default.Decode<JobReply>(reply).Results;
         OnSettled(results.AsSpan(0, command.Settlements.Length));
-        _requests.OnResults(results.AsSpan(command.Settlements.Length), now);
+        _requests.OnResults(results.AsMemory(command.Settlements.Length), now);
         foreach (var worker in _workers)
         {
             if (Table.FindHolder(_id)?.OfferFor(worker.Offer.Group) is not null && Table.FindGroup(worker.Offer.Group) is null)

@@ -21,12 +21,12 @@ internal sealed class TableDriver
     private readonly CollectionInstance _instance;
     private readonly GroupsContext _context;
     private readonly ILogger _logger;
-    private readonly UpkeepCore _upkeep;
-    private readonly Signal _signal;
+    private readonly UpkeepCore _upkeep = new();
     private readonly Action<long> _countExpired;
     private TableCore _core;
     private CancellationTokenSource _discarded = new();
     private bool _wasSuspended;
+    private volatile bool _isSweeping;
 
     public TableDriver(CollectionInstance instance, GroupsContext context, ILogger logger)
     {
@@ -34,8 +34,6 @@ internal sealed class TableDriver
         Session = context.Random.NextUInt64() | 1; // 0 means that a row has no owner
         Writer = new TableWriter(this, instance, context);
         Contention = new Contention(context);
-        _upkeep = new UpkeepCore(Session);
-        _signal = new Signal(context.Scheduler, context.TimeProvider);
         _core = NewCore();
         _countExpired = instance.Metrics.AddCounter(
             context.Meter.CreateCounter<long>("mosaik.collections.table.expired", null, "Rows that expired on this replica."));
@@ -62,10 +60,10 @@ internal sealed class TableDriver
     public CancellationToken Discarded => Volatile.Read(ref _discarded).Token;
 
     /// <summary>Completes after the group has stopped.</summary>
-    public Task Completion { get; private set; } = Task.CompletedTask;
+    public Task Completion => Writer.Completion;
 
-    /// <summary>Starts the loops, once the instance has its group.</summary>
-    public void Start() => Completion = Task.WhenAll(_context.Scheduler.Start(RunAsync), _context.Scheduler.Start(WatchLeadershipAsync));
+    /// <summary>Starts the session, once the instance has its group.</summary>
+    public void Start() => Writer.Start(_instance.Group);
 
     public T Read<T>(Func<TableCore, T> read)
     {
@@ -89,7 +87,7 @@ internal sealed class TableDriver
                 return;
         }
 
-        _signal.Set();
+        Writer.Wake();
     }
 
     /// <summary>Replaces the replica with a snapshot or an empty table, on the group's loop.</summary>
@@ -103,7 +101,7 @@ internal sealed class TableDriver
             _core = core;
         if (snapshot is null)
             Interlocked.Exchange(ref _discarded, new()).Cancel();
-        _signal.Set();
+        Writer.Wake();
     }
 
     /// <summary>Releases the rows until a snapshot replaces them, on the group's loop.</summary>
@@ -139,66 +137,43 @@ internal sealed class TableDriver
         bool OwnsRows() => Read(core => core.Leases.ContainsKey(Session));
     }
 
+    /// <summary>Starts the expiration that is due, on the session's loop. Returns when to run again.</summary>
+    public TimeSpan RunUpkeep(out bool needsLease)
+    {
+        var status = _instance.Group.When.Status.Current;
+        lock (_lock)
+        {
+            var isSuspended = _core.HasSuspendedRows(Session);
+            if (isSuspended && !_wasSuspended)
+                TablesLog.LeaseExpired(_logger, _instance.StoreId);
+            (_wasSuspended, needsLease) = (isSuspended, isSuspended || _core.Leases.ContainsKey(Session));
+            if (!status.IsLeader || _isSweeping)
+                return TimeSpan.MaxValue;
+            var command = _upkeep.TakeCommand(_core, status.Core.Term.Value, _context.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds(), _context.Now, out var next);
+            if (command is not null)
+                _ = SweepAsync(command, status.Core.Term); // beside the batches, so that a mass expiration does not delay them
+            return next;
+        }
+    }
+
     private TableCore NewCore() =>
         new(Limits) { CopiedValues = CopiedValues, Rejected = (proposal, condition) => Contention.OnRejected(proposal, condition, Writer.RoundTrip) };
 
-    private async Task WatchLeadershipAsync()
+    private async Task SweepAsync(TableCommand command, Term term)
     {
-        var status = _instance.Group.When.Status;
+        _isSweeping = true;
         try
         {
-            while (true)
-            {
-                var seen = status.Current;
-                _signal.Set();
-                await GroupCondition.On(status, now => now.IsLeader != seen.IsLeader || now.Core.Term != seen.Core.Term).WaitAsync().ConfigureAwait(false);
-            }
+            await _instance.Group.ExecuteAsLeaderAsync([command.Encode()], term, CancellationToken.None).ConfigureAwait(false);
         }
-        catch (MosaikException)
+        catch (Exception error) when (error is MosaikException or ObjectDisposedException)
         {
-            _signal.Set(); // the group has stopped, and reports the cause itself
+            // The command is not retried as it was: the next leader decides from its own state.
+            TablesLog.UpkeepFailed(_logger, _instance.StoreId, error.Message);
+            await new Signal(_context.Scheduler, _context.TimeProvider).WaitAsync(FailurePause).ConfigureAwait(false);
         }
-    }
 
-    private async Task RunAsync()
-    {
-        while (_instance.Group.When.Status.Current is { State: not GroupState.Terminated } status)
-        {
-            var (command, next) = Plan(status.IsLeader ? status.Core.Term : null);
-            try
-            {
-                if (command is not null)
-                {
-                    await _instance.Group.ExecuteAsLeaderAsync([command.Encode()], status.Core.Term, CancellationToken.None).ConfigureAwait(false);
-                    continue;
-                }
-            }
-            catch (Exception error) when (error is MosaikException or ObjectDisposedException)
-            {
-                // The command is not retried as it was: the next leader decides from its own state.
-                TablesLog.UpkeepFailed(_logger, _instance.StoreId, error.Message);
-                next = _context.Now + FailurePause;
-            }
-
-            var wait = next == TimeSpan.MaxValue ? Timeout.InfiniteTimeSpan : new TimeSpan(Math.Max(0, (next - _context.Now).Ticks));
-            await _signal.WaitAsync(wait).ConfigureAwait(false);
-        }
-    }
-
-    private (TableCommand? Command, TimeSpan Next) Plan(Term? leaderTerm)
-    {
-        lock (_lock)
-        {
-            var (now, isSuspended) = (_context.Now, _core.HasSuspendedRows(Session));
-            if (isSuspended && !_wasSuspended)
-                TablesLog.LeaseExpired(_logger, _instance.StoreId);
-            _wasSuspended = isSuspended;
-            if (_upkeep.TakeRenewal(_core, now, out var renewAt))
-                Writer.Renew();
-            if (leaderTerm is not { } term)
-                return (null, renewAt);
-            var command = _upkeep.TakeCommand(_core, term.Value, _context.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds(), now, out var next);
-            return (command, next < renewAt ? next : renewAt);
-        }
+        _isSweeping = false;
+        Writer.Wake();
     }
 }

@@ -2,28 +2,16 @@ using Mosaik.Groups;
 
 namespace Mosaik.Tables.Protocol;
 
-/// <summary>Decides when this process renews its lease, and when it expires rows and leases as the leader (docs/protocol/tables.md#expiration).</summary>
-/// <param name="session">The session of this process.</param>
-internal sealed class UpkeepCore(ulong session)
+/// <summary>Decides when the leader expires rows and leases (docs/protocol/tables.md#expiration).</summary>
+internal sealed class UpkeepCore
 {
     // The shortest interval batches rows that expire one after another. The longest one notices a jump of the wall clock.
     private static readonly TimeSpan MinInterval = TimeSpan.FromMilliseconds(10), MaxInterval = TimeSpan.FromSeconds(5);
 
     private readonly LeaseTracker _tracker = new(session: 0, TableLimits.Lease);
     private (long Time, TimeSpan At) _agreed;
-    private TimeSpan _sweepAt, _renewAt;
+    private TimeSpan _sweepAt;
     private ulong? _term;
-
-    /// <summary>Whether this process should send an empty transaction now, and otherwise when to ask again.</summary>
-    public bool TakeRenewal(TableCore table, TimeSpan now, out TimeSpan next)
-    {
-        var hasRows = table.Leases.ContainsKey(session) || table.HasSuspendedRows(session);
-        var isDue = hasRows && now >= _renewAt;
-        if (isDue)
-            _renewAt = now + (TableLimits.Lease / 10);
-        next = hasRows ? _renewAt : TimeSpan.MaxValue;
-        return isDue;
-    }
 
     /// <summary>The command that the leader should execute now, or null.</summary>
     /// <param name="table">The leader's replica.</param>

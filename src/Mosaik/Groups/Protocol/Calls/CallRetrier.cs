@@ -98,7 +98,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         call.WasSent |= failure.Outcome != OfflineOutcome.NotSubmitted;
         call.Assigned = completion.Assigned;
         call.Phase = RetryPhase.Waiting;
-        if (failure.Outcome == OfflineOutcome.Unknown && call.Settings.Policy == RetryPolicy.IfNotExecuted)
+        if (failure.Outcome == OfflineOutcome.Unknown && call.Policy == RetryPolicy.IfNotExecuted)
             (call.Phase, _inDoubt, _inDoubtSince) = (RetryPhase.InDoubt, _inDoubt + 1, now);
         Hold(_commands, call, _stalledSince ??= now, now);
         if (IsFutile(call))
@@ -176,6 +176,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         var (commands, bytes) = (0L, 0L);
         foreach (var call in _commands.Where(static call => call.Phase == RetryPhase.Waiting))
         {
+            call.Rebuild(); // before the checks below, because the owner of an abandoned call may return its next batch
             commands += call.Payload.Length;
             foreach (var command in call.Payload)
                 bytes += command.Length;
@@ -183,7 +184,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
                 break;
             if (call.Veto?.Invoke() is { } reason)
                 Complete(call, call.Failure with { Reason = reason }, effects);
-            else if ((call.Number < lastExecuted && call.Settings.Policy == RetryPolicy.IfNotExecuted) || IsFutile(call) || (call.WasSent && now >= call.Deadline))
+            else if ((call.Number < lastExecuted && call.Policy == RetryPolicy.IfNotExecuted) || IsFutile(call) || (call.WasSent && now >= call.Deadline))
                 Complete(call, call.Failure, effects);
             else
                 Send(call, now, effects);
@@ -211,7 +212,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         }
 
         // An equal entry may belong to another member, and be older than this call.
-        if ((call.Settings.IsCumulative && !isCommitFinal) || survivors?.IsAbsent(new LogIndex(call.After), call.Payload[0]) != true)
+        if ((call.IsCumulative && !isCommitFinal) || survivors?.IsAbsent(new LogIndex(call.After), call.Payload[0]) != true)
         {
             Complete(call, call.Failure, effects);
             return false;

@@ -9,6 +9,8 @@ namespace Mosaik.Groups.Protocol.Calls;
 /// <param name="settings">How it is retried.</param>
 internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload, TimeSpan calledAt, RetrySettings settings)
 {
+    private readonly TimeSpan _timeout = settings.Timeout;
+    private readonly Func<ReadOnlyMemory<byte>[]>? _rebuild = settings.Rebuild;
     private ReadOnlyMemory<byte>[] _payload = payload;
     private bool _hasDeadline;
 
@@ -16,7 +18,9 @@ internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload
 
     public ReadOnlySpan<ReadOnlyMemory<byte>> Payload => _payload;
 
-    public RetrySettings Settings => settings;
+    public RetryPolicy Policy { get; } = settings.Policy;
+
+    public bool IsCumulative { get; } = settings.IsCumulative;
 
     /// <summary>Whether it must not be submitted again, for example because its caller has canceled it.</summary>
     public abstract bool IsAbandoned { get; }
@@ -50,6 +54,8 @@ internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload
     /// <summary>Drops the payload of a call that has ended.</summary>
     public void Release() => _payload = [];
 
+    public void Rebuild() => _payload = _rebuild?.Invoke() ?? _payload;
+
     /// <summary>Is called before each attempt.</summary>
     public virtual void OnSubmitting()
     {
@@ -60,16 +66,16 @@ internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload
     public void StartWaiting(TimeSpan stalledSince)
     {
         var start = calledAt > stalledSince ? calledAt : stalledSince;
-        if (!_hasDeadline && settings.Timeout >= TimeSpan.Zero && settings.Timeout < TimeSpan.MaxValue - start)
-            Deadline = start + settings.Timeout;
+        if (!_hasDeadline && _timeout >= TimeSpan.Zero && _timeout < TimeSpan.MaxValue - start)
+            Deadline = start + _timeout;
         _hasDeadline = true;
     }
 
     /// <summary>Makes the timeout start no earlier than a time.</summary>
     public void Postpone(TimeSpan start)
     {
-        if (Deadline != TimeSpan.MaxValue && Deadline - settings.Timeout < start)
-            Deadline = settings.Timeout < TimeSpan.MaxValue - start ? start + settings.Timeout : TimeSpan.MaxValue;
+        if (Deadline != TimeSpan.MaxValue && Deadline - _timeout < start)
+            Deadline = _timeout < TimeSpan.MaxValue - start ? start + _timeout : TimeSpan.MaxValue;
     }
 }
 

@@ -9,8 +9,9 @@ namespace Mosaik.Groups.Protocol.Calls;
 /// Whether it would count twice if both sides of a partition executed it and were merged. Its absence from this side's log then does not
 /// justify a retry.
 /// </param>
+/// <param name="Rebuild">Returns the same number of encoded commands for a retry, so that a batch can omit what its callers have given up.</param>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct RetrySettings(TimeSpan Timeout, RetryPolicy Policy, bool IsCumulative)
+internal readonly record struct RetrySettings(TimeSpan Timeout, RetryPolicy Policy, bool IsCumulative, Func<ReadOnlyMemory<byte>[]>? Rebuild = null)
 {
     public static readonly TimeSpan DefaultTimeout = TimeSpan.FromSeconds(15);
 
@@ -18,6 +19,6 @@ internal readonly record struct RetrySettings(TimeSpan Timeout, RetryPolicy Poli
     public static RetrySettings Of(CallOptions options)
     {
         ArgumentNullException.ThrowIfNull(options);
-        return new(options.Timeout, options.Retry, IsCumulative: true);
+        return new(options.Timeout, options.Retry, IsCumulative: true, options.Rebuild);
     }
 }
