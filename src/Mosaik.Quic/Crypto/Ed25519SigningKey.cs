@@ -1,6 +1,6 @@
 using System.ComponentModel;
-using System.Runtime.InteropServices;
 using System.Security.Cryptography;
+using Org.BouncyCastle.Math.EC.Rfc8032;
 
 namespace Mosaik.Quic.Crypto;
 
@@ -14,19 +14,14 @@ namespace Mosaik.Quic.Crypto;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class Ed25519SigningKey : IDisposable
 {
-    private const int HalfLength = SHA512.HashSizeInBytes / 2;
-
-    // SHA-512 of the seed: the clamped scalar, then the prefix of every nonce.
     private readonly byte[] _expanded = new byte[SHA512.HashSizeInBytes];
     private readonly byte[] _publicKey = new byte[Ed25519Strict.PublicKeyLength];
     private bool _disposed;
 
     private Ed25519SigningKey(ReadOnlySpan<byte> seed)
     {
-        SHA512.HashData(seed, _expanded);
-        _expanded[0] &= 0xf8;
-        _expanded[HalfLength - 1] = (byte)((_expanded[HalfLength - 1] & 0x7f) | 0x40);
-        Ed25519Curve.Encode(Ed25519BasePoint.Multiply(Scalar), _publicKey);
+        Ed25519.ExpandedKey.ExpandPrivateKey(seed, _expanded);
+        Ed25519.ExpandedKey.GeneratePublicKey(_expanded, _publicKey);
     }
 
     /// <summary>Creates a signing key from a 32-byte seed (RFC 8032).</summary>
@@ -44,18 +39,7 @@ public sealed class Ed25519SigningKey : IDisposable
     public void Sign(ReadOnlySpan<byte> message, Span<byte> signature)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
-        var commitment = signature[..Ed25519Strict.PublicKeyLength];
-        Span<ulong> nonce = stackalloc ulong[Ed25519Scalar.Words];
-        Span<ulong> challenge = stackalloc ulong[Ed25519Scalar.Words];
-        Span<byte> bytes = stackalloc byte[HalfLength];
-        Ed25519Scalar.Hash(_expanded.AsSpan(HalfLength), default, message, nonce);
-        Ed25519Scalar.Write(nonce, bytes);
-        Ed25519Curve.Encode(Ed25519BasePoint.Multiply(bytes), commitment);
-        Ed25519Scalar.Hash(commitment, _publicKey, message, challenge);
-        Ed25519Scalar.MultiplyAdd(challenge, Scalar, nonce, challenge);
-        Ed25519Scalar.Write(challenge, signature[Ed25519Strict.PublicKeyLength..]);
-        CryptographicOperations.ZeroMemory(bytes);
-        CryptographicOperations.ZeroMemory(MemoryMarshal.AsBytes(nonce));
+        Ed25519.ExpandedKey.Sign(_expanded, _publicKey, message, signature[..Ed25519Strict.SignatureLength]);
     }
 
     /// <summary>Zeroes the private key.</summary>
@@ -64,6 +48,4 @@ public sealed class Ed25519SigningKey : IDisposable
         _disposed = true;
         CryptographicOperations.ZeroMemory(_expanded);
     }
-
-    private ReadOnlySpan<byte> Scalar => _expanded.AsSpan(0, HalfLength);
 }

@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using System.Runtime.InteropServices;
+using Org.BouncyCastle.Math.EC.Rfc7748;
 using Org.BouncyCastle.Math.EC.Rfc8032;
 
 namespace Mosaik.Quic.Crypto;
@@ -9,14 +10,13 @@ namespace Mosaik.Quic.Crypto;
 /// </summary>
 /// <remarks>
 /// <para>
-/// Verification rejects S ≥ L, keys that are not canonical, not on the curve or not of prime order, and any R that
-/// differs from the canonical encoding of R' = S·B − k·A. This is the cofactorless equation of RFC 8032 §5.1.7. A and B
-/// have prime order, so R' either has prime order or is the neutral element, which is rejected. An R with a small-order
-/// component or a non-canonical encoding therefore never matches, and R does not need to be decompressed.
+/// Verification rejects S ≥ L, and any key A or commitment R that is not the canonical encoding of a point of prime
+/// order. BouncyCastle's equation alone would accept an R with a small-order component. For points of prime order, it is
+/// equivalent to the cofactorless equation of RFC 8032 §5.1.7, which Rust peers use.
 /// </para>
 /// <para>
-/// Validating A and precomputing the multiples of −A cost more than a verification, so the results are cached per key
-/// in a fixed-size, direct-mapped table. Entries are immutable and published with a single reference write, so the
+/// Validating A costs a scalar multiplication, so the result is cached per key
+/// in a fixed-size table. Entries are immutable and published with a single reference write, so the
 /// table needs no lock; a lost race only repeats the work. Invalid keys are not cached.
 /// </para>
 /// <para>
@@ -35,14 +35,12 @@ public static class Ed25519Strict
     /// <summary>The length of a signature, in bytes.</summary>
     public const int SignatureLength = 64;
 
-    // A two-way set-associative cache. 2048 entries of 3.5 KiB (under 8 MiB) cover every peer of a large network.
+    // A two-way set-associative cache. 2048 entries cover every peer of a large network.
     private const int CacheSets = 1024;
     private const int CacheWays = 2;
 
-    private static ReadOnlySpan<byte> NeutralElement =>
-    [
-        1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0,
-    ];
+    // d = −121665/121666, little-endian.
+    private static readonly byte[] CurveD = Convert.FromHexString("a3785913ca4deb75abd841414d0a700098e879777940c78c73fe6f2bee6c0352");
 
     private static readonly CheckedKey?[] Cache = new CheckedKey?[CacheSets * CacheWays];
 
@@ -73,15 +71,9 @@ public static class Ed25519Strict
     {
         if (publicKey.Length != PublicKeyLength || signature.Length != SignatureLength)
             return false;
-        var r = signature[..PublicKeyLength];
-        Span<ulong> s = stackalloc ulong[Ed25519Scalar.Words];
-        if (!Ed25519Scalar.TryRead(signature[PublicKeyLength..], s) || GetCheckedKey(publicKey) is not { } key)
-            return false;
-        Span<ulong> k = stackalloc ulong[Ed25519Scalar.Words];
-        Ed25519Scalar.Hash(r, publicKey, message, k);
-        Span<byte> expected = stackalloc byte[PublicKeyLength];
-        Ed25519Curve.MultiplyAdd(s, k, key.NegatedMultiples, expected);
-        return r.SequenceEqual(expected) && !r.SequenceEqual(NeutralElement);
+        return GetCheckedKey(publicKey) is { } key
+            && Ed25519.Verify(signature, key.Point, message)
+            && Ed25519.ValidatePublicKeyFull(signature[..PublicKeyLength]);
     }
 
     /// <summary>Returns whether the bytes decompress to a curve point. Peer ids are parsed with this check.</summary>
@@ -93,7 +85,18 @@ public static class Ed25519Strict
     {
         if (publicKey.Length != PublicKeyLength)
             return false;
-        return Ed25519Curve.TryDecompress(publicKey, out _, out _);
+        // BouncyCastle's key validation rejects small-order and non-canonical points, so apply RFC 8032 §5.1.3 directly:
+        // x² = (y² − 1) / (d·y² + 1) must have a root.
+        var (u, v) = (X25519Field.Create(), X25519Field.Create());
+        X25519Field.Decode255(publicKey, u);
+        X25519Field.Decode255(CurveD, v);
+        X25519Field.Sqr(u, u);
+        X25519Field.Mul(u, v, v);
+        X25519Field.SubOne(u);
+        X25519Field.AddOne(v);
+        X25519Field.Normalize(u);
+        X25519Field.Normalize(v);
+        return X25519Field.SqrtRatioVar(u, v, X25519Field.Create());
     }
 
     private static CheckedKey? GetCheckedKey(ReadOnlySpan<byte> publicKey)
@@ -106,9 +109,9 @@ public static class Ed25519Strict
             if (entry is not null && entry.Matches(publicKey))
                 return entry;
         }
-        if (!Ed25519.ValidatePublicKeyFull(publicKey))
+        if (Ed25519.ValidatePublicKeyFullExport(publicKey) is not { } point)
             return null;
-        var made = new CheckedKey(publicKey);
+        var made = new CheckedKey(publicKey, point);
         // Insert the new key first in its set and evict the older entry.
         Cache[set + 1] = Cache[set];
         Cache[set] = made;
@@ -116,11 +119,11 @@ public static class Ed25519Strict
     }
 
     /// <summary>A key whose point was found to be canonical and of prime order.</summary>
-    private sealed class CheckedKey(ReadOnlySpan<byte> key)
+    private sealed class CheckedKey(ReadOnlySpan<byte> key, Ed25519.PublicPoint point)
     {
         private readonly byte[] _key = key.ToArray();
 
-        internal Ed25519Multiples NegatedMultiples { get; } = Ed25519Curve.NegatedMultiples(key);
+        internal Ed25519.PublicPoint Point => point;
 
         internal bool Matches(ReadOnlySpan<byte> key) => key.SequenceEqual(_key);
     }

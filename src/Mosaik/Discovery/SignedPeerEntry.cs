@@ -64,6 +64,7 @@ public sealed class SignedPeerEntry : IEquatable<SignedPeerEntry>
     {
         var digest = entry.Digest;
         var signature = secretKey.Sign(digest.AsSpan());
+        SignatureCache.Shared.Add(secretKey.PeerId, digest, signature); // other nodes in this process need not verify it
         var bytes = new byte[entry.Bytes.Length + Signature.Length];
         entry.Bytes.Span.CopyTo(bytes);
         signature.CopyTo(bytes.AsSpan(entry.Bytes.Length));

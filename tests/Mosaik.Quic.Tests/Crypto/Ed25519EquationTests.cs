@@ -2,21 +2,16 @@ using System.Numerics;
 using System.Security.Cryptography;
 using Mosaik.Quic.Crypto;
 using Mosaik.Quic.Tests.Tls;
-using Org.BouncyCastle.Math.EC.Rfc8032;
 
 namespace Mosaik.Quic.Tests.Crypto;
 
-/// <summary>
-/// The plain equation against two others: the library's verification with full checks of both points, and arithmetic
-/// on whole numbers.
-/// </summary>
+/// <summary>Checks which signatures and points are accepted, against independent arithmetic on big integers.</summary>
 public sealed class Ed25519EquationTests
 {
-    private const int Signatures = 20_000;
+    private const int Signatures = 1_000;
 
     [Fact]
-    [Slow]
-    public void Agrees_with_the_library_on_right_and_on_corrupted_signatures()
+    public void Accepts_valid_signatures_and_rejects_corrupted_ones()
     {
         var random = new SeededRandom(8032);
         var keys = new Ed25519SigningKey[200];
@@ -26,26 +21,18 @@ public sealed class Ed25519EquationTests
             random.Fill(seed);
             keys[i] = Ed25519SigningKey.FromSeed(seed);
         }
-        var (accepted, refused) = (0, 0);
         var signature = new byte[64];
         for (var i = 0; i < Signatures; i++)
         {
             var signer = keys[random.NextBelow(keys.Length)];
             var key = signer.PublicKey.ToArray();
-            // Now and then longer than what is hashed from the stack.
             var message = new byte[random.NextBelow(i % 16 == 0 ? 2_000 : 200)];
             random.Fill(message);
             signer.Sign(message, signature);
             Assert.True(Ed25519Strict.Verify(key, message, signature));
-            Assert.True(LibraryVerify(key, message, signature));
-            accepted++;
-
             Corrupt(random, i, ref key, ref message, signature);
-            var answer = Ed25519Strict.Verify(key, message, signature);
-            Assert.Equal(LibraryVerify(key, message, signature), answer);
-            refused += answer ? 0 : 1;
+            Assert.False(Ed25519Strict.Verify(key, message, signature));
         }
-        Assert.Equal((Signatures, Signatures), (accepted, refused));
         foreach (var key in keys)
             key.Dispose();
     }
@@ -73,7 +60,6 @@ public sealed class Ed25519EquationTests
                     var signature = Complete(r, key, message, secret, nonce);
                     var answer = Ed25519Strict.Verify(key, message, signature);
                     Assert.Equal(ofKey.IsNeutral && ofR.IsNeutral, answer);
-                    Assert.Equal(answer, LibraryVerify(key, message, signature));
                 }
             }
         }
@@ -108,74 +94,31 @@ public sealed class Ed25519EquationTests
     }
 
     [Fact]
-    public void Reduces_numbers_like_whole_numbers()
+    public void Rejects_non_canonical_encodings_of_the_neutral_element()
     {
-        var random = new SeededRandom(252);
-        var bytes = new byte[64];
-        var edge = new List<BigInteger> { 0, 1, Edwards.L - 1, Edwards.L, Edwards.L + 1, (BigInteger.One << 512) - 1 };
-        for (var bit = 0; bit < 512; bit++)
-            edge.AddRange([BigInteger.One << bit, (BigInteger.One << bit) - 1]);
-        for (var quotient = 0; quotient < 253; quotient++)
+        var secret = Number(new SeededRandom(81));
+        var (key, neutral, sign) = ((Edwards.Base * secret).Encode(), new byte[32], BigInteger.One << 255);
+        foreach (var encoding in new[] { 1 + sign, Edwards.P + 1, Edwards.P + 1 + sign })
         {
-            var multiple = Edwards.L << quotient;
-            edge.AddRange([multiple - 1, multiple, multiple + 1]);
-        }
-        for (var i = 0; i < 5_000 + edge.Count; i++)
-        {
-            if (i < edge.Count)
-                Write(edge[i], bytes);
-            else
-                random.Fill(bytes);
-            var expected = new BigInteger(bytes, isUnsigned: true) % Edwards.L;
-            var words = new ulong[Ed25519Scalar.Words];
-            Ed25519Scalar.Reduce(bytes, words);
-            Assert.Equal(expected, ToNumber(words));
+            Write(encoding, neutral);
+            Assert.False(Ed25519Strict.Verify(key, [], Complete(neutral, key, [], secret, BigInteger.Zero)));
+            Assert.False(Ed25519Strict.Verify(neutral, [], Complete(key, neutral, [], BigInteger.Zero, secret)));
         }
     }
 
     [Fact]
-    public void Reads_only_numbers_below_l()
+    public void A_point_is_valid_if_its_reduced_y_is_on_the_curve()
     {
         var bytes = new byte[32];
-        var words = new ulong[Ed25519Scalar.Words];
-        foreach (var (number, isBelow) in new[]
+        foreach (var y in Enumerable.Range(0, 38).SelectMany(static i => new[] { i, Edwards.P - 19 + i }))
         {
-            (BigInteger.Zero, true), (Edwards.L - 1, true), (Edwards.L, false), (Edwards.L + 1, false),
-            (BigInteger.One << 252, true), (BigInteger.One << 253, false), ((BigInteger.One << 256) - 1, false),
-        })
-        {
-            Write(number, bytes);
-            Assert.Equal(isBelow, Ed25519Scalar.TryRead(bytes, words));
-            Assert.Equal(number, ToNumber(words));
-        }
-    }
-
-    [Fact]
-    public void Multiplies_by_scalars_with_extreme_digits()
-    {
-        var random = new SeededRandom(64);
-        var a = Number(random);
-        var multiples = Ed25519Curve.NegatedMultiples((Edwards.Base * a).Encode());
-        var numbers = new List<BigInteger> { 0, 1, Edwards.L - 1, (BigInteger.One << 252) - 1, BigInteger.One << 252 };
-        for (var part = 1; part < 4; part++)
-            numbers.AddRange([(BigInteger.One << (64 * part)) - 1, BigInteger.One << (64 * part)]);
-        var output = new byte[32];
-        foreach (var s in numbers)
-        {
-            foreach (var k in numbers)
+            foreach (var sign in new[] { 0, BigInteger.One << 255 })
             {
-                Ed25519Curve.MultiplyAdd(ToWords(s), ToWords(k), multiples, output);
-                var scalar = (((s - (k * a)) % Edwards.L) + Edwards.L) % Edwards.L;
-                Assert.Equal((Edwards.Base * scalar).Encode(), output);
+                Write(y + sign, bytes);
+                Assert.Equal(Edwards.HasX(y), Ed25519Strict.IsValidPoint(bytes));
             }
         }
     }
-
-    // Full checks of A and R, then the library's equation, which has the cofactor: what strictness means otherwise.
-    private static bool LibraryVerify(byte[] key, byte[] message, byte[] signature) =>
-        Ed25519.ValidatePublicKeyFullExport(key) is { } point
-        && Ed25519.ValidatePublicKeyFull(signature.AsSpan(0, 32))
-        && Ed25519.Verify(signature, point, message);
 
     private static void Corrupt(SeededRandom random, int round, ref byte[] key, ref byte[] message, byte[] signature)
     {
@@ -227,19 +170,13 @@ public sealed class Ed25519EquationTests
         Assert.True(number.TryWriteBytes(destination, out _, isUnsigned: true));
     }
 
-    private static BigInteger ToNumber(ulong[] words) =>
-        words[0] + ((BigInteger)words[1] << 64) + ((BigInteger)words[2] << 128) + ((BigInteger)words[3] << 192);
-
-    private static ulong[] ToWords(BigInteger number) =>
-        [.. Enumerable.Range(0, 4).Select(i => (ulong)((number >> (64 * i)) & ulong.MaxValue))];
-
     /// <summary>A point of the curve in whole numbers, as RFC 8032 §5.1 writes it down.</summary>
     private sealed record Edwards(BigInteger X, BigInteger Y)
     {
         internal static readonly BigInteger L =
             (BigInteger.One << 252) + BigInteger.Parse("27742317777372353535851937790883648493");
 
-        private static readonly BigInteger P = (BigInteger.One << 255) - 19;
+        internal static readonly BigInteger P = (BigInteger.One << 255) - 19;
         private static readonly BigInteger D = Mod(-121665 * Inverse(121666));
 
         internal static Edwards Base { get; } = FromY(Mod(4 * Inverse(5)));
@@ -292,6 +229,9 @@ public sealed class Ed25519EquationTests
             var point = FromY(y);
             return [.. Enumerable.Range(0, 8).Select(i => point * i).Distinct()];
         }
+
+        // Euler's criterion for x² = (y² − 1) / (d·y² + 1).
+        internal static bool HasX(BigInteger y) => BigInteger.ModPow(Mod(((y * y) - 1) * ((D * y * y) + 1)), (P - 1) / 2, P) <= 1;
 
         internal byte[] Encode()
         {

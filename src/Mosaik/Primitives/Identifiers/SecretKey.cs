@@ -19,13 +19,13 @@ public sealed class SecretKey : IEquatable<SecretKey>
     public const int Length = 32;
 
     private readonly byte[] _seed;
+    private readonly Ed25519SigningKey _signingKey;
 
     private SecretKey(ReadOnlySpan<byte> seed)
     {
         _seed = seed.ToArray();
-        Span<byte> key = stackalloc byte[PeerId.Length];
-        Ed25519Strict.GetPublicKey(_seed, key);
-        PeerId = PeerId.FromRawUnchecked(key); // a key derived from a seed is always valid
+        _signingKey = Ed25519SigningKey.FromSeed(seed);
+        PeerId = PeerId.FromRawUnchecked(_signingKey.PublicKey.Span); // a key derived from a seed is always valid
     }
 
     /// <summary>The public key, which is the node's id.</summary>
@@ -152,7 +152,7 @@ public sealed class SecretKey : IEquatable<SecretKey>
     internal Signature Sign(ReadOnlySpan<byte> message)
     {
         Span<byte> signature = stackalloc byte[Signature.Length];
-        Ed25519Strict.Sign(_seed, message, signature);
+        _signingKey.Sign(message, signature);
         return Signature.FromRaw(signature);
     }
 }
