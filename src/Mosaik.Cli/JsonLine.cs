@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
+using Mosaik.Diagnostics;
 
 namespace Mosaik.Cli;
 
@@ -18,37 +19,43 @@ internal static class JsonLine
             writer.WriteStartObject();
             foreach (var (name, value) in members)
             {
-                switch (value)
-                {
-                    case null:
-                        break;
-                    case long number:
-                        writer.WriteNumber(name, number);
-                        break;
-                    case ulong number:
-                        writer.WriteNumber(name, number);
-                        break;
-                    case bool flag:
-                        writer.WriteBoolean(name, flag);
-                        break;
-                    case double number:
-                        writer.WriteNumber(name, number);
-                        break;
-                    case IEnumerable<string> items:
-                        writer.WriteStartArray(name);
-                        foreach (var item in items)
-                            writer.WriteStringValue(item);
-                        writer.WriteEndArray();
-                        break;
-                    default:
-                        writer.WriteString(name, value.ToString());
-                        break;
-                }
+                foreach (var field in FormerNames.Expand(name))
+                    Write(writer, field, value);
             }
 
             writer.WriteEndObject();
         }
 
         return Encoding.UTF8.GetString(buffer.GetBuffer(), 0, (int)buffer.Length);
+    }
+
+    private static void Write(Utf8JsonWriter writer, string name, object? value)
+    {
+        switch (value)
+        {
+            case null:
+                break;
+            case long number:
+                writer.WriteNumber(name, number);
+                break;
+            case ulong number:
+                writer.WriteNumber(name, number);
+                break;
+            case bool flag:
+                writer.WriteBoolean(name, flag);
+                break;
+            case double number:
+                writer.WriteNumber(name, number);
+                break;
+            case IEnumerable<string> items:
+                writer.WriteStartArray(name);
+                foreach (var item in items)
+                    writer.WriteStringValue(item);
+                writer.WriteEndArray();
+                break;
+            default:
+                writer.WriteString(name, value.ToString());
+                break;
+        }
     }
 }

@@ -58,8 +58,8 @@ internal sealed class PeerTable(LocalNode local, NetworkOverview overview)
         ("ageMs", (long)AgeOf(peer).TotalMilliseconds),
         ("path", OverviewJson.NameOf(PathTo(peer.Id))),
         ("pathAddress", PathTo(peer.Id)?.ToString()),
-        ("silentSince", OverviewJson.TextOf(OutageOf(peer.Id)?.Since)),
-        ("why", OutageOf(peer.Id) is { } outage ? Phrases.Reason(outage.Why) : null));
+        ("node.unresponsiveSince", OverviewJson.TextOf(OutageOf(peer.Id)?.Since)),
+        ("node.reason", OutageOf(peer.Id) is { } outage ? Phrases.Reason(outage.Why) : null));
 
     /// <summary>Describes the path to a peer, or why it is unreachable. Returns null while that is unknown.</summary>
     public string? DescribePath(PeerId peer) => _nodes.GetValueOrDefault(peer) switch

@@ -36,6 +36,17 @@ public sealed class ScriptTests
     }
 
     [Theory]
+    [InlineData(1, "joined", "joined"), InlineData(3, "expired", "forgotten"), InlineData(4, "unresponsive", "silent")]
+    [InlineData(5, "recovered", "back"), InlineData(12, "groupFailed", "groupEnded"), InlineData(13, "slowConsumer", "tooSlow")]
+    [InlineData(15, "clockSkew", "clocksDiffer"), InlineData(16, "networkMismatch", "otherNetwork")]
+    [InlineData(17, "identityConflict", "identityShared"), InlineData(18, "identityConflictResolved", "identityFree")]
+    public void An_event_has_its_current_and_its_former_name(int kind, string current, string former)
+    {
+        var json = EventsCommand.JsonOf(new EventView(1, DateTimeOffset.UnixEpoch, new NodeEvent((NodeEventKind)kind), []));
+        Assert.EndsWith($$""","reportedBy":[],"toldBy":[],"type":"{{former}}","health":"healthy","event":"{{current}}"}""", json, StringComparison.Ordinal);
+    }
+
+    [Theory]
     [InlineData("/?"), InlineData("pub /h"), InlineData("set add paths /? -?")]
     public async Task Help_with_a_slash_is_help_where_it_can_be_nothing_else(string command)
     {

@@ -29,7 +29,7 @@ internal sealed record BenchResult(
 
     /// <summary>Formats the result as a JSON object. Latencies are included only if the sender and receiver share a clock.</summary>
     public string ToJson(double? senderCpuUs, bool isSameHost) => JsonLine.Of(
-        ("datums", Messages), ("seconds", Seconds), ("rate", Rate), ("megabytesPerSecond", MegabytesPerSecond),
+        ("bench.messages", Messages), ("seconds", Seconds), ("rate", Rate), ("megabytesPerSecond", MegabytesPerSecond),
         ("senderCpuUs", senderCpuUs), ("receiverCpuUs", ReceiverCpuUs),
         ("p50Us", isSameHost ? P50Us : null), ("p99Us", isSameHost ? P99Us : null), ("maxUs", isSameHost ? MaxUs : null));
 

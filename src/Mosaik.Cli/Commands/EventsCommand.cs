@@ -63,16 +63,31 @@ internal static class EventsCommand
     }
 
     /// <summary>
-    /// Formats an event. <c>kind</c> and <c>level</c> are the former names of <c>type</c> and <c>health</c>, kept for compatibility.
+    /// Formats an event. <c>kind</c>, <c>type</c> and <c>level</c> keep the former values of <c>event</c> and <c>health</c>.
     /// </summary>
     internal static string JsonOf(EventView item)
     {
         var kind = JsonNamingPolicy.CamelCase.ConvertName(item.Data.Kind.ToString());
         return JsonLine.Of(
             ("at", OverviewJson.TextOf(item.At)), ("kind", kind), ("level", OverviewJson.NameOf(item.Level)),
-            ("text", item.Text), ("why", item.Reason.Length > 0 ? item.Reason : null), ("node", item.Data.Peer),
-            ("subject", item.Data.Subject), ("toldBy", item.Reporters.Select(static witness => witness.ToString())),
+            ("text", item.Text), ("event.cause", item.Reason.Length > 0 ? item.Reason : null), ("node", item.Data.Peer),
+            ("subject", item.Data.Subject), ("event.reportedBy", item.Reporters.Select(static witness => witness.ToString())),
             ("type", item.Data.Kind == NodeEventKind.TakenBack ? "rolledBack" : kind),
-            ("health", OverviewJson.HealthOf(item.Level)));
+            ("health", OverviewJson.HealthOf(item.Level)), ("event", CurrentNameOf(kind)));
     }
+
+    private static string CurrentNameOf(string kind) => kind switch
+    {
+        "forgotten" => "expired",
+        "silent" => "unresponsive",
+        "back" => "recovered",
+        "takenBack" => "rolledBack",
+        "groupEnded" => "groupFailed",
+        "tooSlow" => "slowConsumer",
+        "clocksDiffer" => "clockSkew",
+        "otherNetwork" => "networkMismatch",
+        "identityShared" => "identityConflict",
+        "identityFree" => "identityConflictResolved",
+        _ => kind,
+    };
 }

@@ -52,7 +52,7 @@ internal static class ListCommand
                     ("id", id), ("name", metadata?.Name), ("label", metadata?.Label), ("safety", group?.Metadata.Safety), ("bytes", bytes),
                     ("term", group?.Log.Last.Term.Value),
                     ("last", group?.Log.Last.Index.Value), ("committed", group?.Committed),
-                    ("condition", JsonValueOf(condition)), ("running", isRunning)));
+                    ("condition", JsonValueOf(condition)), ("running", isRunning), ("integrity", condition)));
             }
 
             table.Add(

@@ -83,7 +83,8 @@ internal static class StatusCommand
     ];
 
     private static IEnumerable<string> JsonOf(GroupView group, List<Member> members, NetworkOverview overview) => members.Select(m => JsonLine.Of(
-        ("group", group.Id), ("name", OverviewJson.NameOf(group, overview)), ("leader", group.Leader), ("cannotWrite", WriteBlockerOf(group)), ("node", m.Node), ("role", m.Role),
+        ("group", group.Id), ("name", OverviewJson.NameOf(group, overview)), ("leader", group.Leader),
+        ("group.unavailableReason", WriteBlockerOf(group)), ("node", m.Node), ("role", m.Role),
         ("voter", m.IsVoter), ("committed", m.Status?.Committed.Value), ("last", m.Status?.LogEnd.Value), ("diskBytes", m.Persistence?.Disk?.Bytes),
         ("flushes", m.Persistence?.Disk?.Flushes), ("flushMs", m.MeanFlush?.TotalMilliseconds),
         ("label", group.Name), ("nodeLabel", overview.NameOf(m.Node))));

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Mosaik.Diagnostics;
 using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Networking;
 
@@ -21,7 +22,11 @@ internal sealed class NetworkHealth(IServiceProvider provider, NodeRegistration 
             var verdict = (await watcher.SettleAsync(FirstCheckTimeout, cancellationToken).ConfigureAwait(false)).Health;
             var data = new Dictionary<string, object>(StringComparer.Ordinal) { ["problems"] = verdict.Problems.Count };
             if (verdict.Problems is [var worst, ..])
-                (data["why"], data["means"], data["fix"], data["cure"]) = (worst.Cause, worst.Impact, worst.Fix, worst.Fix);
+            {
+                foreach (var (name, text) in new[] { ("problem.cause", worst.Cause), ("problem.impact", worst.Impact), ("problem.fix", worst.Fix) })
+                    Array.ForEach(FormerNames.Expand(name), key => data[key] = text);
+            }
+
             var status = verdict.Level switch { Level.Healthy => HealthStatus.Healthy, Level.Degraded => HealthStatus.Degraded, _ => context.Registration.FailureStatus };
             return new HealthCheckResult(status, verdict.Headline, data: data);
         }

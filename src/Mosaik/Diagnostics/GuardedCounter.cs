@@ -9,10 +9,11 @@ namespace Mosaik.Diagnostics;
 internal readonly struct GuardedCounter
 {
     private readonly Instrument<long> _instrument;
+    private readonly Instrument<long>? _alias;
 
-    private GuardedCounter(Instrument<long> instrument) => _instrument = instrument;
+    private GuardedCounter(Instrument<long> instrument) => (_instrument, _alias) = (instrument, instrument.CreateAlias());
 
-    public bool Enabled => _instrument.Enabled;
+    public bool Enabled => _instrument.Enabled || _alias is { Enabled: true };
 
     /// <summary>Guards a counter.</summary>
     /// <param name="counter">The counter.</param>
@@ -43,5 +44,9 @@ internal readonly struct GuardedCounter
     }
 
     /// <summary>Adds to the counter. If a listener throws, later listeners miss the measurement.</summary>
-    public void Add(long delta, in TagList tags) => _instrument.Measure(delta, tags);
+    public void Add(long delta, in TagList tags)
+    {
+        _instrument.Measure(delta, tags);
+        _alias?.Measure(delta, tags);
+    }
 }

@@ -7,15 +7,20 @@ namespace Mosaik.Diagnostics;
 internal readonly struct GuardedGauge
 {
     private readonly Gauge<long> _gauge;
+    private readonly Instrument<long>? _alias;
 
-    private GuardedGauge(Gauge<long> gauge) => _gauge = gauge;
+    private GuardedGauge(Gauge<long> gauge) => (_gauge, _alias) = (gauge, gauge.CreateAlias());
 
-    public bool Enabled => _gauge.Enabled;
+    public bool Enabled => _gauge.Enabled || _alias is { Enabled: true };
 
     /// <summary>Guards a gauge.</summary>
     /// <param name="gauge">The gauge.</param>
     public static implicit operator GuardedGauge(Gauge<long> gauge) => new(gauge);
 
     /// <summary>Records a value. If a listener throws, later listeners miss the measurement.</summary>
-    public void Record(long value, in TagList tags) => _gauge.Measure(value, tags);
+    public void Record(long value, in TagList tags)
+    {
+        _gauge.Measure(value, tags);
+        _alias?.Measure(value, tags);
+    }
 }

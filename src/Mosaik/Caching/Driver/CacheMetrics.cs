@@ -30,7 +30,7 @@ internal sealed class CacheMetrics
         _evicted = meter.CreateCounter<long>(
             "mosaik.collections.cache.evicted", null, "Values evicted to stay within the size limit.");
         _invalidated = meter.CreateCounter<long>(
-            "mosaik.collections.cache.forgotten", null, "Values invalidated because this node missed writes.");
+            "mosaik.collections.cache.invalidated", null, "Values invalidated because this node missed writes.");
         _unconfirmed = meter.CreateCounter<long>(
             "mosaik.collections.cache.unconfirmed", null, "Awaited writes that completed without the acknowledgement of an unresponsive node.");
         (_hit, _fetched, _miss) = (Result("hit"), Result("fetched"), Result("miss"));

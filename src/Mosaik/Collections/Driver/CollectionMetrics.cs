@@ -25,7 +25,8 @@ internal sealed class CollectionMetrics : ISnapshotSyncObserver
     {
         (_logger, _group) = (logger, group);
         _labels = new TagList { { "network", network.ToString("S", null) }, { "group", group.ToString("S", null) }, { "name", name ?? "" } };
-        _size = meter.CreateGauge<long>($"mosaik.collections.{kind}.size", null, "Number of items in the collection.");
+        _size = meter.CreateGauge<long>(
+            $"mosaik.collections.{(kind == "depq" ? "priority_queue" : kind)}.size", null, "Number of items in the collection.");
         _offered = meter.CreateCounter<long>("mosaik.collections.syncs.started", null, "Snapshots offered to other members.");
         _sessions = meter.CreateCounter<long>(
             "mosaik.collections.sync.sessions", null, "Times this node fell behind and requested a snapshot.");
@@ -34,7 +35,7 @@ internal sealed class CollectionMetrics : ISnapshotSyncObserver
         _merged = meter.CreateCounter<long>(
             "mosaik.collections.merged", null, "Changes from this side of a network partition that were merged.");
         _mergeConflicts = meter.CreateCounter<long>(
-            "mosaik.collections.contested", null, "Changes discarded after a network partition because of a conflict.");
+            "mosaik.collections.merge.conflicts", null, "Changes discarded after a network partition because of a conflict.");
         _duration = meter.CreateHistogram(
             "mosaik.collections.sync.duration", "s", "Time to fetch a snapshot.", tags: null, GuardedHistogram.Seconds);
         GuardedCounter.Initialize(_labels, _offered, _sessions, _bytes, _merged, _mergeConflicts);

@@ -62,7 +62,7 @@ internal sealed class StreamMetrics
             "mosaik.streams.consumer.items.dropped", null, "Messages dropped because a consumer's queue was full.");
         _itemsUndecodable = meter.CreateCounter<long>(
             "mosaik.streams.consumer.items.undecodable", null, "Messages that could not be deserialized.");
-        _datumsTotal = meter.CreateCounter<long>("mosaik.streams.datums.total", null, "Messages sent and received on the wire.");
+        _datumsTotal = meter.CreateCounter<long>("mosaik.streams.messages.total", null, "Messages sent and received on the wire.");
         _bytesTotal = meter.CreateCounter<long>("mosaik.streams.bytes.total", "By", "Payload bytes sent and received on the wire.");
         _consumersConnected = meter.CreateGauge<long>("mosaik.streams.producer.consumers", null, "Connected consumers.");
         _producersConnected = meter.CreateGauge<long>("mosaik.streams.consumer.producers", null, "Connected producers.");

@@ -34,7 +34,7 @@ internal sealed class GossipMetrics
         _connections = meter.CreateGauge<long>("mosaik.discovery.gossip.connections", null, "Gossip connections.");
         _messages = meter.CreateCounter<long>("mosaik.discovery.gossip.messages", null, "Gossip messages.");
         _dropped = meter.CreateCounter<long>("mosaik.discovery.gossip.dropped", null, "Gossip messages or data that were dropped.");
-        _dials = meter.CreateCounter<long>("mosaik.discovery.gossip.dials", null, "Outgoing connection attempts for gossip.");
+        _dials = meter.CreateCounter<long>("mosaik.discovery.gossip.connection.attempts", null, "Outgoing connection attempts for gossip.");
         foreach (var labels in _received.Values.Concat(_sent.Values))
             GuardedCounter.Initialize(labels, _messages);
         _dropped.Initialize(_network, "reason", "queue-full", "oversized", "bad-id", "bad-peer-data", "undecodable");

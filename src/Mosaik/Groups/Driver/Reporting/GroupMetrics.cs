@@ -13,7 +13,7 @@ internal sealed class GroupMetrics
     private readonly GuardedCounter _active;
     private readonly GuardedCounter _elections;
     private readonly GuardedCounter _leaderChanges;
-    private readonly GuardedCounter _reverts;
+    private readonly GuardedCounter _rollbacks;
     private readonly GuardedCounter _catchUps;
     private readonly GuardedCounter _traceRecordsDropped;
     private readonly GuardedGauge _committed;
@@ -38,7 +38,7 @@ internal sealed class GroupMetrics
         _elections = meter.CreateCounter<long>("mosaik.groups.raft.elections", null, "Elections started by this node.");
         _leaderChanges = meter.CreateCounter<long>(
             "mosaik.groups.raft.leader.changes", null, "Number of leader changes.");
-        _reverts = meter.CreateCounter<long>("mosaik.groups.raft.reverts", null, "Rollbacks of committed log entries.");
+        _rollbacks = meter.CreateCounter<long>("mosaik.groups.raft.rollbacks", null, "Rollbacks of committed log entries.");
         _catchUps = meter.CreateCounter<long>(
             "mosaik.groups.raft.catchups", null, "Times this member fell behind and had to catch up.");
         _traceRecordsDropped = meter.CreateCounter<long>(
@@ -47,14 +47,14 @@ internal sealed class GroupMetrics
         _committed = meter.CreateGauge<long>(
             "mosaik.groups.raft.committed", null, "Highest log index committed and applied on this node.");
         _voters = meter.CreateGauge<long>(
-            "mosaik.groups.raft.committee.voters", null, "Number of voting members, reported by the leader.");
+            "mosaik.groups.raft.voters", null, "Number of voting members, reported by the leader.");
         _nonVoters = meter.CreateGauge<long>(
-            "mosaik.groups.raft.committee.non_voters", null, "Number of non-voting members, reported by the leader.");
+            "mosaik.groups.raft.non_voters", null, "Number of non-voting members, reported by the leader.");
         _logBytes = meter.CreateGauge<long>("mosaik.groups.log.bytes", "By", "Size of the in-memory log.");
         _logEntries = meter.CreateGauge<long>(
             "mosaik.groups.log.entries", null, "Number of entries in the in-memory log.");
         _size = meter.CreateGauge<long>(
-            "mosaik.groups.raft.committee.size", null, "Total number of members, reported by the leader.");
+            "mosaik.groups.raft.members", null, "Total number of members, reported by the leader.");
     }
 
     /// <summary>The labels that all time series of the group share.</summary>
@@ -66,7 +66,7 @@ internal sealed class GroupMetrics
     {
         _active.Add(1, _network);
         MetricsEndpoint.OnMembership(_ids.Network, _ids.Group, isMember: true);
-        GuardedCounter.Initialize(_labels, _elections, _leaderChanges, _reverts, _catchUps, _traceRecordsDropped);
+        GuardedCounter.Initialize(_labels, _elections, _leaderChanges, _rollbacks, _catchUps, _traceRecordsDropped);
         Bonds.Initialize();
     }
 
@@ -89,7 +89,7 @@ internal sealed class GroupMetrics
 
     public void LeaderChanged() => _leaderChanges.Add(1, _labels);
 
-    public void Reverted() => _reverts.Add(1, _labels);
+    public void Reverted() => _rollbacks.Add(1, _labels);
 
     public void CatchUpStarted() => _catchUps.Add(1, _labels);
 

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
+using Mosaik.Diagnostics;
 using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Watching;
 using Mosaik.Primitives;
@@ -21,7 +22,7 @@ internal static class OverviewJson
                 writer.WriteString("clusterId", id);
             writer.WriteString("level", NameOf(overview.Health.Level));
             writer.WriteString("health", HealthOf(overview.Health.Level));
-            writer.WriteString("sentence", overview.Health.Headline);
+            Write(writer, "status.summary", overview.Health.Headline);
             WriteAll(writer, "problems", overview.Health.Problems, Write);
             WriteAll(writer, "notices", overview.Health.Notices, Write);
             if (!isHealthOnly)
@@ -48,6 +49,7 @@ internal static class OverviewJson
     /// <summary>Returns the value of the legacy field <c>level</c>, which <see cref="HealthOf"/> supersedes.</summary>
     public static string NameOf(Level level) => level switch { Level.Healthy => "well", Level.Degraded => "impaired", _ => "broken" };
 
+    /// <summary>Returns the value of the legacy field <c>state</c>, which <c>reachability</c> supersedes.</summary>
     public static string NameOf(NodeState state) => state switch
     {
         NodeState.Up => "up",
@@ -84,12 +86,11 @@ internal static class OverviewJson
     {
         writer.WriteString("level", NameOf(problem.Level));
         writer.WriteString("health", HealthOf(problem.Level));
-        writer.WriteString("what", problem.Summary);
+        Write(writer, "problem.summary", problem.Summary);
         Write(writer, "since", TextOf(problem.Since));
-        writer.WriteString("why", problem.Cause);
-        writer.WriteString("means", problem.Impact);
-        writer.WriteString("fix", problem.Fix);
-        writer.WriteString("cure", problem.Fix); // the former name of "fix"
+        Write(writer, "problem.cause", problem.Cause);
+        Write(writer, "problem.impact", problem.Impact);
+        Write(writer, "problem.fix", problem.Fix);
     }
 
     private static void Write(Utf8JsonWriter writer, NodeView node, NetworkOverview overview)
@@ -97,8 +98,9 @@ internal static class OverviewJson
         writer.WriteString("id", node.Id.ToString(null, null));
         writer.WriteString("label", node.Name);
         writer.WriteString("state", NameOf(node.State));
-        Write(writer, "silentSince", TextOf(node.Outage?.Since));
-        Write(writer, "why", node.Outage is { } outage ? Phrases.Reason(outage.Why) : null);
+        writer.WriteString("reachability", JsonNamingPolicy.CamelCase.ConvertName(node.State.ToString()));
+        Write(writer, "node.unresponsiveSince", TextOf(node.Outage?.Since));
+        Write(writer, "node.reason", node.Outage is { } outage ? Phrases.Reason(outage.Why) : null);
         Write(writer, "address", node.Address);
         Write(writer, "zone", node.Zone);
         Write(writer, "path", NameOf(node.Path));
@@ -106,7 +108,7 @@ internal static class OverviewJson
         if (node.Uptime is { } uptime)
             writer.WriteNumber("uptimeSeconds", (long)uptime.TotalSeconds);
         Write(writer, "version", node.Version);
-        Write(writer, "processorPercent", node.CpuPercent);
+        Write(writer, "node.cpuPercent", node.CpuPercent);
         Write(writer, "memoryBytes", node.Memory);
         Write(writer, "tags", node.Tags.OrderBy(static tag => tag.Id).Select(tag => overview.GivenNames.GetValueOrDefault(tag.Id) ?? tag.Id.ToString("S", null)));
         Write(writer, "tagLabels", node.Tags.OrderBy(static tag => tag.Id).Select(static tag => tag.Name));
@@ -120,14 +122,14 @@ internal static class OverviewJson
         writer.WriteNumber("producers", stream.Producers.Count);
         writer.WriteNumber("consumers", stream.Subscriptions);
         Write(writer, "sentPerSecond", stream.Sent);
-        Write(writer, "takenPerSecond", stream.ReadRate);
+        Write(writer, "stream.readPerSecond", stream.ReadRate);
         Write(writer, "bytesPerSecond", stream.Bytes);
         writer.WriteNumber("missed", stream.Missed);
         WriteAll(writer, "readers", stream.Consumers, static (writer, consumer) =>
         {
             writer.WriteString("node", consumer.Node.ToString(null, null));
-            Write(writer, "takenPerSecond", consumer.ReadRate);
-            writer.WriteNumber("behind", consumer.Behind);
+            Write(writer, "stream.readPerSecond", consumer.ReadRate);
+            Write(writer, "stream.lag", consumer.Behind);
             writer.WriteNumber("missed", consumer.Missed);
         });
     }
@@ -142,12 +144,12 @@ internal static class OverviewJson
         Write(writer, "leader", group.Leader?.ToString(null, null));
         if (group.Committed is { } committed)
             writer.WriteNumber("committed", committed);
-        Write(writer, "cannotWrite", group.MissingVoters);
+        Write(writer, "group.unavailableReason", group.MissingVoters);
         if (group.Quorum > 0)
         {
             writer.WriteNumber("voters", group.Size);
             writer.WriteNumber("votersPresent", group.Present);
-            writer.WriteNumber("votersNeeded", group.Quorum);
+            Write(writer, "group.quorum", group.Quorum);
         }
 
         Write(writer, "commandsPerSecond", group.Rate);
@@ -175,13 +177,17 @@ internal static class OverviewJson
 
     private static void Write(Utf8JsonWriter writer, string name, string? value)
     {
-        if (value is not null)
-            writer.WriteString(name, value);
+        if (value is null)
+            return;
+        foreach (var field in FormerNames.Expand(name))
+            writer.WriteString(field, value);
     }
 
     private static void Write(Utf8JsonWriter writer, string name, double? value)
     {
-        if (value is { } number)
-            writer.WriteNumber(name, Math.Round(number, 3));
+        if (value is not { } number)
+            return;
+        foreach (var field in FormerNames.Expand(name))
+            writer.WriteNumber(field, Math.Round(number, 3));
     }
 }
