@@ -4,6 +4,7 @@ using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Mosaik.Hosting.Driver;
+using Mosaik.Postcard;
 using Mosaik.Primitives;
 
 namespace Mosaik.Hosting;
@@ -111,7 +112,7 @@ public sealed partial class MosaikBuilder
         if (_registration.Key is not null)
             Services.TryAddKeyedSingleton(name, (provider, _) => Find(provider));
         Services.AddSingleton(provider => existingKeys.Length == 0 ? Find(provider) : throw new InvalidOperationException(
-            $"More than one {typeof(T).Name} is registered. Select one with [FromKeyedServices(\"its name\")]."));
+            $"More than one {typeof(T).DisplayName()} is registered. Select one with [FromKeyedServices(\"its name\")]."));
         var component = new NodeComponent(kind, name, typeof(T), Find);
         _registration.Add(describe?.Invoke(component, Find) ?? component);
         return this;

@@ -142,12 +142,12 @@ public sealed class PostcardSerializer
         if (!RuntimeFeature.IsDynamicCodeSupported)
         {
             throw new NotSupportedException(
-                $"{typeof(T)} has no generated shape and dynamic code is not available. Put [GenerateShape] on the type, or "
+                $"{typeof(T).DisplayName()} has no generated shape and dynamic code is not available. Put [GenerateShape] on the type, or "
                 + "pass a shape to GetConverter.");
         }
 
         return ReflectionTypeShapeProvider.Default.GetTypeShape<T>()
-            ?? throw new NotSupportedException($"{typeof(T)} has no type shape.");
+            ?? throw new NotSupportedException($"{typeof(T).DisplayName()} has no type shape.");
     }
 
     // Caches the last converter per type. There is usually only one serializer, so a lookup is one load and one comparison.

@@ -47,13 +47,13 @@ public static class LayoutAssert
 
         var recorded = Read(path);
         if (current.FindConflict(recorded) is { } conflict)
-            throw new InvalidOperationException($"{typeof(T).Name} is incompatible with the release recorded in '{path}'. {conflict}");
+            throw new InvalidOperationException($"{typeof(T).DisplayName()} is incompatible with the release recorded in '{path}'. {conflict}");
 
         var recordedName = File.ReadLines(path).LastOrDefault(static line => line.StartsWith(NameMarker, StringComparison.Ordinal))?[NameMarker.Length..].Trim();
         if (recordedName is not null && recordedName != name)
         {
             throw new InvalidOperationException(
-                $"{typeof(T).Name} has the wire name \"{name}\", but '{path}' records \"{recordedName}\", so a collection of this type could not open its data. "
+                $"{typeof(T).DisplayName()} has the wire name \"{name}\", but '{path}' records \"{recordedName}\", so a collection of this type could not open its data. "
                 + "Give the renamed type a [WireName] with its earlier name. If no collection and no stream without a name uses the type, "
                 + "delete the line with the wire name from the file instead.");
         }

@@ -226,7 +226,7 @@ public sealed class CollectionDataTests : IAsyncLifetime
             call = await ToolCall.RunAsync(words);
             Assert.Equal((1, false), (call.ExitCode, patience.IsCancellationRequested));
         }
-        while (!call.Errors.Contains("but a map of alloc::string::String, shop::Customer", StringComparison.Ordinal));
+        while (!call.Errors.Contains("but a map of string, shop::Customer", StringComparison.Ordinal));
     }
 
     [Fact]

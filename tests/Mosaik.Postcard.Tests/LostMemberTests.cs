@@ -17,7 +17,7 @@ public sealed class LostMemberTests
         Refused<GetOnlyList>("'Lines'");
         Refused<ReadOnlyField>("'Id'");
         Refused<GeneratedPrivateSetter>("'Count'");
-        Refused<OtherType>("'lines', System.Collections.Generic.IEnumerable");
+        Refused<OtherType>("'lines', IEnumerable<");
     }
 
     [Fact]

@@ -59,7 +59,7 @@ internal sealed class CollectionSearch(Node node, string name, CollectionShape a
             if ((group.Safety ?? Safety) is { } safety && Accepts(shape, safety) && GroupIdentity.WithSafety(BaseIdOf(shape), safety) == group.Id)
                 found.Add((group.Id, shape, safety));
             else
-                Mismatch = $"{(group.Description is [_, ..] text ? text : "collection of other types")} with the safety mode {group.Safety?.Text ?? "Strict"}";
+                Mismatch = $"{(group.Description is [_, ..] text ? WireNames.ForDisplay(text) : "collection of other types")} with the safety mode {group.Safety?.Text ?? "Strict"}";
         }
 
         return found.DistinctBy(static group => group.Id).ToList() switch

@@ -99,7 +99,7 @@ internal sealed partial class ConverterBuilder
         if (!typeof(IComparable<T>).IsAssignableFrom(typeof(T)) && !typeof(IComparable).IsAssignableFrom(typeof(T))
             && Nullable.GetUnderlyingType(typeof(T)) is null)
             throw Unsupported<TCollection>(
-                $"{typeof(T)} is not comparable, so a sorted collection cannot order its elements");
+                $"{typeof(T).DisplayName()} is not comparable, so a sorted collection cannot order its elements");
     }
 
     private static bool IsStack(Type type) =>

@@ -26,7 +26,7 @@ internal sealed partial class ConverterBuilder
             if (WireMember.Find(objectShape, parameter) is null)
             {
                 throw Unsupported<T>("no readable property or field has both the name and the type of the constructor parameter "
-                    + $"'{parameter.Name}', {parameter.ParameterType.Type}");
+                    + $"'{parameter.Name}', {parameter.ParameterType.Type.DisplayName()}");
             }
         }
 

@@ -25,7 +25,7 @@ internal sealed partial class ConverterBuilder(FrozenDictionary<Type, PostcardCo
         if (typeShape.AttributeProvider.GetCustomAttribute<PostcardConverterAttribute>(inherit: false) is { } attribute)
         {
             return Activator.CreateInstance(attribute.ConverterType) as PostcardConverter<T>
-                ?? throw Unsupported<T>($"its converter {attribute.ConverterType} does not derive from PostcardConverter<{typeof(T).Name}>");
+                ?? throw Unsupported<T>($"its converter {attribute.ConverterType} does not derive from PostcardConverter<{typeof(T).DisplayName()}>");
         }
 
         return BuiltInConverters.Find(typeof(T)) ?? typeShape.Accept(this);
@@ -84,13 +84,13 @@ internal sealed partial class ConverterBuilder(FrozenDictionary<Type, PostcardCo
         (PostcardConverter<T>)self.Invoke(shape, this)!; // the converter for a shape of T is always a PostcardConverter<T>
 
     private NotSupportedException UnsettableMember<T>(string member) => new(
-        $"{typeof(T)} cannot be encoded as postcard{FormatPath()}: its member '{member}' has no public setter, so it would "
+        $"{typeof(T).DisplayName()} cannot be encoded as postcard{FormatPath()}: its member '{member}' has no public setter, so it would "
         + "be deserialized empty. Add a public 'set' or 'init' accessor or a constructor parameter of the same name and type, add "
         + "[PropertyShape] or [JsonInclude] to use a private setter, or exclude the member with [PropertyShape(Ignore = true)].");
 
     private string FormatPath() => _path.Count == 0 ? "" : $" (reached through {string.Join(" → ", _path.Reverse())})";
 
     private NotSupportedException Unsupported<T>(string reason) => new(
-        $"{typeof(T)} cannot be encoded as postcard{FormatPath()}: {reason}. Set Format to DatumFormat.Json(), register a "
+        $"{typeof(T).DisplayName()} cannot be encoded as postcard{FormatPath()}: {reason}. Set Format to DatumFormat.Json(), register a "
         + "PostcardConverter for the type with the serializer, or use your own type with a PostcardConverterAttribute.");
 }

@@ -36,7 +36,7 @@ internal sealed class LateSetters : TypeShapeVisitor
             if (target is not null && value is not null)
                 refill(target, value);
             else if (target is not null || value is not null)
-                throw new InvalidOperationException($"{typeof(TOwner).Name}.{property.Name} has no setter, so it cannot change from or to null.");
+                throw new InvalidOperationException($"{typeof(TOwner).DisplayName()}.{property.Name} has no setter, so it cannot change from or to null.");
         };
     }
 

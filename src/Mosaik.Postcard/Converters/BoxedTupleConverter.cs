@@ -25,7 +25,7 @@ internal sealed class BoxedTupleConverter<T> : PostcardConverter<T>
     [
         .. typeof(T).GenericTypeArguments.Select(static (type, i) => typeof(T).GetField(FormattableString.Invariant($"Item{i + 1}")) is { } field && ConverterOf(type) is { } converter
             ? (field, converter)
-            : throw new NotSupportedException($"Without dynamic code, a tuple can have only built-in types and enums. Replace {typeof(T)} with a record that has [GenerateShape].")),
+            : throw new NotSupportedException($"Without dynamic code, a tuple can have only built-in types and enums. Replace {typeof(T).DisplayName()} with a record that has [GenerateShape].")),
     ];
 
     /// <summary>Whether the type is a value tuple and dynamic code is unavailable.</summary>

@@ -31,7 +31,7 @@ internal sealed class ExtendedCollectionConverter<T>(PostcardConverter<T> inner,
             if (written is string or IFormattable or bool ? !written.Equals(read) : written?.GetType() != read?.GetType())
             {
                 PostcardWriter.ThrowEncodeError(
-                    $"The member '{property.Name}' of {typeof(T)} would be lost, because only the elements of a collection are serialized. "
+                    $"The member '{property.Name}' of {typeof(T).DisplayName()} would be lost, because only the elements of a collection are serialized. "
                     + "Move it to a type that contains the collection, or exclude it with [PropertyShape(Ignore = true)].");
             }
         }

@@ -70,8 +70,8 @@ internal abstract class ObjectConverter<T>(MemberWriter<T>[] members) : Postcard
     }
 
     private static void ThrowUndeclaredSubclass(Type type) => PostcardWriter.ThrowEncodeError(
-        $"A {type} was serialized as {typeof(T)} and would be deserialized as that base class. Add [DerivedTypeShape(typeof("
-        + $"{type.Name}), Tag = …)] to {typeof(T).Name} for each derived class that you serialize.");
+        $"A {type.DisplayName()} was serialized as {typeof(T).DisplayName()} and would be deserialized as that base class. Add [DerivedTypeShape(typeof("
+        + $"{type.DisplayName()}), Tag = …)] to {typeof(T).DisplayName()} for each derived class that you serialize.");
 
     private bool TryReadAtEnd<TOwner>(ref PostcardReader reader, MemberReader<TOwner> member, int index, ref TOwner owner)
     {

@@ -51,7 +51,7 @@ internal sealed class UnionConverter<TUnion>(Getter<TUnion, int> getCaseIndex, U
             NullValue.Throw<TUnion>();
         var index = getCaseIndex(ref System.Runtime.CompilerServices.Unsafe.AsRef(in value));
         if ((uint)index >= (uint)cases.Length)
-            PostcardWriter.ThrowEncodeError($"{value.GetType()} is not a declared derived type (union case) of {typeof(TUnion)}.");
+            PostcardWriter.ThrowEncodeError($"{value.GetType().DisplayName()} is not a declared derived type (union case) of {typeof(TUnion).DisplayName()}.");
         var unionCase = cases[index];
         writer.WriteVariant(unionCase.Tag);
         unionCase.Write(ref writer, in value);

@@ -1,6 +1,7 @@
 using Mosaik.Caching.Driver;
 using Mosaik.Codecs.Protocol;
 using Mosaik.Networking;
+using Mosaik.Postcard;
 using Mosaik.Primitives;
 
 namespace Mosaik.Collections;
@@ -58,7 +59,7 @@ public sealed partial class NetworkCollections
             else if (driver.Values.Type != typeof(TValue))
             {
                 throw new MosaikConfigurationException(
-                    typeof(TValue).Name, "has the same wire name as the type that the cache is already open with, but "
+                    typeof(TValue).DisplayName(), "has the same wire name as the type that the cache is already open with, but "
                         + "is a different type");
             }
             else if (!driver.Options.Tickets.Select(static t => t.Class).SequenceEqual(options.Tickets.Select(static t => t.Class)))

@@ -1,6 +1,7 @@
 using Mosaik.Collections.Driver.Migrating;
 using Mosaik.Collections.Protocol.Migrating;
 using Mosaik.Networking;
+using Mosaik.Postcard;
 using Mosaik.Primitives;
 
 namespace Mosaik.Collections;
@@ -23,7 +24,7 @@ public sealed partial class NetworkCollections
             "needs a quorum, or both sides of a network partition would copy. Set Replicas first, to 1 for a single process");
         OptionCheck.Require(
             migration.ItemType == plan.ItemType, nameof(options.Migration),
-            $"returns items of type {migration.ItemType}, but the collection {store:N} needs {plan.ItemType}");
+            $"returns items of type {migration.ItemType.DisplayName()}, but the collection {store:N} needs {plan.ItemType.DisplayName()}");
         var source = migration.OpenSource(this, options.SourceSettings, isWriter);
         try
         {

@@ -120,7 +120,7 @@ public sealed partial class NetworkCollections
                 (instance.Migrator, migrationHandles) = (new Migrator(instance, migrationHandles, copier, _context, _logger), null);
             }
 
-            CollectionsLog.Opened(_logger, kind.Name, store, string.Join(", ", names), id);
+            CollectionsLog.Opened(_logger, kind.Name, store, WireNames.ForDisplay(string.Join(", ", names)), id);
             return instance;
         }
 
@@ -167,7 +167,7 @@ public sealed partial class NetworkCollections
     {
         RequireSerializable<T>();
         if (KeyRules.FindProblem<T>() is { } reason)
-            throw new MosaikConfigurationException(name, $"cannot be {typeof(T).Name}: {reason}. Keys are compared by "
+            throw new MosaikConfigurationException(name, $"cannot be {typeof(T).DisplayName()}: {reason}. Keys are compared by "
                 + "their serialized bytes");
         if (KeyRules.FindMutableMember<T>() is { } part)
             CollectionsLog.MutableKey(_logger, typeof(T).Name, part);

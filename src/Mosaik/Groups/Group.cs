@@ -7,6 +7,7 @@ using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Postcard;
 using Mosaik.Primitives;
 using Mosaik.Waiting;
 
@@ -382,7 +383,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
                 Id, query, Leader is null ? OfflineReason.NoLeader : OfflineReason.QueryTimeout, MissingVoters);
         return _instance.Machine.Results.TryDecode(answer.Result.Span, out var result)
             ? new QueryResultAt<TResult>(result, answer.Position)
-            : throw new MosaikDecodeException($"the query result is not a valid {typeof(TResult).Name}", 0);
+            : throw new MosaikDecodeException($"the query result is not a valid {typeof(TResult).DisplayName()}", 0);
     }
 
     private Divergence<TCommand> Decode(RaftDivergence divergence, long missed)

@@ -76,7 +76,7 @@ public sealed class HandleTests : IDisposable
     public void Types_that_cannot_work_are_refused() => _world.Run(async () =>
     {
         var collections = (await _world.StartAsync(1))[0].Collections;
-        Assert.Contains("Double", Refused(() => collections.Map<double, int>("m")), StringComparison.Ordinal);
+        Assert.Contains("double", Refused(() => collections.Map<double, int>("m")), StringComparison.Ordinal);
         Assert.Contains("sorted set", Refused(() => collections.Set<HashSet<int>>("m")), StringComparison.Ordinal);
         Assert.Contains("floating-point", Refused(() => collections.PriorityQueue<double, int, int>("m")), StringComparison.Ordinal);
         Assert.Contains("FetchTimeout", Refused(() => collections.Vec<int>("m", new() { Sync = new() { FetchTimeout = default } })), StringComparison.Ordinal);

@@ -71,7 +71,7 @@ public sealed class MistakeTests : IDisposable
         await _world.DelayAsync(20);
         var (_, level, text) = Assert.Single(_log.Lines, static line => line.Id == 4201);
         Assert.Equal(LogLevel.Error, level);
-        Assert.Matches("as \"map of .*i64\", but this node opens it as \"map of .*i32\"", text);
+        Assert.Matches("as \"map of .*long\", but this node opens it as \"map of .*int\"", text);
         Assert.False(view.When.Online().IsMet);
     });
 

@@ -8,6 +8,17 @@ namespace Mosaik.Tests.Primitives;
 public sealed class WireNameTests
 {
     [Theory]
+    [InlineData(typeof(string), "string", "string")]
+    [InlineData(typeof(Dictionary<string, int?[]>), "Dictionary<string, int?[]>", "Dictionary<string, List<Optional<int>>>")]
+    [InlineData(typeof((ulong, TimeSpan)), "(ulong, TimeSpan)", "(ulong, TimeSpan)")]
+    [InlineData(typeof(Acme.Box<char>), "Box<char>", "Acme::Box<char>")]
+    public void Messages_use_CSharp_type_names(Type type, string fromType, string fromWireName)
+    {
+        Assert.Equal(fromType, Postcard.TypeNames.DisplayName(type));
+        Assert.Equal($"set of {fromWireName}", WireNames.ForDisplay($"set of {WireNames.Of(type)}"));
+    }
+
+    [Theory]
     [InlineData(typeof(Acme.RenamedUpdate), "my_crate::PriceUpdate")]
     [InlineData(typeof(Acme.Renamed<Acme.RenamedUpdate>), "my_crate::Wrapped<my_crate::PriceUpdate>")]
     [InlineData(typeof(Acme.Outer.Generic<int>.Nested<string>), "Acme::Outer::Generic::Nested<i32, alloc::string::String>")]

@@ -90,7 +90,7 @@ public sealed class CriteriaTests
         Assert.Equal( // here the type is known to be wrong
             CriteriaOutcome.Unsupported,
             CriteriaMatcher<Reading>.TryPrepare(Criteria.Default.WhereEqual("Id", 5), out _, out var problem));
-        Assert.Contains("System.UInt64", problem, StringComparison.Ordinal);
+        Assert.Contains("ulong", problem, StringComparison.Ordinal);
     }
 
     [Fact]

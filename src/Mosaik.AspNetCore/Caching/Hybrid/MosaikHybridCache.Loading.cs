@@ -1,3 +1,4 @@
+using Mosaik.Postcard;
 using static Microsoft.Extensions.Caching.Hybrid.HybridCacheEntryFlags;
 
 namespace Mosaik.AspNetCore.Caching.Hybrid;
@@ -121,7 +122,7 @@ internal sealed partial class MosaikHybridCache
             {
                 Serialize(payload.Read(), out var bytes);
                 if (!bytes.AsSpan().SequenceEqual(entry.Value))
-                    throw new InvalidDataException($"The value changes when it is deserialized as {typeof(T).Name}.");
+                    throw new InvalidDataException($"The value changes when it is deserialized as {typeof(T).DisplayName()}.");
             }
 
             var lifetime = TimeSpan.FromTicks(entry.ExpiresAt - Now);

@@ -4,6 +4,7 @@ using System.ComponentModel;
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
+using Mosaik.Postcard;
 
 namespace Mosaik.AspNetCore.Caching.Hybrid;
 
@@ -52,6 +53,6 @@ internal sealed class Serializers(IServiceProvider services)
                 return serializer;
         }
 
-        throw new InvalidOperationException($"HybridCache has no serializer for {typeof(T).Name}. Register one with AddSerializer.");
+        throw new InvalidOperationException($"HybridCache has no serializer for {typeof(T).DisplayName()}. Register one with AddSerializer.");
     }
 }

@@ -67,7 +67,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
             HasData = () => Warm.IsCompletedSuccessfully,
         };
         context.Discovery.Driver.Readiness.Add(_readiness);
-        CacheLog.Opened(logger, _displayName, channel.Replace(name, _displayName, StringComparison.Ordinal));
+        CacheLog.Opened(logger, _displayName, WireNames.ForDisplay(channel.Replace(name, _displayName, StringComparison.Ordinal)));
     }
 
     public string Name { get; }

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
+using Mosaik.Postcard;
 using Mosaik.Primitives;
 
 namespace Mosaik.Codecs.Protocol;
@@ -37,13 +38,13 @@ internal sealed class CustomValues<T>(DatumFormat format, IDatumCodec<T> codec, 
         return EqualityComparer<T>.Default.Equals(expected, Decode(encoded))
             ? EqualityComparer<T>.Default.Equals(value, expected)
             : throw new NotSupportedException(
-                $"Values cannot be compared: {codec.GetType().Name} writes different bytes for the same value, and {typeof(T).Name} has no "
-                + $"value equality. Implement IEqualityComparer<{typeof(T).Name}> on the codec, or use UpdateAsync.");
+                $"Values cannot be compared: {codec.GetType().DisplayName()} writes different bytes for the same value, and {typeof(T).DisplayName()} has no "
+                + $"value equality. Implement IEqualityComparer<{typeof(T).DisplayName()}> on the codec, or use UpdateAsync.");
     }
 
     /// <inheritdoc/>
     protected override Exception WhyUndecodable(ReadOnlySpan<byte> bytes) =>
-        DecodeOrExplain(bytes, out _) ?? new InvalidDataException($"{codec.GetType().Name} rejected the bytes once and accepted them on a second attempt.");
+        DecodeOrExplain(bytes, out _) ?? new InvalidDataException($"{codec.GetType().DisplayName()} rejected the bytes once and accepted them on a second attempt.");
 
     private Exception? DecodeOrExplain(ReadOnlySpan<byte> bytes, out T value)
     {
@@ -51,7 +52,7 @@ internal sealed class CustomValues<T>(DatumFormat format, IDatumCodec<T> codec, 
         {
             return codec.TryDecode(bytes, out value!) && (typeof(T).IsValueType || value is not null) // not used after a failure
                 ? null
-                : new InvalidDataException($"{codec.GetType().Name} rejected the bytes.");
+                : new InvalidDataException($"{codec.GetType().DisplayName()} rejected the bytes.");
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {

@@ -36,7 +36,7 @@ internal abstract class ValueCodec(DatumFormat format)
     {
         _ when format.IsPostcard => new PostcardValues<T>(store),
         JsonDatumCodec<T> json => new JsonValues<T>(format, json, store),
-        null => throw new NotSupportedException($"The format \"{format.Name}\" returned no codec for {typeof(T).Name}."),
+        null => throw new NotSupportedException($"The format \"{format.Name}\" returned no codec for {typeof(T).DisplayName()}."),
         var codec => new CustomValues<T>(format, codec, store),
     };
 

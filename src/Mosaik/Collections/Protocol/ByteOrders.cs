@@ -155,7 +155,7 @@ internal sealed class ByteOrders : TypeShapeVisitor, ITypeShapeFunc
         throw Unsupported(typeof(TUnion), "unions cannot be ordered");
 
     private static NotSupportedException Unsupported(Type type, string reason) =>
-        new($"{type} cannot be a priority: {reason}. Use an integer, a string, or a record of those.");
+        new($"{type.DisplayName()} cannot be a priority: {reason}. Use an integer, a string, or a record of those.");
 
     private static void Write(ref PostcardWriter writer, ulong value) =>
         BinaryPrimitives.WriteUInt64BigEndian(writer.Take(sizeof(ulong)), value);

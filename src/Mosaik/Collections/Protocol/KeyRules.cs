@@ -72,9 +72,9 @@ internal static class KeyRules
     };
 
     private static string? FindProblem(Type type) =>
-        type == typeof(float) || type == typeof(double) ? $"{type.Name} can serialize equal values differently, and "
+        type == typeof(float) || type == typeof(double) ? $"{type.DisplayName()} can serialize equal values differently, and "
             + "NaN is not equal to itself"
-        : type == typeof(JsonElement) || type.IsAssignableTo(typeof(JsonNode)) ? $"{type.Name} can serialize equal "
+        : type == typeof(JsonElement) || type.IsAssignableTo(typeof(JsonNode)) ? $"{type.DisplayName()} can serialize equal "
             + "values differently"
         : null;
 
@@ -88,9 +88,9 @@ internal static class KeyRules
         return shape switch
         {
             IDictionaryTypeShape { SupportedComparer: not CollectionComparerOptions.Comparer } =>
-                $"{shape.Type.Name} has no defined element order; use a sorted dictionary",
+                $"{shape.Type.DisplayName()} has no defined element order; use a sorted dictionary",
             IEnumerableTypeShape { IsSetType: true, SupportedComparer: not CollectionComparerOptions.Comparer } =>
-                $"{shape.Type.Name} has no defined element order; use a sorted set",
+                $"{shape.Type.DisplayName()} has no defined element order; use a sorted set",
             _ => PartsOf(shape).Select(part => FindProblem(part, seen)).FirstOrDefault(static r => r is not null),
         };
     }

@@ -172,7 +172,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         {
             if (!TryDecode(commands[i].Span, out var id, out _batch[i]!)) // the value is not used on failure
                 throw new MosaikDecodeException(
-                    $"committed command {next + (ulong)i} is not a valid {typeof(TCommand).Name}", 0);
+                    $"committed command {next + (ulong)i} is not a valid {typeof(TCommand).DisplayName()}", 0);
             if (Time is { } time && time.IsLater(commands[i].Span, out var stamp))
             {
                 // Commands that are applied together must have the same timestamp.
@@ -264,7 +264,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         {
             if (!Queries.TryDecode(query.Span, out var decoded))
             {
-                error = new MosaikDecodeException($"the query is not a valid {typeof(TQuery).Name}", 0);
+                error = new MosaikDecodeException($"the query is not a valid {typeof(TQuery).DisplayName()}", 0);
                 return false;
             }
 

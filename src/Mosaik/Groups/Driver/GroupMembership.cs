@@ -101,7 +101,7 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
             if (journal is null)
                 await CloseAsync(null).ConfigureAwait(false);
             else if (journal.IsNew && seed is null && _definition.Scan?.RelatedGroups.Where(id => id != context.GroupId).ToList() is [var other, ..])
-                StorageLog.StartsEmptyWithRelatedGroup(context.Logger, context.GroupId, context.Label, data.PathOf(other));
+                StorageLog.StartsEmptyWithRelatedGroup(context.Logger, context.GroupId, WireNames.ForDisplay(context.Label), data.PathOf(other));
             return (settings, journal);
         }
         catch (StorageException error) when (error.Problem == StorageProblem.Full)

@@ -169,7 +169,7 @@ internal sealed class StatusSource(
         };
     }
 
-    /// <summary>Formats a type in C# syntax, without its namespace.</summary>
+    /// <summary>Formats a type without its namespace. The format must not change, because names from different versions are compared.</summary>
     private static string NameOf(Type? type)
     {
         if (type is null)

@@ -92,7 +92,7 @@ internal sealed class LinkSender : IDisposable
         {
             _writer.Clear(); // no part of the batch has been sent yet
             throw new LinkException(
-                LinkPhase.Send, LinkErrorKind.Encode, State.RemoteId, $"Cannot encode {typeof(T).Name}: {e.Message}", null, e);
+                LinkPhase.Send, LinkErrorKind.Encode, State.RemoteId, $"Cannot encode {typeof(T).DisplayName()}: {e.Message}", null, e);
         }
 
         return _writer.TryEnd(MaxPayload, out var length) ? length : throw DiscardTooLarge($"{length}");

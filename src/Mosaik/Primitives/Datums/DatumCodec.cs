@@ -35,7 +35,7 @@ public static class DatumCodec
     {
         if (!RuntimeFeature.IsDynamicCodeSupported)
             throw new NotSupportedException(
-                $"{typeof(T)} implements its own encoding. Set Codec = DatumCodec.Of<{typeof(T).Name}>() in the options.");
+                $"{typeof(T).DisplayName()} implements its own encoding. Set Codec = DatumCodec.Of<{typeof(T).DisplayName()}>() in the options.");
         var codec = Activator.CreateInstance(typeof(SelfCodec<>).MakeGenericType(typeof(T)));
         return (IDatumCodec<T>)codec!; // never null for a class
     }

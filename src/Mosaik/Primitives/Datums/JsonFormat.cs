@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
+using Mosaik.Postcard;
 
 namespace Mosaik.Primitives;
 
@@ -33,11 +34,11 @@ internal sealed class JsonFormat(JsonSerializerOptions options) : DatumFormat("j
         }
         catch (Exception error) when (error is InvalidOperationException or ArgumentException)
         {
-            throw new NotSupportedException($"{typeof(T)} cannot be serialized as JSON: {error.Message}", error);
+            throw new NotSupportedException($"{typeof(T).DisplayName()} cannot be serialized as JSON: {error.Message}", error);
         }
 
         throw new NotSupportedException(
-            $"The JSON format has no metadata for {typeof(T)}. Add [JsonSerializable(typeof({typeof(T).Name}))] to a JsonSerializerContext, "
+            $"The JSON format has no metadata for {typeof(T).DisplayName()}. Add [JsonSerializable(typeof({typeof(T).DisplayName()}))] to a JsonSerializerContext, "
             + "and pass that context to DatumFormat.Json.");
     }
 

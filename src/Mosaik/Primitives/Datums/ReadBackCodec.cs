@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
+using Mosaik.Postcard;
 
 namespace Mosaik.Primitives;
 
@@ -21,7 +22,7 @@ internal sealed class ReadBackCodec<T>(IDatumCodec<T> codec) : IDatumCodec<T>
         else if (codec.TryDecode(bytes, out var copy))
             RoundTrip.Require(datum, copy, bytes, Write);
         else
-            throw new InvalidDataException($"{codec.GetType().Name} cannot read back the bytes that it wrote.");
+            throw new InvalidDataException($"{codec.GetType().DisplayName()} cannot read back the bytes that it wrote.");
         writer.Write(bytes);
     }
 

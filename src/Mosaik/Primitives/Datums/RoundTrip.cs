@@ -4,6 +4,7 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
+using Mosaik.Postcard;
 
 namespace Mosaik.Primitives;
 
@@ -88,9 +89,9 @@ internal sealed class RoundTrip
         if (value.GetType() != type && !(type.IsInstanceOfType(value) && (value.GetType().Assembly.IsDynamic || MemberStorage.IsFramework(value.GetType()) // proxies and framework subclasses add no data
             || contract?.PolymorphismOptions?.UnknownDerivedTypeHandling > JsonUnknownDerivedTypeHandling.FailSerialization)))
         {
-            var name = value.GetType().Name;
-            return contract is null && !type.IsInstanceOfType(value) ? null : new Loss("", $"is of type {name}, but would be read back as {type.Name}",
-                contract is null ? "Declare the derived type to the serializer" : $"Add [JsonDerivedType(typeof({name}), \"{name}\")] to {contract.Type.Name}");
+            var name = value.GetType().DisplayName();
+            return contract is null && !type.IsInstanceOfType(value) ? null : new Loss("", $"is of type {name}, but would be read back as {type.DisplayName()}",
+                contract is null ? "Declare the derived type to the serializer" : $"Add [JsonDerivedType(typeof({name}), \"{name}\")] to {contract.Type.DisplayName()}");
         }
 
         return CompareObjects(value, copy, contract is null || contract.Type == type ? contract : contract.Options.ContractOf(type), depth);
@@ -103,7 +104,7 @@ internal sealed class RoundTrip
     {
         var members = MembersOf(copy.GetType(), contract);
         if (members.IsOpaque && !value.Equals(copy) && (value is IFormattable || value.ToString() != copy.ToString()))
-            return contract is null ? Changed : Changed with { Fix = $"Add a JsonConverter for {contract.Type.Name}, or use another type" };
+            return contract is null ? Changed : Changed with { Fix = $"Add a JsonConverter for {contract.Type.DisplayName()}, or use another type" };
         if (value is ValueType && contract is { Properties.Count: 0 } && members.Hidden.Length == 0 && !value.Equals(copy))
             return Changed with { Fix = "Set IncludeFields in the JSON options, or use a type with public properties" };
         if (Compare(value, copy, members.Stored, depth) is { } loss)

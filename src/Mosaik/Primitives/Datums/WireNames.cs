@@ -77,6 +77,12 @@ public static class WireNames
         [typeof(ImmutableSortedSet<>)] = "alloc::collections::btree::set::BTreeSet",
     }.ToFrozenDictionary();
 
+    // The types that messages name if several types share a wire name.
+    private static readonly HashSet<Type> PreferredForDisplay =
+    [
+        typeof(UniqueId), typeof(List<>), typeof(Optional<>), typeof(Dictionary<,>), typeof(HashSet<>), typeof(SortedDictionary<,>), typeof(SortedSet<>),
+    ];
+
     // These types have Rust names, but keep their CLR-derived wire names because existing stream, group and store ids depend on them.
     // Streams are discovered under either name.
     private static readonly FrozenDictionary<Type, string> RustSimple = new Dictionary<Type, string>
@@ -128,6 +134,25 @@ public static class WireNames
         return name == Of(type) ? null : name;
     }
 
+    /// <summary>
+    /// Replaces the wire names of built-in types in a text with their C# names. The names of application types stay, because a user may
+    /// have to copy them into a <see cref="WireNameAttribute"/>.
+    /// </summary>
+    internal static string ForDisplay(string text)
+    {
+        var result = new StringBuilder();
+        foreach (var range in text.AsSpan().SplitAny(" ,<>()/"))
+        {
+            var word = text[range];
+            var types = Simple.Concat(Generic).Where(entry => entry.Value == word).Select(static entry => entry.Key).ToArray();
+            var type = types is [var only] ? only : Array.Find(types, PreferredForDisplay.Contains);
+            result.Append(type?.DisplayName().Split('<')[0] ?? word);
+            if (range.End.Value < text.Length)
+                result.Append(text[range.End]);
+        }
+        return result.ToString();
+    }
+
     private static string Of(Type type, Naming naming)
     {
         ArgumentNullException.ThrowIfNull(type);
@@ -139,7 +164,7 @@ public static class WireNames
     private static void Append(StringBuilder name, Type type, Naming naming)
     {
         if (type.IsByRef || type.IsPointer || type.IsFunctionPointer || type.ContainsGenericParameters || type == typeof(void))
-            throw new NotSupportedException($"A wire name cannot be derived for {type}.");
+            throw new NotSupportedException($"A wire name cannot be derived for {type.DisplayName()}.");
         var definition = type.IsGenericType ? type.GetGenericTypeDefinition() : null;
         var arguments = type.GetGenericArguments();
 
@@ -180,7 +205,7 @@ public static class WireNames
     {
         if (!type.IsSZArray)
             throw new NotSupportedException(
-                $"A wire name cannot be derived for {type}, because only one-dimensional arrays are supported.");
+                $"A wire name cannot be derived for {type.DisplayName()}, because only one-dimensional arrays are supported.");
         AppendGeneric(name, "alloc::vec::Vec", [type.GetElementType()!], naming); // an array has an element type
     }
 
@@ -219,7 +244,7 @@ public static class WireNames
     {
         var fields = type.GetFields(BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic);
         if (fields.Length != 1)
-            throw new NotSupportedException($"The element type of {type} is not known at run time; give it a [WireName].");
+            throw new NotSupportedException($"The element type of {type.DisplayName()} is not known at run time; give it a [WireName].");
         name.Append('[');
         Append(name, fields[0].FieldType, naming);
         name.Append("; ").Append(length).Append(']');

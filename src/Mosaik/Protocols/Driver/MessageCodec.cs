@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using Mosaik.Networking.Protocol;
+using Mosaik.Postcard;
 using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
 
@@ -27,11 +28,11 @@ internal sealed class MessageCodec<T>(IDatumCodec<T>? codec) : IFrameCodec<T>
             error = default;
             if (_codec.TryDecode(payload, out value))
                 return true;
-            problem = (_codec as PostcardDatumCodec<T>)?.DescribeFailure(payload) ?? $"The codec could not decode the message as {typeof(T).Name}.";
+            problem = (_codec as PostcardDatumCodec<T>)?.DescribeFailure(payload) ?? $"The codec could not decode the message as {typeof(T).DisplayName()}.";
         }
         catch (Exception e) when (e is not OutOfMemoryException)
         {
-            problem = $"The codec for {typeof(T).Name} threw an exception: {e.Message}";
+            problem = $"The codec for {typeof(T).DisplayName()} threw an exception: {e.Message}";
         }
 
         (value, error) = (default, new DecodeError($"{problem} Check that both nodes use the same message types for this protocol.", 0));

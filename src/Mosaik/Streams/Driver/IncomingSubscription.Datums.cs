@@ -4,6 +4,7 @@ using Mosaik.Diagnostics;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Networking.Protocol;
+using Mosaik.Postcard;
 using Mosaik.Primitives;
 using Mosaik.Waiting;
 
@@ -242,7 +243,7 @@ internal sealed partial class IncomingSubscription<T>
         : _consumer.Codec is PostcardDatumCodec<T> postcard
             ? $"{postcard.DescribeFailure(payload)} The producer and the consumer probably have incompatible versions of the type."
         : _consumer.Codec is JsonDatumCodec<T> json && json.Decode(payload, out _) is { } error ? error.Message
-        : $"{_consumer.Codec.GetType().Name} could not decode it.";
+        : $"{_consumer.Codec.GetType().DisplayName()} could not decode it.";
 
     private void OnTooLarge(uint size)
     {

@@ -104,7 +104,7 @@ internal sealed class CriterionPreparation<T>(Criterion criterion) : TypeShapeVi
         }
 
         if (member is null)
-            Problem = $"refers to {criterion.Member}, which is not a serialized field or property of {typeof(T)}";
+            Problem = $"refers to {criterion.Member}, which is not a serialized field or property of {typeof(T).DisplayName()}";
         else
             member.Accept(this);
     }
@@ -116,7 +116,7 @@ internal sealed class CriterionPreparation<T>(Criterion criterion) : TypeShapeVi
         if (propertyShape.GetGetter() is Getter<T, TPropertyType> getter)
             Prepare(getter, PostcardSerializer.Default.GetConverter(propertyShape.PropertyType));
         else
-            Problem = $"refers to {criterion.Member}, which {typeof(T)} inherits; only fields and properties that the "
+            Problem = $"refers to {criterion.Member}, which {typeof(T).DisplayName()} inherits; only fields and properties that the "
                 + "type declares can be filtered";
         return null;
     }
@@ -124,7 +124,7 @@ internal sealed class CriterionPreparation<T>(Criterion criterion) : TypeShapeVi
     private void Prepare<TValue>(Getter<T, TValue> getter, PostcardConverter<TValue> converter)
     {
         if (criterion.ValueType is { } type && type != typeof(TValue))
-            Problem = $"compares {criterion.Member} with {type}, but its type is {typeof(TValue)}";
+            Problem = $"compares {criterion.Member} with {type.DisplayName()}, but its type is {typeof(TValue).DisplayName()}";
         else if (criterion.AnyOf.IsEmpty)
             PrepareRange(getter, converter);
         else
@@ -135,7 +135,7 @@ internal sealed class CriterionPreparation<T>(Criterion criterion) : TypeShapeVi
     {
         if (!IsComparable(typeof(TValue), typeof(IEquatable<TValue>)))
         {
-            Problem = $"compares {criterion.Member} for equality, but its type {typeof(TValue)} has no value equality";
+            Problem = $"compares {criterion.Member} for equality, but its type {typeof(TValue).DisplayName()} has no value equality";
             return;
         }
 
@@ -150,7 +150,7 @@ internal sealed class CriterionPreparation<T>(Criterion criterion) : TypeShapeVi
     {
         if (!IsComparable(typeof(TValue), typeof(IComparable<TValue>)))
         {
-            Problem = $"applies a range to {criterion.Member}, but its type {typeof(TValue)} has no ordering";
+            Problem = $"applies a range to {criterion.Member}, but its type {typeof(TValue).DisplayName()} has no ordering";
             return;
         }
 
@@ -171,7 +171,7 @@ internal sealed class CriterionPreparation<T>(Criterion criterion) : TypeShapeVi
         if (result.IsSuccess && result.Offset == bytes.Length && value is not (null or double.NaN or float.NaN))
             return true;
         Outcome = CriteriaOutcome.Malformed;
-        Problem = $"compares {criterion.Member} with a value that is not of type {typeof(TValue)}";
+        Problem = $"compares {criterion.Member} with a value that is not of type {typeof(TValue).DisplayName()}";
         return false;
     }
 

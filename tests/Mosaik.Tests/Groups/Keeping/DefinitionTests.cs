@@ -81,7 +81,7 @@ public sealed class DefinitionTests : IDisposable
         await _stored.StartAsync(hosts[0]);
         var (stored, fresh) = (hosts[0].Node.Collections.Map<string, bool>("stock"), hosts[1].Node.Collections.Map<string, bool>("stock"));
         await World.DelayAsync(20);
-        Assert.Contains("i32", stored.MissingVoters, StringComparison.Ordinal);
+        Assert.Contains("map of string, int", stored.MissingVoters, StringComparison.Ordinal);
         Assert.Contains("AllowEmptyStart", fresh.MissingVoters, StringComparison.Ordinal);
 
         await stored.DisposeAsync();

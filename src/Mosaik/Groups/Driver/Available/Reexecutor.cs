@@ -3,6 +3,7 @@ using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Available;
 using Mosaik.Networking.Driver;
+using Mosaik.Postcard;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Available;
@@ -70,7 +71,7 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
         for (; at < last && bytes < MaxBatchBytes && (commands.Count == 0 || machine.Reconsidering is null); at++)
         {
             if (!machine.TryDecode(lost[at].Bytes.Span, out var own, out var command))
-                throw new MosaikDecodeException($"an applied command is not a valid {typeof(TCommand).Name}", 0);
+                throw new MosaikDecodeException($"an applied command is not a valid {typeof(TCommand).DisplayName()}", 0);
             var id = own ?? IdOf(at);
             if (IsApplied(id))
                 continue;

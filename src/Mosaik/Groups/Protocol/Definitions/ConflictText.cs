@@ -1,3 +1,5 @@
+using Mosaik.Primitives;
+
 namespace Mosaik.Groups.Protocol.Definitions;
 
 /// <summary>Names the difference between two definitions, and the fix. Health checks show the text, so it contains no path.</summary>
@@ -32,11 +34,11 @@ internal static class ConflictText
     private static string Difference(GroupDefinition own, GroupSighting other)
     {
         if (HasOtherTypes(own, other))
-            return $"as \"{other.Description}\", but this node opens it as \"{own.Description}\"";
+            return $"as \"{WireNames.ForDisplay(other.Description)}\", but this node opens it as \"{WireNames.ForDisplay(own.Description)}\"";
         if (own.IsVariant(other) || other.Safety is null || own.Safety is Safety.StrictProfile)
             return $"with another safety mode or other voters ({other.Safety?.Text ?? "Strict"})";
         return other.Description.Length > 0
             ? "with another key or other options that are part of its id (tickets, heartbeats, snapshots)"
-            : $"with another kind, other types or other options than \"{own.Description}\"";
+            : $"with another kind, other types or other options than \"{WireNames.ForDisplay(own.Description)}\"";
     }
 }

@@ -1,6 +1,7 @@
 using System.Buffers;
 using Microsoft.Extensions.Logging;
 using Mosaik.Networking.Driver;
+using Mosaik.Postcard;
 using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
 using Mosaik.Streams.Protocol.Broadcasting;
@@ -113,7 +114,7 @@ internal sealed class BroadcastListener<T> : IReceiveHooks<Speech<T>>, IAsyncDis
             if (codec.TryDecode(message, out var datum))
                 return envelope with { HasDatum = true, Datum = datum };
             LogUndecodable(from,
-                $"it is not a valid {typeof(T).Name}. Use the same type on all nodes, or a new broadcast name for the new type.");
+                $"it is not a valid {typeof(T).DisplayName()}. Use the same type on all nodes, or a new broadcast name for the new type.");
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {

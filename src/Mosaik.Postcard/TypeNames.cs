@@ -1,0 +1,33 @@
+namespace Mosaik.Postcard;
+
+/// <summary>Formats types for messages. No id and no stored data may depend on these names.</summary>
+internal static class TypeNames
+{
+    private static readonly (Type Type, string Keyword)[] Keywords =
+    [
+        (typeof(bool), "bool"), (typeof(byte), "byte"), (typeof(sbyte), "sbyte"), (typeof(short), "short"), (typeof(ushort), "ushort"),
+        (typeof(int), "int"), (typeof(uint), "uint"), (typeof(long), "long"), (typeof(ulong), "ulong"), (typeof(nint), "nint"),
+        (typeof(nuint), "nuint"), (typeof(float), "float"), (typeof(double), "double"), (typeof(decimal), "decimal"), (typeof(char), "char"),
+        (typeof(string), "string"), (typeof(object), "object"),
+    ];
+
+    /// <summary>Formats a type in C# syntax, without its namespace, such as <c>List&lt;int?&gt;</c>.</summary>
+    public static string DisplayName(this Type? type)
+    {
+        if (type is null)
+            return "null";
+        if (Array.Find(Keywords, entry => entry.Type == type).Keyword is { } keyword)
+            return keyword;
+        if (type.IsArray && type.GetElementType() is { } element)
+            return $"{element.DisplayName()}[{new string(',', type.GetArrayRank() - 1)}]";
+        if (Nullable.GetUnderlyingType(type) is { } underlying)
+            return $"{underlying.DisplayName()}?";
+        var arguments = string.Join(", ", type.GetGenericArguments().Select(DisplayName));
+        return type.Name.Split('`') switch
+        {
+            [nameof(ValueTuple), _] => $"({arguments})",
+            [var name, _] => $"{name}<{arguments}>",
+            _ => type.Name,
+        };
+    }
+}
