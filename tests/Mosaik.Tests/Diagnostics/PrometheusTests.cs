@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using System.Text.RegularExpressions;
 using Mosaik.Diagnostics;
 using Mosaik.Diagnostics.Http;
+using Mosaik.Diagnostics.Prometheus;
 using Mosaik.Groups;
 using Mosaik.Primitives;
 using Mosaik.Tests.Networking;
@@ -16,6 +17,20 @@ public sealed partial class PrometheusTests
     private static readonly IPEndPoint AnyPort = new(IPAddress.Loopback, 0);
 
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public void Label_sets_beyond_the_limit_use_no_memory()
+    {
+        using var meter = new System.Diagnostics.Metrics.Meter("limit");
+        var family = new MetricFamily(meter.CreateCounter<long>("test"));
+        var labels = Enumerable.Range(0, 2 * MetricFamily.MaxSeries).Select(static i => new KeyValuePair<string, object?>("id", i)).ToArray();
+        for (var i = 0; i < MetricFamily.MaxSeries; i++)
+            family.Record(1, labels.AsSpan(i, 1));
+        var before = GC.GetAllocatedBytesForCurrentThread();
+        for (var i = MetricFamily.MaxSeries; i < labels.Length; i++)
+            family.Record(1, labels.AsSpan(i, 1));
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 4 * MetricFamily.MaxSeries); // an empty list has 32 bytes
+    }
 
     [Fact]
     public async Task A_collector_reads_what_the_node_records()

@@ -100,7 +100,12 @@ internal sealed class MetricFamily(Instrument instrument)
     private Series? GetOrAdd(int hash, ReadOnlySpan<KeyValuePair<string, object?>> labels)
     {
         if (!_series.TryGetValue(hash, out var list))
+        {
+            if (_count >= MaxSeries)
+                return null;
             _series[hash] = list = [];
+        }
+
         foreach (var series in list)
         {
             if (series.Has(labels))
