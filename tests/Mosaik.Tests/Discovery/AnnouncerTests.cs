@@ -9,7 +9,7 @@ using Mosaik.Tests.Networking;
 namespace Mosaik.Tests.Discovery;
 
 /// <summary>One node in a topic that the test plays.</summary>
-public sealed class AnnouncerTests
+public sealed partial class AnnouncerTests
 {
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
 

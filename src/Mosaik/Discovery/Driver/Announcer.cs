@@ -216,14 +216,20 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
             driver.CountRefused(_refused);
             _refused.Clear();
         }
-        if (_batch.Count == 0)
-            return;
+        while (_batch.Count > 0)
+            await VerifyBatchAsync().ConfigureAwait(false);
+    }
+
+    private async ValueTask VerifyBatchAsync()
+    {
+        HashSet<PeerId>? invalid = null;
         var results =
             await driver.Verification.VerifyEachAsync(_batch.Entries, _stop.Token).ConfigureAwait(false);
         for (var i = 0; i < results.Length; i++)
         {
             if (results[i].Entry is not null)
                 continue;
+            (invalid ??= []).Add(_batch.Entries[i].Id);
             _refused.Add((_batch.Entries[i].Id, UpsertResult.Invalid));
             OnInvalid(_batch.SenderOf(i), results[i].Fault switch
             {
@@ -232,7 +238,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
                 _ => "a peer entry is malformed",
             });
         }
-        _batch.Clear();
+        _batch.Advance(invalid);
         SignedPeerEntry[] verified = [.. results.Select(static r => r.Entry).OfType<SignedPeerEntry>()];
         if (verified.Length > 0)
             await driver.OfferAsync(verified, EntrySource.Gossip, _stop.Token).ConfigureAwait(false);

@@ -3,14 +3,16 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol.Announcing;
 
-/// <summary>A batch of announced entries that await verification. Only the newest entry per peer is kept. Not thread-safe.</summary>
+/// <summary>A batch of announced entries that await verification. Not thread-safe.</summary>
+/// <remarks>The newest entry of each peer is verified first. It may be forged, so the peer's other entries are kept as fallbacks.</remarks>
 internal sealed class AnnouncementBatch
 {
     private readonly Dictionary<PeerId, int> _indexes = [];
     private readonly List<ParsedPeerEntry> _entries = [];
     private readonly List<PeerId> _senders = [];
+    private readonly List<(ParsedPeerEntry Entry, PeerId Sender)> _fallbacks = [];
 
-    /// <summary>The entries, in the order in which their peers were first seen.</summary>
+    /// <summary>The entries to verify next.</summary>
     public IReadOnlyList<ParsedPeerEntry> Entries => _entries;
 
     public int Count => _entries.Count;
@@ -28,15 +30,29 @@ internal sealed class AnnouncementBatch
         }
         else if (entry.Version.IsNewerThan(_entries[index].Version))
         {
+            _fallbacks.Add((_entries[index], _senders[index]));
             _entries[index] = entry;
             _senders[index] = sender;
         }
+        else
+        {
+            _fallbacks.Add((entry, sender));
+        }
     }
 
-    public void Clear()
+    /// <summary>Replaces the entries with the fallbacks of the peers whose entry was invalid, and discards the other fallbacks.</summary>
+    public void Advance(IReadOnlySet<PeerId>? invalid)
     {
         _indexes.Clear();
         _entries.Clear();
         _senders.Clear();
+        foreach (var (entry, sender) in _fallbacks)
+        {
+            if (invalid?.Contains(entry.Id) != true)
+                continue;
+            _entries.Add(entry);
+            _senders.Add(sender);
+        }
+        _fallbacks.Clear();
     }
 }
