@@ -110,7 +110,9 @@ public sealed class DhtCoreTests
         var token = store.TokenFor(Public, TimeSpan.FromMinutes(5));
         Assert.True(store.IsValidToken(token, Public, TimeSpan.FromMinutes(14)));
         Assert.False(store.IsValidToken(token, Peer.Address, TimeSpan.FromMinutes(14)));
-        Assert.False(store.IsValidToken(token, Public, TimeSpan.FromMinutes(20)));
+        Assert.False(store.IsValidToken(token, Public, TimeSpan.FromMinutes(15)));
+        var beforeIdle = store.TokenFor(Public, TimeSpan.FromMinutes(20));
+        Assert.False(store.IsValidToken(beforeIdle, Public, TimeSpan.FromMinutes(30)));
         Assert.Equal(KrpcError.TooLarge, store.Put(Item(1, 1001), null));
         Assert.Equal(KrpcError.BadSignature, store.Put(Item(1, 1) with { Sequence = 2 }, null));
         Assert.Null(store.Put(Item(1, 1), cas: 5)); // nothing is there that could be another one

@@ -16,7 +16,7 @@ internal sealed class ItemStore(RandomSource random)
     private readonly Dictionary<NodeId, (MutableItem Item, long Used)> _items = [];
     private byte[] _secret = CreateSecret(random);
     private byte[] _previousSecret = CreateSecret(random);
-    private TimeSpan _secretSince;
+    private long _period;
     private long _uses;
 
     public int Count => _items.Count;
@@ -57,8 +57,14 @@ internal sealed class ItemStore(RandomSource random)
     /// <summary>Returns the write token for an address, after rotating the secret if that is due.</summary>
     public byte[] TokenFor(IPAddress address, TimeSpan now)
     {
-        if (now - _secretSince >= SecretLifetime)
-            (_previousSecret, _secret, _secretSince) = (_secret, CreateSecret(random), now);
+        // Periods are fixed, so that a late rotation on an idle node does not extend the life of a token.
+        var period = now.Ticks / SecretLifetime.Ticks;
+        if (period > _period)
+        {
+            var next = CreateSecret(random);
+            (_previousSecret, _secret, _period) = (period == _period + 1 ? _secret : next, next, period);
+        }
+
         return ComputeToken(address, _secret);
     }
 
