@@ -41,7 +41,8 @@ internal sealed class QlogFiles(string directory, ILogger logger)
             CultureInfo.InvariantCulture, $"{Environment.ProcessId}-{Interlocked.Increment(ref LastNumber)}-{role}.sqlog");
         try
         {
-            var file = new QlogFile(new StreamWriter(Path.Combine(directory, name), append: false, new UTF8Encoding(false)), logger);
+            var path = Path.Combine(directory, name);
+            var file = new QlogFile(new StreamWriter(path, append: false, new UTF8Encoding(false)), path, logger);
             file.Write(Header(role));
             return new QlogTrace(file.Write, file.Dispose);
         }
@@ -57,7 +58,7 @@ internal sealed class QlogFiles(string directory, ILogger logger)
             .Replace("ROLE", role, StringComparison.Ordinal);
 
     /// <summary>One connection's trace file. An I/O error stops the trace but does not affect the connection.</summary>
-    private sealed class QlogFile(StreamWriter writer, ILogger logger) : IDisposable
+    internal sealed class QlogFile(TextWriter writer, string path, ILogger logger) : IDisposable
     {
         private const char RecordSeparator = '\x1e';
 
@@ -75,11 +76,13 @@ internal sealed class QlogFiles(string directory, ILogger logger)
             }
             catch (IOException e)
             {
-                Fail(e);
+                Close(e);
             }
         }
 
-        public void Dispose()
+        public void Dispose() => Close(null);
+
+        private void Close(IOException? error)
         {
             if (_isClosed)
                 return;
@@ -90,14 +93,10 @@ internal sealed class QlogFiles(string directory, ILogger logger)
             }
             catch (IOException e)
             {
-                Fail(e);
+                error ??= e;
             }
-        }
-
-        private void Fail(IOException error)
-        {
-            _isClosed = true;
-            Log.QlogUnavailable(logger, ((FileStream)writer.BaseStream).Name, error);
+            if (error is not null)
+                Log.QlogUnavailable(logger, path, error);
         }
     }
 }
