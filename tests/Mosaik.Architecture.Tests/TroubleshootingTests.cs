@@ -7,9 +7,6 @@ public sealed partial class TroubleshootingTests
 {
     private const string Page = "docs/troubleshooting.md";
 
-    /// <summary>Two warnings about the disk of a group were released with this id.</summary>
-    private const string ReleasedTwice = "4206";
-
     [Fact]
     public void Every_symptom_has_a_cause_a_fix_and_existing_log_events()
     {
@@ -31,7 +28,7 @@ public sealed partial class TroubleshootingTests
         SourceText.AssertNone(
             from declaration in Declarations()
             group declaration.Place by declaration.Id into places
-            where places.Count() > (places.Key == ReleasedTwice ? 2 : 1)
+            where places.Count() > 1
             select $"event {places.Key} is declared at {string.Join(" and ", places)}");
     }
 

@@ -28,7 +28,7 @@ internal static partial class DefinitionsLog
         "The old directory '{Folder}' is kept, and you can delete it on all replicas once they are ready.")]
     public static partial void Converted(ILogger logger, GroupId group, LogCursor last, string folder);
 
-    [LoggerMessage(4206, LogLevel.Warning,
+    [LoggerMessage(4207, LogLevel.Warning,
         "The groups in '{Folder}' cannot be listed, so other nodes do not learn which closed groups this node stores. Check the disk and its permissions.")]
     public static partial void DirectoryNotListed(ILogger logger, Exception error, string folder);
 
