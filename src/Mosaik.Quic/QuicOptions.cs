@@ -175,8 +175,8 @@ public sealed record QuicOptions
     public int MaxConnections { get; init; } = 16_384;
 
     /// <summary>
-    /// The limit on unread bytes across all connections, above which no peer receives more flow control credit. The
-    /// default is 256 MiB.
+    /// The limit on unread bytes across all connections. Above it, connections that hold more than an equal share of
+    /// the limit receive no more flow control credit. The default is 256 MiB.
     /// </summary>
     public long EndpointReceiveBudget { get; init; } = 256L * 1024 * 1024;
 
@@ -236,8 +236,7 @@ public sealed record QuicOptions
     /// <summary>
     /// How long the receive thread polls for the next datagram before it sleeps, up to
     /// <see cref="LongestBusyPolling"/>. Polling reduces latency by tens of microseconds, but keeps a core busy. With
-    /// zero (the default), the thread polls only while datagrams arrive less than 30 µs apart. This option has an
-    /// effect only on Linux.
+    /// zero (the default), the thread polls only while datagrams arrive less than 30 µs apart.
     /// </summary>
     public TimeSpan BusyPolling { get; init; }
 

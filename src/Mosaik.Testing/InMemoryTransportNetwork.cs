@@ -79,7 +79,7 @@ public sealed class InMemoryTransportNetwork : IDisposable
     /// </summary>
     public int StreamWindow { get; set; } = 1_250_000;
 
-    /// <summary>The number of connections that are open on at least one side.</summary>
+    /// <summary>The number of open connection ends. A connection that is open on both sides counts twice.</summary>
     public int OpenConnections
     {
         get

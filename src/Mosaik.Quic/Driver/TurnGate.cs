@@ -78,9 +78,6 @@ internal sealed class TurnGate(Action<TurnBudget> runPosted, Action handOver)
             Leave(budget);
     }
 
-    /// <summary>Queues an item without running it. Requires the lock.</summary>
-    public void Add(IWork item) => _queue.Add(item);
-
     /// <summary>
     /// Requests a turn, which sends packets and arms timers. The caller runs it if the lock is free; otherwise the holder does.
     /// </summary>

@@ -7,8 +7,7 @@ public enum RttProbe
     Never,
 
     /// <summary>
-    /// A peer is pinged if its round-trip time is needed, for example by an access rule. All peers are pinged if
-    /// <see cref="DiscoveryOptions.MaxRtt"/> is set.
+    /// All peers are pinged if <see cref="DiscoveryOptions.MaxRtt"/> is set. Otherwise, no peer is pinged periodically.
     /// </summary>
     WhenNeeded,
 

@@ -18,7 +18,7 @@ public sealed class TurnGateTests
     {
         var work = new Work(20);
         Assert.True(work.Gate.TryEnter());
-        work.Gate.Add(work);
+        work.Gate.Post(work, TurnBudget.DriverThread);
         work.Gate.Leave(TurnBudget.ApplicationThread);
         Assert.Equal((20 - TurnBudget.ApplicationThread.Passes, 1), (work.Left, work.HandOvers));
         Assert.All(work.Shares, static share => Assert.Equal(TurnBudget.ApplicationThread, share));
@@ -49,7 +49,7 @@ public sealed class TurnGateTests
         void IWork.Run()
         {
             if (--Left > 0)
-                Gate.Add(this);
+                Gate.Post(this, TurnBudget.DriverThread);
         }
 
         private void Run(TurnBudget share)

@@ -17,9 +17,6 @@ internal sealed partial class TreeEditor<T>
         Reset(Join(left, right));
     }
 
-    /// <summary>Appends the items of another tree.</summary>
-    public void AddRange(Tree<T> tree) => Reset(Join(new Tree<T>(FlushCounts()), tree));
-
     /// <summary>Splits a tree before <paramref name="index"/>.</summary>
     private (Tree<T> Left, Tree<T> Right) Split(Tree<T> tree, int index)
     {

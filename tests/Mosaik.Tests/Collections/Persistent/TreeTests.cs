@@ -103,8 +103,9 @@ public sealed class TreeTests
                     model.RemoveRange(at, length);
                     break;
                 case 3 when versions.Count > 0 && model.Count < (seed % 4 == 0 ? 40_000 : 4_000):
-                    var (tree, items) = versions[random.Next(versions.Count)];
-                    editor.AddRange(tree);
+                    var items = versions[random.Next(versions.Count)].Items;
+                    foreach (var appended in items)
+                        editor.Add(appended.Rank, appended);
                     model.AddRange(items);
                     break;
                 case 4:
