@@ -35,7 +35,7 @@ internal static class Modules
         ["Jobs"] = $"{Node} {Replication}",
         ["Monitoring"] = $"Waiting Postcard Primitives Diagnostics Networking Discovery Streams {Replication} {DataTypes}",
         ["Mosaik"] = $"{Node} Mdns Mainline Relay Streams Protocols {Replication} {DataTypes} Monitoring",
-        ["Hosting"] = $"Quic Primitives Networking Discovery Streams {Replication} {DataTypes} Monitoring Mosaik",
+        ["Hosting"] = $"Postcard Quic Primitives Diagnostics Networking Discovery Streams {Replication} {DataTypes} Monitoring Mosaik",
         ["AspNetCore"] = $"Waiting Postcard Primitives Diagnostics Networking Discovery Streams {Replication} Collections Tables Caching Mosaik Hosting",
         ["FusionCache"] = "Waiting Primitives Networking Streams Mosaik",
         ["Ui"] = $"Primitives Networking {Replication} {DataTypes} Monitoring Mosaik",

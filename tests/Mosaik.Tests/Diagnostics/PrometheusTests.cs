@@ -43,7 +43,8 @@ public sealed partial class PrometheusTests
         Assert.Equal("text/plain; version=0.0.4; charset=utf-8", answer.Content.Headers.ContentType!.ToString());
         var text = await answer.Content.ReadAsStringAsync(Cancel);
 
-        var known = MetricTable.Read().Keys.Select(static name => name.Replace('.', '_')).ToHashSet();
+        var known = MetricTable.Read().Keys.SelectMany(static name => new[] { name, FormerNames.Of(name) ?? name })
+            .Select(static name => name.Replace('.', '_')).ToHashSet();
         var lines = text.TrimEnd('\n').Split('\n');
         Assert.All(lines, line => Assert.Matches(Line(), line));
         var samples = lines.Where(static l => l[0] != '#').ToArray();

@@ -1,8 +1,10 @@
+using System.Text.Json;
 using Mosaik.Diagnostics;
 using Mosaik.Groups;
 using Mosaik.Monitoring;
 using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Details;
+using Mosaik.Monitoring.Protocol.Presentation;
 using Mosaik.Monitoring.Protocol.Watching;
 using Mosaik.Primitives;
 
@@ -44,6 +46,25 @@ public sealed class DrillTests
         Groups = [Stock],
         NameOf = static id => id == Watcher ? "laptop" : id == Unknown ? id.ToString("S", null) : $"web-{Array.IndexOf(Web, id)}",
     };
+
+    [Fact]
+    public void The_JSON_status_has_the_current_and_the_former_names()
+    {
+        var overview = Silent(OutageReason.PortClosed, 3);
+        var nodes = overview.Nodes.Concat(Enum.GetValues<NodeState>().Select(static state => Node(1) with { State = state, CpuPercent = 5 }));
+        var root = JsonElement.Parse(OverviewJson.Of(overview with { Health = HealthAnalyzer.Analyze(overview), Nodes = [.. nodes] }));
+        AssertAliases(root, ("summary", "sentence"));
+        AssertAliases(root.GetProperty("problems")[0], ("summary", "what"), ("cause", "why"), ("impact", "means"), ("fix", "cure"));
+        AssertAliases(root.GetProperty("nodes")[2], ("unresponsiveSince", "silentSince"), ("reason", "why"));
+        AssertAliases(root.GetProperty("nodes")[3], ("cpuPercent", "processorPercent"));
+        AssertAliases(root.GetProperty("groups")[0], ("quorum", "votersNeeded"));
+        Assert.Equal(
+            ["unknown unknown", "up up", "upWithoutStatus mute", "unreachableFromWatcher unseen", "unresponsive silent"],
+            root.GetProperty("nodes").EnumerateArray().Skip(3).Select(static node => $"{node.GetProperty("reachability")} {node.GetProperty("state")}"));
+
+        static void AssertAliases(JsonElement item, params (string Current, string Former)[] names) =>
+            Assert.All(names, name => Assert.Equal(item.GetProperty(name.Former).GetRawText(), item.GetProperty(name.Current).GetRawText()));
+    }
 
     [Fact]
     public void A_killed_replica() => Expect(
