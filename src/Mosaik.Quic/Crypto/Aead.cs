@@ -12,9 +12,13 @@ internal abstract class Aead : IDisposable
     /// <summary>Length of a tag.</summary>
     internal const int TagLength = 16;
 
+    /// <summary>Whether new keys use <see cref="AesGcmInstructions"/>. An application can opt out with an AppContext switch.</summary>
+    internal static bool UsesBuiltInAes =>
+        AesGcmInstructions.IsSupported && !(AppContext.TryGetSwitch("Mosaik.Quic.UsePlatformAesGcm", out var isEnabled) && isEnabled);
+
     /// <summary>The implementation for the suite on this processor.</summary>
     internal static Aead Create(CipherSuite suite, ReadOnlySpan<byte> key) =>
-        suite != CipherSuite.ChaCha20Poly1305Sha256 && AesGcmInstructions.IsSupported
+        suite != CipherSuite.ChaCha20Poly1305Sha256 && UsesBuiltInAes
             ? new AesGcmInstructions(key)
             : new PlatformAead(suite, key);
 

@@ -2,7 +2,7 @@ using System.Security.Cryptography;
 
 namespace Mosaik.Quic.Crypto;
 
-/// <summary>AES header protection for CPUs without AES instructions. Reuses one ECB transform per key.</summary>
+/// <summary>AES header protection from the base class library. Reuses one ECB transform per key.</summary>
 internal sealed class AesTransformHeaderProtection : HeaderProtection
 {
     private readonly Aes _aes;

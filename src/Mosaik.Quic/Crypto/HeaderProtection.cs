@@ -17,7 +17,7 @@ internal abstract class HeaderProtection : IDisposable
     {
         if (suite == CipherSuite.ChaCha20Poly1305Sha256)
             return new ChaCha20HeaderProtection(key);
-        return AesGcmInstructions.IsSupported
+        return Aead.UsesBuiltInAes
             ? new AesInstructionsHeaderProtection(key)
             : new AesTransformHeaderProtection(key);
     }

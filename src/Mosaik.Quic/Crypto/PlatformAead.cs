@@ -2,7 +2,7 @@ using System.Security.Cryptography;
 
 namespace Mosaik.Quic.Crypto;
 
-/// <summary>AEAD ciphers from the base class library: ChaCha20-Poly1305, and AES-GCM for CPUs without AES instructions.</summary>
+/// <summary>AEAD ciphers from the base class library: ChaCha20-Poly1305, and AES-GCM if the built-in one is not used.</summary>
 internal sealed class PlatformAead : Aead
 {
     private readonly AesGcm? _aes;
