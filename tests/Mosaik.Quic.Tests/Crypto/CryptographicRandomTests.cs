@@ -28,7 +28,7 @@ public sealed class CryptographicRandomTests
     [InlineData(32)]
     public void A_key_was_not_in_memory_before_it_was_asked_for(int length)
     {
-        var field = RandomSource.Cryptographic.GetType().GetField("Store", BindingFlags.Static | BindingFlags.NonPublic);
+        var field = RandomSource.Cryptographic.GetType().GetField("ThreadBuffer", BindingFlags.Static | BindingFlags.NonPublic);
         for (var i = 0; i < 3; i++)
         {
             RandomSource.Cryptographic.NextUInt64();
