@@ -11,6 +11,8 @@ using Mosaik.Discovery.Gossip;
 using Mosaik.Discovery.Gossip.Driver;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
+using Mosaik.Groups.Quotas.Driver;
+using Mosaik.Groups.Quotas.Protocol;
 using Mosaik.Jobs;
 using Mosaik.Mainline;
 using Mosaik.Mdns.Driver;
@@ -196,6 +198,10 @@ public sealed partial class Network
             Options = _options.Groups,
             DefaultFormat = _options.Format,
             Data = _data,
+            Budget = new NodeBudget(
+                QuotaSetting.Parse(_options.MemoryQuota),
+                _data is null ? null : QuotaSetting.Parse(_options.DiskQuota),
+                _options.Resources ?? (_options.TimeProvider == TimeProvider.System && _options.Disk.Disk is null ? new SystemProbe() : null)),
             Zone = _options.Zone,
             ClusterId = _options.ClusterId is { } cluster ? Guid.Parse(cluster) : null,
             SharedName = _options.SharesStatus ? Local.Name : null,
@@ -208,6 +214,11 @@ public sealed partial class Network
         var services = new ServiceRegistry(_groups);
         _collections = new NetworkCollections(services, Streams, LoggerOf("Collections"));
         _groups.BeforeLeaving = services.BeforeLeavingAsync;
+        context.Budget.LimitDecoded = limit =>
+        {
+            Collections.Decoded.Limit = limit;
+            return Collections.Decoded.Bytes;
+        };
         _jobs = new NetworkJobs(services, LoggerOf("Jobs"));
         AddMonitor();
         return subsystem;

@@ -6,6 +6,8 @@ using Microsoft.Extensions.Logging;
 using Mosaik.Discovery;
 using Mosaik.Groups;
 using Mosaik.Groups.Persistence.Driver;
+using Mosaik.Groups.Quotas.Driver;
+using Mosaik.Groups.Quotas.Protocol;
 using Mosaik.Mainline;
 using Mosaik.Networking;
 using Mosaik.Networking.Protocol;
@@ -65,6 +67,19 @@ public sealed record NetworkOptions
     /// (the default), nodes that find no cluster create an empty one.
     /// </summary>
     public string? ClusterId { get; init; }
+
+    /// <summary>
+    /// The memory that the node's collections, tables, work queues and caches may use: a percentage of the heap limit such as <c>50%</c>, a size
+    /// such as <c>512MiB</c>, or <c>off</c>. Null (the default) means 70%, and the maximum is 85%. At the quota, writes that add data throw
+    /// <see cref="QuotaExceededException"/>.
+    /// </summary>
+    public string? MemoryQuota { get; init; }
+
+    /// <summary>
+    /// The disk space that the data directory may use: a percentage of the available space, a size such as <c>2GiB</c>, or <c>off</c>. Null
+    /// (the default) means all available space. Data counts five times, which is its peak during log compaction.
+    /// </summary>
+    public string? DiskQuota { get; init; }
 
     /// <summary>
     /// The serialization format for the application's collections, caches, streams, broadcasts and groups, unless their
@@ -277,6 +292,9 @@ public sealed record NetworkOptions
     /// <summary>The disk and its limits. Tests use in-memory disks and small limits.</summary>
     internal DiskSetup Disk { get; init; } = new();
 
+    /// <summary>Replaces the measurements of the heap and the volume, for tests.</summary>
+    internal IResourceProbe? Resources { get; init; }
+
     /// <summary>
     /// A function that creates the node's transport. Null (the default) uses QUIC (<see cref="QuicTransport"/>).
     /// </summary>
@@ -334,6 +352,10 @@ public sealed record NetworkOptions
             throw Invalid(nameof(Replicas), "must be at least 1");
         if (Zone is not null && !RecentNames.IsValidName(Zone))
             throw Invalid(nameof(Zone), $"must have 1 to {RecentNames.MaxLength} characters, none of them invisible");
+        if (MemoryQuota is not null && QuotaSetting.Parse(MemoryQuota) is null)
+            throw Invalid(nameof(MemoryQuota), QuotaSetting.Requirement);
+        if (DiskQuota is not null && QuotaSetting.Parse(DiskQuota) is null)
+            throw Invalid(nameof(DiskQuota), QuotaSetting.Requirement);
         if (ClusterId is not null && !Guid.TryParse(ClusterId, out _))
             throw Invalid(nameof(ClusterId), "must be the UUID that 'mosaik status' shows, or null for the first deployment");
 

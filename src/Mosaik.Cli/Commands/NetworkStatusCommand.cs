@@ -1,7 +1,9 @@
 using System.CommandLine;
 using Mosaik.Cli.Watching;
+using Mosaik.Groups.Quotas.Protocol;
 using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Presentation;
+using Mosaik.Monitoring.Protocol.Watching;
 
 namespace Mosaik.Cli.Commands;
 
@@ -25,6 +27,16 @@ internal static class NetworkStatusCommand
         return command;
     }
 
+    private static IEnumerable<string> CapacityOf(NetworkOverview overview)
+    {
+        var largest = overview.Groups.Where(static group => group.StateBytes > 0).OrderByDescending(static group => group.StateBytes).Take(5).ToList();
+        if (largest.Count == 0)
+            yield break;
+        foreach (var (node, resource, usage) in OverviewJson.QuotasOf(overview).GroupBy(static quota => quota.Resource, static (_, all) => all.MaxBy(static quota => quota.Usage.Percent)))
+            yield return $"The fullest {resource} quota is at {usage.Percent}%: {usage} on {node}.";
+        yield return $"Data in memory: {string.Join(", ", largest.Select(static group => $"{group.Name} {Usage.TextOf(group.StateBytes ?? 0)}"))}.";
+    }
+
     private static async Task<int> RunAsync(Node node, CancellationToken cancellation)
     {
         await using var watcher = WatchOptions.Watch(node);
@@ -34,7 +46,7 @@ internal static class NetworkStatusCommand
         if (overview is { IsSettled: false, Health.Level: Level.Healthy })
             throw new ToolException("not all nodes have answered yet, so the health of the network is unknown; allow more time with --wait");
         var cluster = node.Network.Groups.Context.Cluster.Id;
-        foreach (var line in node.Json ? [OverviewJson.Of(overview, isHealthOnly: true, cluster)] : HealthText.Lines(overview, int.MaxValue, isShort: false))
+        foreach (var line in node.Json ? [OverviewJson.Of(overview, isHealthOnly: true, cluster)] : HealthText.Lines(overview, int.MaxValue, isShort: false).Concat(CapacityOf(overview)))
             await node.Parsed.InvocationConfiguration.Output.WriteLineAsync(line);
         if (cluster is not null && !node.Json)
             await node.Parsed.InvocationConfiguration.Output.WriteLineAsync($"The cluster id (Mosaik:ClusterId) is {cluster}");

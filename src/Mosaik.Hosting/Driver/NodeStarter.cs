@@ -113,6 +113,8 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             Format = registration.Format ?? settings.Format ?? DatumFormat.Postcard,
             Zone = settings.Zone,
             ClusterId = settings.ClusterId,
+            MemoryQuota = settings.MemoryQuota,
+            DiskQuota = settings.DiskQuota,
             DataDirectory = DataDirectoryOf(settings),
             BindAddresses = settings.Listen,
             Peers = settings.Peers,

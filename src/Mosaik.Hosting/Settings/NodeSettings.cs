@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Net;
+using Mosaik.Groups.Quotas.Protocol;
 using Mosaik.Networking;
 using Mosaik.Networking.Protocol;
 using Mosaik.Primitives;
@@ -13,7 +14,7 @@ internal sealed record NodeSettings
     public static readonly string[] Names =
     [
         "Network", "Secret", "Listen", "Peers", "Key", "PreviousKey", "Replicas", "Zone", "Format", "Mdns", "DhtNodes", "Relays", "RelayToken", "RelayOnly",
-        "ClusterId",
+        "ClusterId", "MemoryQuota", "DiskQuota",
         "PortMapping", "PortGuessing", "Tags", "ShutdownTimeout", "ElectionTimeout", "MaxDatagramSize", "CongestionControl", "DataDirectory", "Name",
         "Groups", "Collections", "Locks", "Networks",
     ];
@@ -39,6 +40,10 @@ internal sealed record NodeSettings
     public string? Zone { get; init; }
 
     public string? ClusterId { get; init; }
+
+    public string? MemoryQuota { get; init; }
+
+    public string? DiskQuota { get; init; }
 
     /// <summary>The format of the application's values; null = not set.</summary>
     public DatumFormat? Format { get; init; }
@@ -98,6 +103,8 @@ internal sealed record NodeSettings
             Replicas = section.Value(nameof(Replicas), ReadReplicas, null),
             Zone = section.Value<string?>(nameof(Zone), ReadName, null),
             ClusterId = section.Value<string?>(nameof(ClusterId), ReadClusterId, null),
+            MemoryQuota = section.Value<string?>(nameof(MemoryQuota), ReadQuota, null),
+            DiskQuota = section.Value<string?>(nameof(DiskQuota), ReadQuota, null),
             Format = section.Value(nameof(Format), FormatText.Parse, null),
             Listen = section.List(nameof(Listen), NetworkOptions.ParseBindAddress),
             Peers = section.List(nameof(Peers), ReadPeer, ListText.SplitPeers),
@@ -129,6 +136,10 @@ internal sealed record NodeSettings
         ? name
         : throw new FormatException(
             $"the value must have at most {RecentNames.MaxLength} characters, none of them invisible");
+
+    private static string ReadQuota(string text) => SettingText.Read(text) is var quota && QuotaSetting.Parse(quota) is not null
+        ? quota
+        : throw new FormatException($"the value {QuotaSetting.Requirement}");
 
     private static string ReadClusterId(string text) => SettingText.Read(text) is var id && Guid.TryParse(id, out _)
         ? id

@@ -164,7 +164,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     {
         ArgumentNullException.ThrowIfNull(items);
         IReadOnlyList<T> list = [.. items];
-        return list.Count == 0 ? new ValueTask<Revision>(Revision) : SubmitAsync(encode, list, cancellationToken);
+        return list.Count == 0 ? new ValueTask<Revision>(Revision) : ExecuteAsync(Encode(encode, list), list, cancellationToken, list.Count);
     }
 
     /// <summary>Submits a batch that contains values.</summary>
@@ -217,16 +217,10 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
             throw new ObjectDisposedException($"{GetType().Name.Split('`')[0]} {StoreId:S}");
     }
 
-    private ValueTask<Revision> ExecuteAsync<TArguments>(byte[] command, TArguments arguments, CancellationToken cancellationToken) =>
-        ObserveAsync(arguments, Instance.IsMigrating
-            ? AfterMigrationAsync(command, arguments, Instance.Group.ExecuteEncodedAsync, Retry, cancellationToken)
-            : Instance.Group.ExecuteEncodedAsync(command, command, Retry, cancellationToken));
-
-    private ValueTask<ReplyAt<bool>> ExecuteWithReplyAsync<TArguments>(
-        byte[] command, TArguments arguments, CancellationToken cancellationToken, Func<ReadOnlyMemory<byte>[]>? rebuild = null) =>
-        ObserveAsync(arguments, Instance.IsMigrating
-            ? AfterMigrationAsync(command, arguments, Instance.Group.ExecuteEncodedWithReplyAsync, Retry with { Rebuild = rebuild }, cancellationToken)
-            : Instance.Group.ExecuteEncodedWithReplyAsync(command, command, Retry with { Rebuild = rebuild }, cancellationToken));
+    private long Reserve(byte[] command, int items) => Instance.Group.Quota.Reserve(
+        command.Length + ((long)items * CollectionCore.MaxItemOverhead),
+        (Instance, command),
+        static write => write.Instance.CreateCore!().GrowthOf(write.command, write.Instance.Published)); // a table submits its own writes
 
     private ValueTask<T> AfterMigrationAsync<TArguments, T>(
         byte[] command, TArguments arguments, Func<byte[], byte[], RetrySettings, CancellationToken, ValueTask<T>> submit, RetrySettings retry, CancellationToken cancellationToken) =>
@@ -251,32 +245,49 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private protected async ValueTask<Revision> ObserveAsync<TArguments>(TArguments arguments, ValueTask<LogIndex> write)
+    private async ValueTask<Revision> ExecuteAsync<TArguments>(byte[] command, TArguments arguments, CancellationToken cancellationToken, int items = 1)
     {
+        var reserved = Reserve(command, items);
         try
         {
+            var write = Instance.IsMigrating
+                ? AfterMigrationAsync(command, arguments, Instance.Group.ExecuteEncodedAsync, Retry, cancellationToken)
+                : Instance.Group.ExecuteEncodedAsync(command, command, Retry, cancellationToken);
             return new Revision((await write.ConfigureAwait(false)).Value);
         }
         catch (MosaikException e) when (e is GroupOfflineException or GroupTerminatedException)
         {
             throw TranslateError(arguments, e);
         }
+        finally
+        {
+            Instance.Group.Quota.Release(reserved);
+        }
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private async ValueTask<ReplyAt<bool>> ObserveAsync<TArguments>(TArguments arguments, ValueTask<ReplyAt<bool>> write)
+    private async ValueTask<ReplyAt<bool>> ExecuteWithReplyAsync<TArguments>(
+        byte[] command, TArguments arguments, CancellationToken cancellationToken, Func<ReadOnlyMemory<byte>[]>? rebuild = null)
     {
+        var reserved = Reserve(command, items: 1);
         try
         {
+            var write = Instance.IsMigrating
+                ? AfterMigrationAsync(command, arguments, Instance.Group.ExecuteEncodedWithReplyAsync, Retry with { Rebuild = rebuild }, cancellationToken)
+                : Instance.Group.ExecuteEncodedWithReplyAsync(command, command, Retry with { Rebuild = rebuild }, cancellationToken);
             return await write.ConfigureAwait(false);
         }
         catch (MosaikException e) when (e is GroupOfflineException or GroupTerminatedException)
         {
             throw TranslateError(arguments, e);
         }
+        finally
+        {
+            Instance.Group.Quota.Release(reserved);
+        }
     }
 
-    private MosaikException TranslateError<TArguments>(TArguments arguments, MosaikException cause) =>
+    private protected MosaikException TranslateError<TArguments>(TArguments arguments, MosaikException cause) =>
         cause is GroupOfflineException offline
             ? new CollectionOfflineException<TArguments>(StoreId, arguments, offline)
             : new CollectionClosedException(StoreId, (GroupTerminatedException)cause); // the only other type caught

@@ -101,6 +101,7 @@ public sealed partial class NetworkCollections
             var instance = new CollectionInstance(definition, options)
             {
                 Values = values,
+                CreateCore = createCore,
                 Table = new(() => new([.. names.Select((name, i) => (kind.Roles[i], name, i < keys.Length ? keys[i].Converter : values?.Converter))])),
                 Gate = migrationHandles is null ? null : new MigrationGate(store, _context),
                 Metrics = new CollectionMetrics(_context.Meter, _logger, _context.NetworkId, id, kind.Name, store.Name),

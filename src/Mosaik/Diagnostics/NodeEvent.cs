@@ -7,6 +7,9 @@ namespace Mosaik.Diagnostics;
 /// <param name="Peer">The node that the event is about.</param>
 internal sealed record NodeEvent(NodeEventKind Kind, PeerId? Peer = null)
 {
+    /// <summary>The <see cref="Number"/> of a group that has stopped because the heap was full.</summary>
+    public const int OutOfMemory = 256;
+
     /// <summary>The sequence number among the node's events, starting at 1.</summary>
     public ulong Serial { get; init; }
 

@@ -125,6 +125,8 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
 
     internal GroupsContext Node => _groups.Context;
 
+    internal Quotas.Driver.GroupQuota Quota => _driver.Quota;
+
     /// <summary>Promotes this node from learner to voter, in a group with a quorum.</summary>
     internal void BecomeVoter() => _driver.BecomeVoter();
 

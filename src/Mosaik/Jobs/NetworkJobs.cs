@@ -44,6 +44,7 @@ public sealed class NetworkJobs
     internal QueueInstance Open(QueueIdentity identity, WorkQueueOptions options, ValueCodec? values)
     {
         options.Validate();
+        options = options with { MaxBytes = Math.Min(options.MaxBytes, _services.Groups.Context.Budget.MaxQueueBytes) };
         var definition = new ServiceDefinition(QueueType.Instance, identity.Name, values is null ? [] : [values.Type], [identity.Type]);
         return _services.Open(definition, options, Create, Share);
 

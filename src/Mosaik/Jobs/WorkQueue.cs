@@ -59,7 +59,9 @@ public sealed class WorkQueue<T> : IAsyncDisposable, IDisposable
             var trace = (span ?? Activity.Current) is { IdFormat: ActivityIdFormat.W3C } current ? current : null;
             var state = trace is null ? null : JobBaggage.HeaderOf(trace);
             var job = new NewJob(JobBody.Encode(Encode(value), options?.Id, options?.Key, trace?.Id, state), (long)Math.Ceiling(options?.Delay.TotalMilliseconds ?? 0), null);
-            return await OpenDriver.EnqueueAsync(job, cancellationToken).ConfigureAwait(false) == JobReply.Accepted;
+            var reply = OpenDriver.Group.Quota.AdmitAsync(
+                Driver.Read(table => table.BytesOf(job)), (Driver, job, cancellationToken), static call => call.Driver.EnqueueAsync(call.job, call.cancellationToken));
+            return await reply.ConfigureAwait(false) == JobReply.Accepted;
         }
         catch (Exception error)
         {

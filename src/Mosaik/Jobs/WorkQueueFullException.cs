@@ -10,7 +10,7 @@ public sealed class WorkQueueFullException : MosaikException
         : base(string.Create(
             CultureInfo.InvariantCulture,
             $"The job was not enqueued, because it would exceed the MaxBytes of the work queue \"{queue}\" ({statistics.Bytes:N0} of {statistics.MaxBytes:N0} bytes are used). "
-            + $"{Largest(statistics)}Add workers, remove dead letters and unused consumer groups, or raise MaxBytes."))
+            + $"{Largest(statistics)}Add workers, remove dead letters and unused consumer groups, or raise MaxBytes, which is capped at three quarters of the memory quota."))
     {
     }
 

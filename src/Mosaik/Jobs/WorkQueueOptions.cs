@@ -11,7 +11,7 @@ public sealed record WorkQueueOptions : ReplicationOptions
 {
     /// <summary>
     /// The size of the queue at which this node's enqueue calls wait, and then fail. It includes a copy of each job for each consumer
-    /// group, dead letters and remembered ids. The default is 256 MiB.
+    /// group, dead letters and remembered ids. The default is 256 MiB. It is capped at three quarters of the node's memory quota.
     /// </summary>
     public long MaxBytes { get; init; } = 256L * 1024 * 1024;
 

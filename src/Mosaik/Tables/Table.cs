@@ -7,6 +7,7 @@ using Mosaik.Collections.Protocol;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Primitives;
 using Mosaik.Tables.Driver;
 using Mosaik.Tables.Protocol;
 
@@ -168,8 +169,15 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
         // The command is not part of a batch, so it must wait for the writes that this node has already queued.
         await CommitAsync(new Proposal([], []), _timeout, cancellationToken).ConfigureAwait(false);
         var clear = ((Group<byte[], Unit, Unit>)Instance.Group).ExecuteAsync(new TableCommand.Clear().Encode(), new CallOptions { Timeout = _timeout }, cancellationToken);
-        await ObserveAsync(default(Unit), clear).ConfigureAwait(false);
-        return Revision;
+        try
+        {
+            await clear.ConfigureAwait(false);
+            return Revision;
+        }
+        catch (MosaikException e) when (e is GroupOfflineException or GroupTerminatedException)
+        {
+            throw TranslateError(default(Unit), e);
+        }
     }
 
     /// <summary>Removes a row if it still has a revision.</summary>
@@ -247,7 +255,11 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
         cancellationToken.ThrowIfCancellationRequested();
         return Instance.Gate is { IsOpen: false } gate ? gate.PassAsync(default(Groups.Unit), Submit, timeout, cancellationToken) : Submit();
 
-        ValueTask<ulong?> Submit() => _driver.Writer.SubmitAsync(proposal, timeout, discarded, cancellationToken);
+        ValueTask<ulong?> Submit() => Instance.Group.Quota.AdmitAsync(
+            TableCore.GrowthOf(proposal),
+            (Table: this, proposal, timeout, discarded, cancellationToken),
+            static call => call.Table._driver.Writer.SubmitAsync(call.proposal, call.timeout, call.discarded, call.cancellationToken),
+            static call => TableCore.GrowthOf(call.proposal, call.Table.Instance.Published.Items));
     }
 
     private ValueTask<ulong?> WriteAsync(RowWrite write, Revision? expected, CancellationToken cancellationToken)

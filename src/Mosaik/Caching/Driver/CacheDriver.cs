@@ -47,6 +47,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         var settings = options.ToSettings();
         MaxEntryBytes = settings.MaxEntryBytes;
         _core = new CacheCore(context.Random.NextUInt64(), settings, context.TimeProvider.GetUtcNow().UtcTicks - context.Now.Ticks);
+        _core.Table.Limit(context.Budget.CacheLimit(0), context.Now);
         (_chunks, _chunkBytes, _displayName) = (new ChunkAssembler(_core.Id, MaxEntryBytes), settings.ChunkBytes, SettingText.Visible(name));
         (_sendSignal, _closedSignal) = (new Signal(context.Scheduler), new Signal(context.Scheduler, context.TimeProvider));
         (_loops, _logLimiter) = (new TaskSet(context.Scheduler), new LogLimiter(context.TimeProvider, TimeSpan.FromMinutes(1)));
@@ -244,6 +245,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
 
     private async Task TickLoopAsync()
     {
+        long accounted = 0;
         while (!await _closedSignal.WaitAsync(CacheSettings.TickInterval).ConfigureAwait(false))
         {
             CheckQuietMembers();
@@ -251,6 +253,8 @@ internal sealed partial class CacheDriver : IAsyncDisposable
             lock (_lock)
             {
                 SyncWithCatalog();
+                _core.Table.Limit(_context.Budget.CacheLimit(accounted), _context.Now);
+                _context.Budget.Caches.Set(ref accounted, Bytes);
                 invalidated = _core.OnTick(_context.Now);
                 members = _core.Members.Count();
                 ProcessOutputs();
@@ -261,6 +265,8 @@ internal sealed partial class CacheDriver : IAsyncDisposable
             if (invalidated > 0 && _logLimiter.TryPass(nameof(CacheLog.Invalidating), out var suppressed))
                 CacheLog.Invalidating(_logger, _displayName, invalidated, Options.InvalidationSpread, suppressed);
         }
+
+        _context.Budget.Caches.Set(ref accounted, 0);
     }
 
     /// <summary>Updates the core from the catalog: which members have left, and whether any listed peer has yet to connect.</summary>

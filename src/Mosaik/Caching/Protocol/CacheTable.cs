@@ -21,14 +21,14 @@ internal sealed class CacheTable
     private readonly Action<CacheVersion> _onDropped;
     private IntrusiveList<CacheEntry> _values, _tombstones;
     private CacheEntry? _nextSwept;
-    private long _tombstoneBytes;
+    private long _tombstoneBytes, _limit;
     private long _staleUpTo = -1;
 
     /// <summary>Creates an empty table.</summary>
     /// <param name="maxBytes">The memory limit.</param>
     /// <param name="onDropped">Called for each entry that is removed without a tombstone.</param>
     public CacheTable(long maxBytes, Action<CacheVersion> onDropped) =>
-        (_bySpan, _maxBytes, _onDropped) = (_entries.GetAlternateLookup<ReadOnlySpan<byte>>(), maxBytes, onDropped);
+        (_bySpan, _maxBytes, _limit, _onDropped) = (_entries.GetAlternateLookup<ReadOnlySpan<byte>>(), maxBytes, maxBytes, onDropped);
 
     public long Bytes { get; private set; }
 
@@ -49,6 +49,13 @@ internal sealed class CacheTable
     /// <summary>Whether an entry has a live, trusted value that may be sent to other nodes.</summary>
     public bool CanServe(CacheEntry entry, TimeSpan now) => entry.IsLiveAt(now) && !entry.MayBeStale && entry.Version.Stamp > _staleUpTo;
 
+    /// <summary>Sets the memory that the node can spare for this cache, and evicts the entries above it.</summary>
+    public void Limit(long bytes, TimeSpan now)
+    {
+        _limit = Math.Min(bytes, _maxBytes);
+        MakeRoom(0, isTombstone: false, now);
+    }
+
     /// <summary>Adds or replaces the entry of a key, and evicts other entries as needed.</summary>
     public void Put(CacheEntry entry, CacheEntry? replaced, TimeSpan now)
     {
@@ -58,23 +65,7 @@ internal sealed class CacheTable
             entry.Uses = entry.Value is null ? default : replaced.Uses;
         }
 
-        while (Bytes + entry.Bytes > _maxBytes)
-        {
-            var hasTooManyTombstones = _tombstoneBytes + (entry.Value is null ? entry.Bytes : 0) > _maxBytes / TombstoneShare;
-            if ((hasTooManyTombstones ? _tombstones.First ?? _values.First : _values.First ?? _tombstones.First) is not { } oldest)
-                break;
-            if (oldest.Uses > 0 && oldest.IsLiveAt(now))
-            {
-                oldest.Uses--;
-                Unlink(oldest);
-                Link(oldest);
-                continue;
-            }
-
-            Evictions += oldest.IsLiveAt(now) ? 1 : 0;
-            Drop(oldest);
-        }
-
+        MakeRoom(entry.Bytes, entry.Value is null, now);
         Link(entry);
         _entries[entry.Key] = entry;
         if (entry.Value is not null)
@@ -151,6 +142,26 @@ internal sealed class CacheTable
             next = entry.Next;
             if (matches(entry))
                 Drop(entry);
+        }
+    }
+
+    private void MakeRoom(int bytes, bool isTombstone, TimeSpan now)
+    {
+        while (Bytes + bytes > _limit)
+        {
+            var hasTooManyTombstones = _tombstoneBytes + (isTombstone ? bytes : 0) > _limit / TombstoneShare;
+            if ((hasTooManyTombstones ? _tombstones.First ?? _values.First : _values.First ?? _tombstones.First) is not { } oldest)
+                break;
+            if (oldest.Uses > 0 && oldest.IsLiveAt(now))
+            {
+                oldest.Uses--;
+                Unlink(oldest);
+                Link(oldest);
+                continue;
+            }
+
+            Evictions += oldest.IsLiveAt(now) ? 1 : 0;
+            Drop(oldest);
         }
     }
 

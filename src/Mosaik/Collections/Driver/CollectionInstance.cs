@@ -28,6 +28,9 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     /// <summary>The codec of the values; null for a set.</summary>
     public ValueCodec? Values { get; init; }
 
+    /// <summary>Creates an empty state machine of this kind; null for a table.</summary>
+    public Func<CollectionCore>? CreateCore { get; init; }
+
     /// <summary>Renders the items as text.</summary>
     public required Lazy<ItemTable> Table { get; init; }
 

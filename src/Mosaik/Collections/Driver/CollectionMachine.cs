@@ -22,6 +22,8 @@ internal sealed class CollectionMachine(
     /// <inheritdoc/>
     public List<ReadOnlyMemory<byte>> CopiedValues { get; } = replica.Core.CopiedValues = [];
 
+    public long StateBytes => replica.Core.HeapBytes;
+
     public int MaxFeatureLevel => 1;
 
     /// <inheritdoc/>

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Collections.Persistent;
 
-// Splitting and concatenating trees, in O(log n) regardless of the size of the range.
+// Splitting and concatenating trees, in O(log n). Only weighing the removed items depends on their number.
 internal sealed partial class TreeEditor<T>
 {
     public void RemoveRange(int start, int length)
@@ -13,8 +13,10 @@ internal sealed partial class TreeEditor<T>
         if (length == 0)
             return;
         var (left, rest) = Split(new Tree<T>(FlushCounts()), start);
-        var (_, right) = Split(rest, length);
+        var (removed, right) = Split(rest, length);
+        var weight = _weight is null ? null : _weight - WeightOf(removed);
         Reset(Join(left, right));
+        _weight = weight;
     }
 
     /// <summary>Splits a tree before <paramref name="index"/>.</summary>

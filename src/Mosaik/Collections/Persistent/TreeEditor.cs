@@ -11,7 +11,8 @@ namespace Mosaik.Collections.Persistent;
 /// completely.</para> <para>The editor is not thread-safe. Frozen versions are.</para>
 /// </remarks>
 /// <typeparam name="T">The items.</typeparam>
-internal sealed partial class TreeEditor<T>
+/// <param name="weigh">Returns the weight of an item; null if <see cref="Weight"/> is not needed.</param>
+internal sealed partial class TreeEditor<T>(Func<T, int>? weigh = null)
     where T : class
 {
     private TreeNode _root = TreeNode.Empty;
@@ -20,6 +21,14 @@ internal sealed partial class TreeEditor<T>
     // Fast path for appends: the last leaf, and the number of its items that its ancestors' counts do not include yet.
     private TreeNode? _lastLeaf;
     private int _uncounted;
+    private long? _weight;
+
+    /// <summary>The sum of the items' weights. The first read after a <see cref="Reset"/> visits every item, and changes then keep it current.</summary>
+    public long Weight
+    {
+        get => _weight ??= WeightOf(Current);
+        set => _weight = value;
+    }
 
     public int Count => _root.Count + _uncounted;
 
@@ -39,7 +48,7 @@ internal sealed partial class TreeEditor<T>
     }
 
     /// <summary>Replaces the content with <paramref name="tree"/>.</summary>
-    public void Reset(Tree<T> tree) => (_root, _lastLeaf, _uncounted) = (tree.Root, null, 0);
+    public void Reset(Tree<T> tree) => (_root, _lastLeaf, _uncounted, _weight) = (tree.Root, null, 0, null);
 
     public void Clear() => Reset(default);
 
@@ -79,6 +88,7 @@ internal sealed partial class TreeEditor<T>
         {
             lastLeaf.Append(rank, item);
             _uncounted++;
+            _weight += weigh?.Invoke(item);
             return;
         }
 
@@ -102,6 +112,7 @@ internal sealed partial class TreeEditor<T>
     public void Insert(in TreePath path, ulong rank, T item)
     {
         var root = MutableRoot();
+        _weight += weigh?.Invoke(item);
         var (leaf, at) = LeafOf(root, path);
         if (at > 0 && leaf.Length < TreeNode.Capacity)
         {
@@ -118,11 +129,16 @@ internal sealed partial class TreeEditor<T>
         _root = parent;
     }
 
-    public void Replace(in TreePath path, ulong rank, T item) => Replace(MutableRoot(), path, 0, rank, item);
+    public void Replace(in TreePath path, ulong rank, T item)
+    {
+        _weight += weigh?.Invoke(item) - weigh?.Invoke(ItemAt(path));
+        Replace(MutableRoot(), path, 0, rank, item);
+    }
 
     public void Remove(in TreePath path)
     {
         var root = MutableRoot();
+        _weight -= weigh?.Invoke(ItemAt(path));
         Remove(root, path, 0);
         _root = CollapseRoot(root);
     }
@@ -146,6 +162,14 @@ internal sealed partial class TreeEditor<T>
         }
 
         return node;
+    }
+
+    private long WeightOf(Tree<T> tree) => weigh is null ? 0 : tree.Root.Weigh(weigh);
+
+    private T ItemAt(in TreePath path)
+    {
+        var (leaf, at) = LeafOf(_root, path);
+        return Unsafe.As<T>(leaf[at]); // leaves hold only items
     }
 
     private TreeNode MutableRoot()

@@ -46,6 +46,20 @@ internal class TreeNode(object? owner)
     /// <summary>The item or child in a used slot.</summary>
     public object this[int at] => _slots[at] ?? Unpacked()._slots[at]!; // unpacking fills every used slot
 
+    /// <summary>Sums the weights of the items in this subtree. The packed items of a leaf are weighed as one, and stay packed.</summary>
+    public long Weigh<T>(Func<T, int> weigh)
+    {
+        var packed = Packed;
+        long sum = packed is T items ? weigh(items) : 0;
+        for (var at = 0; at < Length; at++)
+        {
+            if (packed is null || (packed.SlotMask & (1 << at)) == 0)
+                sum += this is InnerNode inner ? inner.Child(at).Weigh(weigh) : weigh((T)this[at]);
+        }
+
+        return sum;
+    }
+
     public virtual TreeNode CreateEmpty(object owner) => new(owner);
 
     /// <summary>Returns this node if <paramref name="owner"/> owns it, or else a copy that it owns.</summary>

@@ -11,7 +11,16 @@ namespace Mosaik.Collections.Protocol;
 /// </remarks>
 internal abstract partial class CollectionCore
 {
-    protected TreeEditor<StoredItem> Items { get; } = new();
+    /// <summary>The largest <see cref="ItemOverhead"/> of any kind.</summary>
+    public const int MaxItemOverhead = 152;
+
+    protected TreeEditor<StoredItem> Items { get; } = new(static item => item.Bytes.Length);
+
+    /// <summary>The estimated size of the state on the heap.</summary>
+    public long HeapBytes => Items.Weight + ((long)Count * ItemOverhead);
+
+    /// <summary>The measured bytes of an item's object and of its share of the tree.</summary>
+    protected virtual int ItemOverhead => 80;
 
     public int Count => Items.Count;
 
@@ -45,6 +54,17 @@ internal abstract partial class CollectionCore
         var request = Run(ref reader);
         LastCommandSucceeded = !reader.HasFailedCondition;
         return reader.IsValid ? request : throw new InvalidDataException($"A command of {command.Length} bytes is malformed.");
+    }
+
+    /// <summary>Returns the bytes that a command would add to a state, or at most 0 if it adds none. It overwrites this core's own state.</summary>
+    public long GrowthOf(byte[] command, CollectionState state)
+    {
+        Restore(state);
+        if (Count > 1)
+            Items.Weight = 0; // only the difference matters, so the items need not be visited
+        var before = HeapBytes;
+        Apply(command);
+        return HeapBytes - before;
     }
 
     /// <summary>Whether the bytes are a valid command for this kind of collection. Trailing bytes are ignored.</summary>

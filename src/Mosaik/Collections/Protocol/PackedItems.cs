@@ -14,6 +14,8 @@ internal sealed class PackedItems : ArrayItem, IPackedItems
     public PackedItems(byte[] bytes, int slotMask, int parts)
         : base(bytes) => (_slotMask, _parts, _items) = (slotMask, parts, new(CreateItems));
 
+    public int SlotMask => _slotMask;
+
     public int Count => int.PopCount(_slotMask);
 
     /// <inheritdoc/>

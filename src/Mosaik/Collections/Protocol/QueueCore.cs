@@ -59,6 +59,9 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
     public override ValueForm Keys => keys;
 
     /// <inheritdoc/>
+    protected override int ItemOverhead => MaxItemOverhead;
+
+    /// <inheritdoc/>
     public override CollectionState Freeze(ulong revision) => new(revision, Items.Freeze(), _byPriority.Freeze());
 
     /// <inheritdoc/>

@@ -198,7 +198,7 @@ internal sealed class LocalEntry
     {
         if (entry.Layout.TicketCount == 0)
             return;
-        var tickets = entry.Tickets.Values.Where(static t => t.Class != Descriptions.GroupDefinitions).ToList();
+        var tickets = entry.Tickets.Values.Where(static t => t.Class != Descriptions.GroupDefinitions && t.Class != Descriptions.QuotaUsage).ToList();
         var (count, bytes) = (tickets.Count, tickets.Sum(static t => (long)t.Data.Length));
         if (count > MaxTickets || bytes > MaxTicketBytes)
             throw new TicketLimitException(count, bytes);

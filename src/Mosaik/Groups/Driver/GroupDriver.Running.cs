@@ -3,6 +3,7 @@ using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Quotas.Driver;
 
 namespace Mosaik.Groups.Driver;
 
@@ -12,6 +13,8 @@ internal sealed partial class GroupDriver
 {
     /// <summary>The member's disk statistics, or null if it has no directory.</summary>
     public DiskTotals? Disk => Journal?.Totals;
+
+    public GroupQuota Quota => _membership.Quota;
 
     private JournalDriver? Journal => _membership.Journal;
 
@@ -86,6 +89,7 @@ internal sealed partial class GroupDriver
             // A node does not participate until its own tickets have been validated.
             if (_context.Options.Tickets.Count > 0)
                 _core.SetAuthorized(isAuthorized: false, _context.Now, _batches.Current);
+            UpdateQuota();
             _bonds.Start();
             _membership.UpdateSuspension(_bonds);
         }
@@ -108,6 +112,8 @@ internal sealed partial class GroupDriver
         if (_membership.MustRestart)
             _core.Retire(_context.Now, _batches.Current);
     }
+
+    private void UpdateQuota() => Quota.Update(_core, LogBytes, _parts.Sync is { KeepsHistory: false }, Journal?.Bytes ?? 0);
 
     private bool TryDrain(JournalDriver journal)
     {

@@ -174,6 +174,7 @@ internal sealed partial class GroupDriver
         _batches.Current.Clear();
         _calls.Fail(outcome => Terminated(cause, outcome));
         _context.ApplyWatchdog.Dispose();
+        Quota.Close();
         Traces.Flush();
         _publisher.Terminate(error);
         _bonds.Terminate(error);

@@ -60,7 +60,7 @@ internal sealed partial class GroupDriver : IBondObserver
         var (settings, log, machine, sync) = _parts = parts;
         _context = context;
         _shutdown = new GroupShutdown(context.Scheduler);
-        _membership = new GroupMembership(context, listing, data, () => _shutdown.IsLeaving);
+        _membership = new GroupMembership(context, listing, data, () => _shutdown.IsLeaving) { Quota = new(context, machine.LargeState) };
         _loop = context.Loop;
         _tail = new(context.Node.Memory, _loop);
         _onFailed = onFailed;
@@ -210,6 +210,7 @@ internal sealed partial class GroupDriver : IBondObserver
 
             // This is the only place where effects are made to wait for the disk.
             Journal?.Persist(_batches.Current.Write);
+            UpdateQuota();
             EndMemberStep();
             _awaitsSync = Journal?.MustSync == true;
             return _awaitsSync ? null : _batches.Complete(_bonds.WithLevelRefusal(_membership.Publish(_core)));

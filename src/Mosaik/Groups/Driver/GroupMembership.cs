@@ -6,6 +6,7 @@ using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Voting;
+using Mosaik.Groups.Quotas.Driver;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
@@ -49,6 +50,8 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
     // aside.
     private HistoryYield? _yield;
     private bool _mustSetAside;
+
+    public required GroupQuota Quota { get; init; }
 
     /// <summary>The journal of the current member, or null if it has no open directory.</summary>
     public JournalDriver? Journal { get; private set; }
@@ -126,7 +129,7 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
     /// <summary>Suspends or resumes the bonds, depending on definition conflicts and the state of the disk.</summary>
     public void UpdateSuspension(BondManager bonds)
     {
-        var suspension = Conflict ?? _fault ?? Journal?.Outage;
+        var suspension = Conflict ?? _fault ?? Journal?.Outage ?? Quota.CheckCapacity(bonds.All);
         if (!ReferenceEquals(suspension, Suspension))
             Report(suspension);
         Suspension = suspension;

@@ -7,6 +7,7 @@ using Mosaik.Groups.Driver.Bonds.Heartbeats;
 using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Driver.Traces;
 using Mosaik.Groups.Persistence.Driver;
+using Mosaik.Groups.Quotas.Driver;
 using Mosaik.Networking.Driver.Sharing;
 using Mosaik.Networking.Protocol;
 using Mosaik.Primitives;
@@ -25,6 +26,8 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
 
     /// <summary>The data directory, or null if groups are kept only in memory.</summary>
     public DataFolder? Data { get; init; }
+
+    public NodeBudget Budget { get; init; } = new(null, null, null);
 
     /// <summary>The safety mode of groups and collections whose options do not specify one.</summary>
     public Safety DefaultSafety { get; init; } = Safety.Available;

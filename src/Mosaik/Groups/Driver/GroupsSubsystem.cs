@@ -1,6 +1,7 @@
 using Mosaik.Groups.Driver.Bonds.Heartbeats;
 using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Driver.Traces;
+using Mosaik.Groups.Quotas.Driver;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Networking.Driver.Sharing;
@@ -24,6 +25,7 @@ internal sealed class GroupsSubsystem : ISubsystem
     private readonly CancellationTokenSource _stop = new();
     private Task _watch = Task.CompletedTask;
     private Task _closedGroups = Task.CompletedTask;
+    private Task _budget = Task.CompletedTask;
 
     public GroupsSubsystem(LocalNode local, GroupsContext context)
     {
@@ -60,6 +62,7 @@ internal sealed class GroupsSubsystem : ISubsystem
         if (stored is not null)
             _closedGroups = _context.Scheduler.Start(() => stored.ConfirmAsync(_stop.Token));
         _context.Cluster.Start(hasData: stored is not null);
+        _budget = new BudgetMonitor(_context, Groups).Start(_stop.Token);
         return ValueTask.CompletedTask;
     }
 
@@ -80,6 +83,7 @@ internal sealed class GroupsSubsystem : ISubsystem
         _stop.Cancel();
         await _watch.ConfigureAwait(false);
         await _closedGroups.ConfigureAwait(false);
+        await _budget.ConfigureAwait(false);
         await storing.ConfigureAwait(false);
         if (_context.Traces is { } traces)
             await traces.DisposeAsync().ConfigureAwait(false);

@@ -152,6 +152,8 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
 
         public int MaxFeatureLevel => 1;
 
+        public long StateBytes => driver.Read(static table => table.Bytes);
+
         public IStateSync StateSync => QueueType.Instance.Sync;
 
         public IDatumCodec<JobCommand> CommandCodec => JobCommandCodec.Instance;

@@ -5,6 +5,8 @@ using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Groups.Quotas.Driver;
+using Mosaik.Groups.Quotas.Protocol;
 using Mosaik.Jobs;
 using Mosaik.Monitoring.Driver.Operations;
 using Mosaik.Monitoring.Protocol;
@@ -57,6 +59,7 @@ internal sealed class StatusSource(
     public NodeFigures ReadDetails(StatusRequest request)
     {
         var report = Read();
+        groups.Context.Budget.Changed?.Invoke(); // an idle node does not measure its heap and its disk
         var isReal = ReferenceEquals(_node.Links.TimeProvider, TimeProvider.System); // a simulated node has no process of its own
         return report with
         {
@@ -64,6 +67,7 @@ internal sealed class StatusSource(
             {
                 CpuTime = isReal ? Environment.CpuUsage.TotalTime / Environment.ProcessorCount : default,
                 Memory = isReal ? Environment.WorkingSet : 0,
+                Quotas = BudgetMonitor.Read(groups, UsageReport.MaxGroups),
                 Tags = [.. discovery.Driver.Local.Entry.Tags.Select(static tag => (tag, Name: tag.Name ?? "")).Where(static tag => tag.Name.Length > 0)],
                 Streams = [.. report.Streams.Take(StatusCodec.MaxListed).Select(DetailsOf)],
                 Groups = [.. report.Groups.Take(StatusCodec.MaxListed).Select(DetailsOf)],

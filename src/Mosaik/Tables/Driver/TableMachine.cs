@@ -19,6 +19,10 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
 
     public IStateSync StateSync { get; } = TableKind.Instance.Sync with { RetainedCommands = driver.Limits.RetainedCommands };
 
+    public long StateBytes => driver.Read(static core => core.HeapBytes);
+
+    public long TombstoneBytes => driver.Read(static core => core.TombstoneHeapBytes);
+
     public bool RequiresExtendedPeers => true;
 
     public IDatumCodec<byte[]> CommandCodec => Collections.Driver.CommandCodec.Instance;

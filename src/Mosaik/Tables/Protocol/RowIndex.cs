@@ -8,15 +8,16 @@ namespace Mosaik.Tables.Protocol;
 
 /// <summary>An index of table rows, ordered by a 64-bit rank and then by key.</summary>
 /// <param name="rankOf">Returns the rank of a row, or null if the row does not belong in this index.</param>
-internal sealed class RowIndex(Func<TableItem, ulong?> rankOf)
+/// <param name="weigh">Returns the size of a row, if the index sums them.</param>
+internal sealed class RowIndex(Func<TableItem, ulong?> rankOf, Func<StoredItem, int>? weigh = null)
 {
-    public TreeEditor<StoredItem> Tree { get; } = new();
+    public TreeEditor<StoredItem> Tree { get; } = new(weigh);
 
     public int Count => Tree.Count;
 
     public TableItem this[int position] => (TableItem)Tree[position];
 
-    public static RowIndex ByKey() => new(static row => RowProbe.Of(row.KeyBytes).Rank);
+    public static RowIndex ByKey() => new(static row => RowProbe.Of(row.KeyBytes).Rank, static row => ((TableItem)row).Size);
 
     /// <summary>Finds a row in an index that <see cref="ByKey"/> has created.</summary>
     public TableItem? Find(byte[] sortKey) => Tree.TryFind(RowProbe.Of(sortKey), out _, out var row) ? (TableItem?)row : null;

@@ -81,19 +81,14 @@ internal sealed partial class TableCore(TableLimits limits)
                 Commit(new Proposal([], [copy.Write]), session: 0);
                 break;
             case TableCommand.Clear:
-                while (Count > 0)
+                for (; Count > 0; TrimTombstones()) // a full heap has no room for a tombstone of every row
                     Store(TombstoneOf(_rows[0], TableChangeKind.Removed, NextRevision()));
                 break;
             case null:
                 throw new InvalidDataException("A committed command of the table is malformed.");
         }
 
-        while (_tombstones.Count > limits.Tombstones || _tombstoneBytes > TableLimits.TombstoneBytes)
-        {
-            _horizon = _tombstonesByAge[0].Revision;
-            RemoveTombstone(_tombstonesByAge[0]);
-        }
-
+        TrimTombstones();
         Invariant.Holds(_tombstones.Count == _tombstonesByAge.Count && _byExpiry.Count + _byOwner.Count <= Count && _leases.Count <= _byOwner.Count);
     }
 
@@ -217,6 +212,15 @@ internal sealed partial class TableCore(TableLimits limits)
 
         if (old is { Owner: not 0 } && _byOwner.FirstOf(old.Owner) is null)
             _leases.Remove(old.Owner);
+    }
+
+    private void TrimTombstones()
+    {
+        while (_tombstones.Count > limits.Tombstones || _tombstoneBytes > TableLimits.TombstoneBytes)
+        {
+            _horizon = _tombstonesByAge[0].Revision;
+            RemoveTombstone(_tombstonesByAge[0]);
+        }
     }
 
     private void RemoveTombstone(TableItem tombstone)

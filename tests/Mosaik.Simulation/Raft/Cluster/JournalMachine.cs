@@ -27,6 +27,8 @@ internal sealed class JournalMachine : IRaftMachine, ILargeState
 
     public ILargeState LargeState => this;
 
+    public long StateBytes => 0; // these worlds have no quota
+
     public List<ReadOnlyMemory<byte>> CopiedValues { get; } = [];
 
     public bool TryUnload()

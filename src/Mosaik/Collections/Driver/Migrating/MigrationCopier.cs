@@ -17,7 +17,13 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
     {
         try
         {
-            return plan.Prepare(migration.Convert(source), scratch(), target.Options.MaxCommandBytes);
+            var commands = plan.Prepare(migration.Convert(source), scratch(), target.Options.MaxCommandBytes);
+            target.Group.Quota.RequireRoomFor(commands.Sum(static command => (long)command.Length + CollectionCore.MaxItemOverhead));
+            return commands;
+        }
+        catch (QuotaExceededException error)
+        {
+            throw new MigrationFailure("the copy would exceed a quota; see log event 5032, then raise the quota and restart, or roll back", error);
         }
         catch (Exception error) when (error is not (OutOfMemoryException or CollectionOfflineException))
         {

@@ -19,6 +19,9 @@ internal static class Descriptions
     /// <summary>The class of the ticket in which a node announces the definitions of its groups. It does not count against ticket limits.</summary>
     public static TicketClass GroupDefinitions { get; } = (TicketClass)UniqueId.Hash("mosaik.net/groups/definitions/1"u8);
 
+    /// <summary>The class of the ticket in which a node announces the use of its quotas. It does not count against ticket limits.</summary>
+    public static TicketClass QuotaUsage { get; } = (TicketClass)UniqueId.Hash("mosaik.net/groups/quotas/1"u8);
+
     public static TicketClass ClassOf(string name)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);

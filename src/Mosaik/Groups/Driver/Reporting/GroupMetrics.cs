@@ -22,6 +22,7 @@ internal sealed class GroupMetrics
     private readonly GuardedGauge _size;
     private readonly GuardedGauge _logBytes;
     private readonly GuardedGauge _logEntries;
+    private readonly (GuardedGauge Bytes, GuardedCounter Refusals) _quota;
     private readonly Meter _meter;
     private readonly TagList _network;
     private (string Network, string Group) _ids;
@@ -50,6 +51,8 @@ internal sealed class GroupMetrics
             "mosaik.groups.raft.voters", null, "Number of voting members, reported by the leader.");
         _nonVoters = meter.CreateGauge<long>(
             "mosaik.groups.raft.non_voters", null, "Number of non-voting members, reported by the leader.");
+        _quota.Bytes = meter.CreateGauge<long>("mosaik.groups.state.bytes", "By", "Estimated heap size of the data of a collection, table or work queue.");
+        _quota.Refusals = meter.CreateCounter<long>("mosaik.quota.refusals", null, "Writes that were refused because of a memory or disk quota.");
         _logBytes = meter.CreateGauge<long>("mosaik.groups.log.bytes", "By", "Size of the in-memory log.");
         _logEntries = meter.CreateGauge<long>(
             "mosaik.groups.log.entries", null, "Number of entries in the in-memory log.");
@@ -62,11 +65,15 @@ internal sealed class GroupMetrics
 
     public BondMetrics Bonds { get; private set; }
 
+    public void State(long bytes) => _quota.Bytes.Record(bytes, _labels);
+
+    public void Refused() => _quota.Refusals.Add(1, _labels);
+
     public void Joined()
     {
         _active.Add(1, _network);
         MetricsEndpoint.OnMembership(_ids.Network, _ids.Group, isMember: true);
-        GuardedCounter.Initialize(_labels, _elections, _leaderChanges, _rollbacks, _catchUps, _traceRecordsDropped);
+        GuardedCounter.Initialize(_labels, _elections, _leaderChanges, _rollbacks, _catchUps, _traceRecordsDropped, _quota.Refusals);
         Bonds.Initialize();
     }
 

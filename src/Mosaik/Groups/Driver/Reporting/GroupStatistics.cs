@@ -96,7 +96,8 @@ internal sealed class GroupStatistics(GroupsContext node, GroupId group, string?
     public void OnFailed(Exception cause)
     {
         Failure = cause;
-        RecordEvent(new NodeEvent(NodeEventKind.GroupEnded) { Number = cause is StorageException storage ? 1 + (int)storage.Problem : 0 });
+        var number = cause is StorageException storage ? 1 + (int)storage.Problem : cause.GetBaseException() is OutOfMemoryException ? NodeEvent.OutOfMemory : 0;
+        RecordEvent(new NodeEvent(NodeEventKind.GroupEnded) { Number = number });
     }
 
     private void RecordEvent(NodeEvent item) => node.RecordEvent(item with { Subject = Group, SubjectName = name ?? "" });

@@ -61,6 +61,9 @@ internal sealed class JournalDriver
     /// <inheritdoc cref="StorageMetrics.Totals"/>
     public DiskTotals Totals => _metrics.Totals;
 
+    /// <summary>The size of the newest snapshot and of the log after it.</summary>
+    public long Bytes => _journal?.Writer.Usage is { } usage ? usage.LogBytes + usage.SnapshotBytes : 0;
+
     /// <summary>The history that has lost a conflict, if its files must be moved aside before the directory is opened.</summary>
     public HistoryYield? Replaces { get; init; }
 
@@ -361,8 +364,8 @@ internal sealed class JournalDriver
 
     private void OnCompleted(DiskJob job)
     {
-        if (job == _watched.Job && job.Error is null && _journal is { } journal)
-            _metrics.Flushed(_context.Now - _watched.Since, journal.Writer.Usage.LogBytes + journal.Writer.Usage.SnapshotBytes);
+        if (job == _watched.Job && job.Error is null && _journal is not null)
+            _metrics.Flushed(_context.Now - _watched.Since, Bytes);
     }
 
     private void CheckForHungFlush()

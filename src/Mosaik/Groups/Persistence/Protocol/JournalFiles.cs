@@ -129,7 +129,17 @@ internal sealed partial class JournalFiles : IDisposable
         _disk.Rename(SnapshotWriter.Name, NameOf(_nextBatch, SnapshotExtension));
         _disk.FlushDirectory();
         (_length, Size) = (0, 0);
-        Write(rest, term, vote, committed);
+        try
+        {
+            Write(rest, term, vote, committed);
+        }
+        catch (IOException error) when (_length == 0 && _disk.IsFull(error))
+        {
+            // No segment follows the snapshot, so replay cannot use it, and it occupies the space that the journal needs to continue.
+            _disk.Delete(NameOf(_nextBatch, SnapshotExtension));
+            throw;
+        }
+
         return [.. FindObsolete()];
     }
 

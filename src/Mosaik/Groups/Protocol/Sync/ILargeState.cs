@@ -9,6 +9,12 @@ internal interface ILargeState
     /// </summary>
     List<ReadOnlyMemory<byte>> CopiedValues { get; }
 
+    /// <summary>The estimated bytes of the state on the heap, which count against the node's quota. They are read after every step.</summary>
+    long StateBytes { get; }
+
+    /// <summary>The estimated bytes of the removals that a change feed remembers.</summary>
+    long TombstoneBytes => 0;
+
     /// <summary>Releases the data until a snapshot is loaded. Returns false if there is nothing worth releasing.</summary>
     bool TryUnload();
 }

@@ -52,6 +52,7 @@ internal sealed partial class HealthAnalyzer
             analyzer.FindRejectedNodes();
             analyzer.FindQuorumsInOneZone();
             analyzer.FindQuorumsWithoutDisks();
+            analyzer.FindFullNodes();
             analyzer.FindBacklogs();
             analyzer.FindUnreachableFromWatcher();
         }

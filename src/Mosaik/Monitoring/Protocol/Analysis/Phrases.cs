@@ -1,4 +1,5 @@
 using System.Globalization;
+using Mosaik.Diagnostics;
 using Mosaik.Groups;
 using Mosaik.Monitoring.Protocol.Details;
 
@@ -61,7 +62,9 @@ internal static class Phrases
     /// <summary>Returns a clause that explains why a group has stopped on a node, and the fix.</summary>
     /// <param name="number">The <c>Number</c> of the event.</param>
     /// <param name="node">The node's name.</param>
-    public static (string Reason, string Fix) GroupFailure(long number, string node) => number is < 1 or > byte.MaxValue
+    public static (string Reason, string Fix) GroupFailure(long number, string node) => number == NodeEvent.OutOfMemory
+        ? ("the process ran out of memory", $"Raise the memory limit of {node} or reduce the application's own allocations, then restart it.")
+        : number is < 1 or > byte.MaxValue
         ? ("its state machine threw an exception", $"Fix the cause of the exception in the log of {node} (event 4003), then restart {node}.")
         : (StorageProblem)(number - 1) switch
         {

@@ -1,4 +1,5 @@
 using Mosaik.Diagnostics;
+using Mosaik.Groups.Quotas.Protocol;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 using static Mosaik.Monitoring.Protocol.Details.DetailFields;
@@ -12,6 +13,7 @@ internal static class DetailsCodec
     public const int MaxListed = 64;
 
     private const byte NameMark = 0xb2, DetailsMark = 0xb3, ConfigurationMark = 0xb4;
+    private const byte QuotasMark = 0xba;
     private const int MaxText = 120;
     private const int HasPeer = 1, HasOther = 2, HasSubject = 4;
 
@@ -48,6 +50,11 @@ internal static class DetailsCodec
         AbsentVotersCodec.Write(ref writer, details.AbsentVoters);
         ConflictsCodec.Write(ref writer, details.Conflicts);
         LongReasonsCodec.Write(ref writer, report.Groups);
+        if (details.Quotas is { } quotas)
+        {
+            writer.WriteByte(QuotasMark);
+            writer.WriteBytes(quotas.Encode());
+        }
     }
 
     public static NodeFigures Read(ref PostcardReader reader, NodeFigures report) => report with
@@ -70,6 +77,7 @@ internal static class DetailsCodec
         AbsentVoters = AbsentVotersCodec.Read(ref reader),
         Conflicts = ConflictsCodec.Read(ref reader),
         LongReasons = LongReasonsCodec.Read(ref reader),
+        Quotas = reader.TryReadMark(QuotasMark) && reader.TryReadBytes(out var quotas) ? UsageReport.Decode(quotas) : null,
     };
 
     private static void Write(ref PostcardWriter writer, StreamDetails stream)

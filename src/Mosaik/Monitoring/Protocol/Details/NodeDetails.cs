@@ -1,5 +1,6 @@
 using Mosaik.Diagnostics;
 using Mosaik.Groups.Protocol.Raft.Voting;
+using Mosaik.Groups.Quotas.Protocol;
 using Mosaik.Jobs;
 using Mosaik.Monitoring.Protocol.Operations;
 using Mosaik.Primitives;
@@ -14,6 +15,9 @@ internal sealed record NodeDetails
 
     /// <summary>The process's working set in bytes, or 0 if unknown.</summary>
     public long Memory { get; init; }
+
+    /// <summary>The use of the node's quotas; null if the node does not report it.</summary>
+    public UsageReport? Quotas { get; init; }
 
     /// <summary>The node's tags whose names it knows.</summary>
     public IReadOnlyList<(Tag Id, string Name)> Tags { get; init; } = [];

@@ -71,13 +71,16 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
         .Add("state", OverviewJson.NameOf(node.State)).Add("since", node.Outage?.Since).Add("why", node.Outage is { } outage ? Phrases.Reason(outage.Why) : null)
         .Add("zone", node.Zone).Add("address", node.Address).Add("path", OverviewJson.NameOf(node.Path)).Add("via", node.Path?.ToString())
         .Add("rtt", Rounded(node.Rtt?.TotalMilliseconds)).Add("started", node.Uptime is null ? null : node.StartedAt).Add("version", node.Version)
-        .Add("cpu", node.CpuPercent is { } percent ? Math.Round(percent) : null).Add("memory", Rounded(node.Memory));
+        .Add("cpu", node.CpuPercent is { } percent ? Math.Round(percent) : null).Add("memory", Rounded(node.Memory))
+        .Add("memoryQuota", node.Quotas?.Memory is { HasLimit: true } memory ? memory.Percent : null)
+        .Add("diskQuota", node.Quotas?.Disk is { HasLimit: true } disk ? disk.Percent : null);
 
     private static JsonTree TreeOf(GroupView group, HealthAssessment health, Dictionary<PeerId, string> keys) => new JsonTree()
         .Add("name", group.Name).Add("type", group.Type).Add("trouble", NullIfZero((int)health.LevelOf(group.Id)))
         .Add("leader", group.Leader is { } leader ? keys.GetValueOrDefault(leader) : null)
         .Add("voters", group.Quorum > 0 ? group.Present : null).Add("of", group.Quorum > 0 ? group.Size : null).Add("needed", NullIfZero(group.Quorum))
         .Add("writes", Rounded(group.Rate)).Add("writeMs", Rounded(group.WriteTime?.TotalMilliseconds)).Add("items", group.Items).Add("log", Rounded(NullIfZero(group.LogBytes)))
+        .Add("bytes", Rounded(NullIfZero(group.StateBytes)))
         .Add("members", JsonTree.Of(
             group.Members, member => keys[member.Node], static member => new JsonTree().Add("role", member.Role).Add("behind", Rounded(NullIfZero(member.Lag)))));
 

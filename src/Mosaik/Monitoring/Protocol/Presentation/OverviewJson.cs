@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text;
 using System.Text.Json;
 using Mosaik.Diagnostics;
+using Mosaik.Groups.Quotas.Protocol;
 using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Watching;
 using Mosaik.Primitives;
@@ -25,6 +26,13 @@ internal static class OverviewJson
             Write(writer, "status.summary", overview.Health.Headline);
             WriteAll(writer, "problems", overview.Health.Problems, Write);
             WriteAll(writer, "notices", overview.Health.Notices, Write);
+            WriteAll(writer, "quotas", QuotasOf(overview), static (writer, quota) =>
+            {
+                writer.WriteString("node", quota.Node);
+                writer.WriteString("resource", quota.Resource);
+                writer.WriteNumber("usedBytes", quota.Usage.Used);
+                writer.WriteNumber("limitBytes", quota.Usage.Limit);
+            });
             if (!isHealthOnly)
             {
                 WriteAll(writer, "nodes", overview.Nodes, (writer, node) => Write(writer, node, overview));
@@ -42,6 +50,11 @@ internal static class OverviewJson
     /// <summary>Returns a group's JSON <c>name</c>: its type, prefixed with its name if the user has supplied that.</summary>
     public static string NameOf(GroupView group, NetworkOverview overview) =>
         group.Store is { } store && overview.GivenNames.TryGetValue(store, out var name) ? $"{name}: {group.Type}" : group.Type;
+
+    /// <summary>Lists the memory and disk quotas of all nodes that have them.</summary>
+    public static IEnumerable<(string Node, string Resource, Usage Usage)> QuotasOf(NetworkOverview overview) => overview.Nodes
+        .SelectMany(static node => node.Quotas is { } quotas ? new[] { (node.Name, "memory", Usage: quotas.Memory), (node.Name, "disk", Usage: quotas.Disk) } : [])
+        .Where(static quota => quota.Usage.HasLimit);
 
     public static string HealthOf(Level level) =>
         level switch { Level.Healthy => "healthy", Level.Degraded => "degraded", _ => "unhealthy" };
@@ -141,6 +154,7 @@ internal static class OverviewJson
         writer.WriteString("name", NameOf(group, overview));
         if (group.Items is { } items)
             writer.WriteNumber("items", items);
+        Write(writer, "stateBytes", group.StateBytes);
         Write(writer, "leader", group.Leader?.ToString(null, null));
         if (group.Committed is { } committed)
             writer.WriteNumber("committed", committed);

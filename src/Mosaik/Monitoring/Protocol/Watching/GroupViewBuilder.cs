@@ -1,4 +1,5 @@
 using Mosaik.Groups;
+using Mosaik.Groups.Quotas.Protocol;
 using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Primitives;
@@ -120,6 +121,7 @@ internal sealed class GroupViewBuilder
             Rate = best?.Node.Samples.RateOf(s => s.Group(id)?.Committed.Value),
             WriteTime = WriteTimeOf(id, reporting),
             Items = (best?.Status ?? known.FirstOrDefault())?.Items,
+            StateBytes = best?.Node.Current?.Status.Details?.Quotas?.Find(GroupSize.KeyOf(id))?.Memory,
             LogBytes = best?.Details?.LogBytes,
         };
     }

@@ -1,4 +1,5 @@
 using Mosaik.Diagnostics;
+using Mosaik.Groups.Quotas.Protocol;
 using Mosaik.Jobs;
 using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Details;
@@ -118,6 +119,8 @@ internal sealed record NodeView(PeerId Id, string Name, NodeState State)
     public double? CpuPercent { get; init; }
 
     public long? Memory { get; init; }
+
+    public UsageReport? Quotas { get; init; }
 }
 
 /// <summary>A fault that a node currently reports.</summary>
@@ -251,6 +254,9 @@ internal sealed record GroupView(GroupId Id, string Name)
     public long? Items { get; init; }
 
     public long? LogBytes { get; init; }
+
+    /// <summary>The bytes of the group that count against a member's memory quota.</summary>
+    public long? StateBytes { get; init; }
 }
 
 /// <summary>A member of a group.</summary>

@@ -148,6 +148,7 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
                 Rtt = rtt,
                 Uptime = current?.Uptime ?? entry.UptimeAt(Now),
                 CpuPercent = current?.Details?.CpuTime > TimeSpan.Zero ? 100 * node.Samples.RateOf(static s => s.Status.Details?.CpuTime.TotalSeconds) : null,
+                Quotas = current?.Details?.Quotas,
                 Memory = current?.Details?.Memory is > 0 and var memory ? memory : null,
             };
         }

@@ -1,0 +1,158 @@
+using System.Diagnostics;
+using Mosaik.Diagnostics;
+using Mosaik.Discovery;
+using Mosaik.Discovery.Protocol.Entries;
+using Mosaik.Groups.Driver;
+using Mosaik.Groups.Persistence.Driver;
+using Mosaik.Groups.Quotas.Protocol;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.Groups.Quotas.Driver;
+
+/// <summary>
+/// Measures the heap and the disk after the node's data has changed, and reports the use of the quotas to peers, metrics and the log. An
+/// idle node has no timer unless it is near a quota.
+/// </summary>
+internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
+{
+    private const int RecoveredPercent = 75, CollectPercent = 95;
+
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(200), PollInterval = TimeSpan.FromSeconds(5), CollectInterval = TimeSpan.FromSeconds(15);
+
+    private readonly Signal _signal = new(context.Scheduler, context.TimeProvider);
+    private readonly HeapEstimator _heap = new();
+    private readonly HashSet<string> _warned = [];
+    private readonly GuardedGauge _used = context.Meter.CreateGauge<long>("mosaik.quota.used", "By", "Bytes that count against the memory or disk quota.");
+    private readonly GuardedGauge _limit = context.Meter.CreateGauge<long>("mosaik.quota.limit", "By", "The memory or disk quota.");
+    private UsageReport? _announced;
+    private long _recomputable;
+    private TimeSpan _measureDiskAt, _collectAt;
+    private volatile bool _isMeasuringDisk, _hasDiskFailed;
+
+    private NodeBudget Budget => context.Budget;
+
+    /// <summary>Returns the node's current report, or null if the node neither has a quota nor measures anything.</summary>
+    public static UsageReport? Read(NetworkGroups groups, int maxGroups) => groups.Context.Budget is { Changed: not null } budget
+        ? budget.Report([.. groups.Drivers.Select(static group => group.Quota.Size).OrderByDescending(static size => (size.Memory, size.Key)).Take(maxGroups)])
+        : null;
+
+    public Task Start(CancellationToken stop)
+    {
+        if (Budget is { Probe: null, IsConfigured: false })
+            return Task.CompletedTask;
+        Budget.Changed = _signal.Set;
+        return context.Scheduler.Start(() => RunAsync(stop));
+    }
+
+    private async Task RunAsync(CancellationToken stop)
+    {
+        var pause = new Signal(context.Scheduler, context.TimeProvider);
+        try
+        {
+            while (true)
+            {
+                var mustPoll = Review();
+                await pause.WaitAsync(Pause, stop).ConfigureAwait(false);
+                await _signal.WaitAsync(mustPoll ? PollInterval : Timeout.InfiniteTimeSpan, stop).ConfigureAwait(false);
+            }
+        }
+        catch (OperationCanceledException) when (stop.IsCancellationRequested)
+        {
+            // The node is stopping.
+        }
+    }
+
+    /// <summary>Returns whether to review again without a change, because room may appear for reasons outside the node.</summary>
+    private bool Review()
+    {
+        try
+        {
+            var drivers = groups.Drivers;
+            LimitRecomputable();
+            if (Budget.Probe is { } probe)
+            {
+                MeasureHeap(probe, Array.Exists(drivers, static group => group.Quota.IsLoading));
+                MeasureDisk(probe);
+            }
+
+            foreach (var group in drivers.Where(static group => group.Quota.IsTooSmall))
+                group.Loop.Wake(); // it may fit now
+            var report = Read(groups, UsageReport.AnnouncedGroups)!; // Start has set the callback
+            Report("memory", report.Memory, report.MemoryFix);
+            Report("disk", report.Disk, UsageReport.DiskFix);
+            Announce(report);
+            return _warned.Count > 0 || Array.Exists(drivers, static group => group.Quota.IsTooSmall);
+        }
+        catch (OutOfMemoryException)
+        {
+            return true; // Logging would fail too. The next review reports what has filled the heap.
+        }
+    }
+
+    private void LimitRecomputable()
+    {
+        var ceiling = (Budget.Probe?.HeapLimit ?? Budget.MemoryQuota) / 16;
+        context.Memory.TailLimit = Math.Min(ceiling, Budget.Spare / 2);
+        var decoded = Budget.LimitDecoded?.Invoke(Math.Min(ceiling, Budget.Spare / 4)) ?? 0;
+        Budget.Recomputable.Set(ref _recomputable, context.Memory.TailBytes + decoded);
+    }
+
+    private void MeasureHeap(IResourceProbe probe, bool isLoading)
+    {
+        Budget.OnHeapMeasured(probe.HeapLimit, _heap.Update(probe.ReadHeap(), Budget.Accounted, isLoading));
+
+        // A node that refuses writes allocates little, so it would not notice that the application has released its memory.
+        if (Budget.Memory is not { Percent: >= CollectPercent } memory || memory.Limit == Budget.MemoryQuota || context.Now < _collectAt)
+            return;
+        _collectAt = context.Now + CollectInterval;
+        probe.Collect();
+    }
+
+    private void MeasureDisk(IResourceProbe probe)
+    {
+        if (context.Data is not { } data || !Budget.MeasuresDisk || _isMeasuringDisk || context.Now < _measureDiskAt)
+            return;
+        (_isMeasuringDisk, _measureDiskAt) = (true, context.Now + PollInterval);
+        (long Free, long Files) space = default;
+        data.Workers.Start(new DiskJob(() => space = probe.ReadDisk(data.Groups.Path)), job =>
+        {
+            if (job.Error is null)
+                Budget.OnDiskMeasured(space.Free, space.Files);
+            else if (!_hasDiskFailed && !context.Termination.IsCancellationRequested)
+                QuotasLog.DiskNotMeasured(context.Logger, job.Error, data.Groups.Path);
+            (_hasDiskFailed, _isMeasuringDisk) = (job.Error is not null, false);
+            _signal.Set();
+        });
+    }
+
+    private void Report(string resource, Usage usage, string fix)
+    {
+        if (!usage.HasLimit)
+            return;
+        var labels = new TagList { { "network", context.NetworkId.ToString("S", null) }, { "resource", resource } };
+        _used.Record(usage.Used, labels);
+        _limit.Record(usage.Limit, labels);
+        if (usage.Percent >= Usage.WarningPercent && _warned.Add(resource))
+            QuotasLog.NearlyFull(context.Logger, usage.Percent, resource, usage, fix);
+        else if (usage.Percent < RecoveredPercent && _warned.Remove(resource))
+            QuotasLog.Recovered(context.Logger, usage.Percent, resource);
+    }
+
+    private void Announce(UsageReport report)
+    {
+        // A configured quota may be so small that the first writes exceed it.
+        if (!report.DiffersFrom(_announced) && (_announced is not null || !Budget.IsConfigured))
+            return;
+        try
+        {
+            context.Discovery.ReplaceTicket(new Ticket(Descriptions.QuotaUsage, report.Encode()));
+            _announced = report;
+        }
+        catch (MosaikException error)
+        {
+            if (error is EntryLimitException && context.LogLimiter.TryPass(nameof(QuotasLog.NotAnnounced), out _))
+                QuotasLog.NotAnnounced(context.Logger, error); // otherwise the node is stopping
+        }
+    }
+}

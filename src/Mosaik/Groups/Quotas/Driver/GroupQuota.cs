@@ -1,0 +1,110 @@
+using Mosaik.Groups.Driver;
+using Mosaik.Groups.Driver.Bonds;
+using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Sync;
+using Mosaik.Groups.Quotas.Protocol;
+
+namespace Mosaik.Groups.Quotas.Driver;
+
+/// <summary>Accounts for one group in the node's budget, and suspends a replica that is too small for it. The group's loop calls the methods.</summary>
+/// <param name="context">The group's context.</param>
+/// <param name="machine">Null for a state machine of the application, of which only the log counts.</param>
+internal sealed partial class GroupQuota(GroupContext context, ILargeState? machine)
+{
+    private long _state, _history, _stored, _incoming;
+    private volatile MemberUsage[] _members = [];
+    private volatile GroupSuspension? _tooSmall;
+    private volatile bool _isLoading = true;
+    private MemberUsage? _source;
+    private bool _isOnline, _isLearner;
+
+    public GroupSize Size => new(GroupSize.KeyOf(context.GroupId), Volatile.Read(ref _state), Volatile.Read(ref _stored));
+
+    /// <summary>Whether the group is reading or fetching a state that is not accounted for yet.</summary>
+    public bool IsLoading => _isLoading;
+
+    public bool IsTooSmall => _tooSmall is not null;
+
+    private NodeBudget Budget => context.Node.Budget;
+
+    private bool IsStored => context.Options.IsStored != false;
+
+    /// <summary>Records the sizes at the end of a step, before its calls complete and release their reservations.</summary>
+    public void Update(RaftCore core, long logBytes, bool isCompacted, long diskBytes)
+    {
+        (_isOnline, _isLoading, _isLearner) = (core.Online, core.IsCatchingUp, context.RequiresQuorum && !core.IsVoter);
+        var state = (machine?.StateBytes ?? 0) + (isCompacted ? 0 : logBytes);
+        if (state != _state)
+            context.Metrics.State(state);
+
+        // Without a quorum, the retained log cannot be shortened, because merges need it.
+        var history = (machine?.TombstoneBytes ?? 0) + (isCompacted && !context.RequiresQuorum ? logBytes : 0);
+
+        // The heap overstates the snapshot of small items, and the journal overstates that of overwritten items.
+        Record(state, history, Math.Min(state, diskBytes));
+    }
+
+    /// <summary>Removes a group that has stopped from the budget.</summary>
+    public void Close()
+    {
+        Record(0, 0, 0);
+        Budget.Incoming.Set(ref _incoming, 0);
+    }
+
+    /// <summary>Returns the reason why this replica must not fetch the group's state, or null if the state fits.</summary>
+    /// <remarks>A voter that already has the state is never suspended, whatever its quota: the quorum may depend on it.</remarks>
+    public GroupSuspension? CheckCapacity(ReadOnlySpan<BondConnection> bonds)
+    {
+        Refresh(bonds);
+        var size = _source?.Size ?? default;
+        var mustFetch = !_isOnline && QuotaRules.IsFarBehind(_state, size.Memory);
+
+        // Writers do not obey the quota of a learner, so a learner also stops when the group outgrows it.
+        var cause = mustFetch || _isLearner ? FindShortage(size) : null;
+        Budget.Incoming.Set(ref _incoming, mustFetch && cause is null ? size.Memory - _state : 0);
+        return _tooSmall = cause is null ? null : _tooSmall ?? new(SuspensionKind.Rejoining, cause) { LacksState = true };
+    }
+
+    private string? FindShortage(GroupSize size)
+    {
+        // Suspending a small group would free nothing worth having.
+        var memory = Budget.State.Bytes - _state + Budget.Incoming.Bytes - _incoming + size.Memory;
+        if (size.Memory > Budget.MemoryQuota / 16 && !QuotaRules.Fits(memory, Budget.MemoryQuota))
+            return Describe("memory", memory, Budget.MemoryQuota, "raise its memory limit or Mosaik:MemoryQuota");
+
+        // A replica with room for two snapshots can serve, and the disk quota then stops further growth.
+        var (disk, limit) = (2 * (Budget.Stored.Bytes - _stored + size.Stored), Budget.Disk.Limit);
+        return IsStored && size.Stored > limit / 64 && disk > limit ? Describe("disk", disk, limit, "enlarge its volume or Mosaik:DiskQuota") : null;
+
+        static string Describe(string resource, long needed, long quota, string fix) =>
+            $"this replica is too small: the data needs {Usage.TextOf(needed)}, and its {resource} quota is {Usage.TextOf(quota)}; {fix}, or remove data";
+    }
+
+    private void Refresh(ReadOnlySpan<BondConnection> bonds)
+    {
+        var known = _members;
+        var isSame = bonds.Length == known.Length;
+        for (var i = 0; isSame && i < bonds.Length; i++)
+            isSame = ReferenceEquals(bonds[i].Peer, known[i].Entry) && MayVote(bonds[i]) == known[i].MayVote;
+        if (!isSame)
+            _members = [.. bonds.ToArray().Select(bond => MemberUsage.Of(bond.Peer, context.GroupId) with { MayVote = MayVote(bond), Name = bond.Extension?.Profile.Name })];
+
+        // Only a bonded member is believed. A suspended replica has no bonds, so it follows that member in the catalog.
+        if (_tooSmall is null)
+            _source = isSame ? _source : _members.MaxBy(static member => member.Size?.Memory ?? 0);
+        else if (_source is null || !context.Discovery.Driver.State.Signed.TryGetValue(_source.Entry.Id, out var entry))
+            _source = null;
+        else if (entry.Version.IsNewerThan(_source.Entry.Version))
+            _source = MemberUsage.Of(entry, context.GroupId);
+    }
+
+    private bool MayVote(BondConnection bond) => !context.RequiresQuorum || bond.Extension?.Role == GroupRole.Voter;
+
+    private void Record(long state, long history, long stored)
+    {
+        Budget.State.Set(ref _state, state);
+        Budget.History.Set(ref _history, history);
+        Budget.Stored.Set(ref _stored, stored);
+    }
+}

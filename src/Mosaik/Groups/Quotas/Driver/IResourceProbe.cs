@@ -1,0 +1,17 @@
+using Mosaik.Groups.Quotas.Protocol;
+
+namespace Mosaik.Groups.Quotas.Driver;
+
+/// <summary>Measures the heap and the volume. A node in virtual time has no probe, so that it stays deterministic.</summary>
+internal interface IResourceProbe
+{
+    long HeapLimit { get; }
+
+    HeapSample ReadHeap();
+
+    /// <summary>Starts a full garbage collection, in the background if possible.</summary>
+    void Collect();
+
+    /// <summary>Returns the free bytes of the volume, and the size of all files in the directory. The call blocks.</summary>
+    (long Free, long Files) ReadDisk(string directory);
+}

@@ -1,0 +1,24 @@
+using Mosaik.Discovery;
+using Mosaik.Discovery.Protocol.Entries;
+using Mosaik.Groups.Quotas.Protocol;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Quotas.Driver;
+
+/// <summary>What another member's peer entry says about its quotas.</summary>
+/// <param name="Entry">The peer entry.</param>
+/// <param name="Report">Null if the member is far below its quotas, or runs a release without them.</param>
+/// <param name="Size">The size of this group on the member when it made the report, if it is known.</param>
+internal sealed record MemberUsage(SignedPeerEntry Entry, UsageReport? Report, GroupSize? Size)
+{
+    /// <summary>Whether the member is a voter or a standby, so that writers obey its quotas.</summary>
+    public bool MayVote { get; init; }
+
+    public string? Name { get; init; }
+
+    public static MemberUsage Of(SignedPeerEntry entry, GroupId group)
+    {
+        var report = entry.Entry.TicketsOf(Descriptions.QuotaUsage).FirstOrDefault() is { } ticket ? UsageReport.Decode(ticket.Data.Span) : null;
+        return new(entry, report, report?.Find(GroupSize.KeyOf(group)));
+    }
+}

@@ -1,0 +1,33 @@
+using System.Globalization;
+
+namespace Mosaik.Groups.Quotas.Protocol;
+
+/// <summary>A configured quota: a size, a percentage of the capacity, or neither if it is turned off.</summary>
+internal sealed record QuotaSetting(long? Bytes, int? Percent)
+{
+    public const string Requirement = "must be a percentage such as 50%, an integer with the unit MiB or GiB such as 512MiB, or off";
+
+    public bool IsOff => Bytes is null && Percent is null;
+
+    /// <summary>Returns null if the text is null or invalid. Kubernetes' units Mi and Gi are accepted too.</summary>
+    public static QuotaSetting? Parse(string? text)
+    {
+        var setting = text?.Trim().ToUpperInvariant() ?? "";
+        if (setting == "OFF")
+            return new(null, null);
+        var digits = setting.AsSpan().IndexOfAnyExceptInRange('0', '9');
+        if (digits is < 1 or > 7 || int.Parse(setting.AsSpan(0, digits), CultureInfo.InvariantCulture) is not (> 0 and var number))
+            return null;
+        return setting[digits..].TrimStart() switch
+        {
+            "%" when number <= 100 => new(null, number),
+            "MI" or "MIB" => new((long)number << 20, null),
+            "GI" or "GIB" => new((long)number << 30, null),
+            _ => null,
+        };
+    }
+
+    /// <summary>Returns the quota in bytes. A null capacity is unknown, as in virtual time.</summary>
+    public long Of(long? capacity, int maxPercent) => IsOff ? Usage.Unlimited
+        : Math.Min(Bytes ?? Usage.Unlimited, (capacity / 100 * Math.Min(Percent ?? maxPercent, maxPercent)) ?? Usage.Unlimited);
+}
