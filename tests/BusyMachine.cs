@@ -3,16 +3,14 @@ using System.Runtime.CompilerServices;
 
 namespace Mosaik.Tests;
 
-/// <summary>What tests on the real clock may expect of a machine that does other work at the same time.</summary>
+/// <summary>Timeouts and polling for tests that use the real clock and may run on a loaded machine.</summary>
 internal static class BusyMachine
 {
-    /// <summary>
-    /// How long a test waits for what has to happen. It is no measurement: only what hangs takes so long.
-    /// </summary>
+    /// <summary>How long a test waits for an expected event. It is not a performance limit: only a hang takes this long.</summary>
     public static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
 
-    /// <summary>Asks less and less often, up to four times a second, where nothing tells of a change.</summary>
-    /// <exception cref="TimeoutException">It is not so within <see cref="Patience"/>.</exception>
+    /// <summary>Polls a condition that has no change notification. The interval doubles up to 250 ms.</summary>
+    /// <exception cref="TimeoutException">The condition is still false after <see cref="Patience"/>.</exception>
     public static async Task UntilAsync(Func<Task<bool>> condition, [CallerArgumentExpression(nameof(condition))] string what = "")
     {
         var watch = Stopwatch.StartNew();

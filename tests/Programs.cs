@@ -1,15 +1,18 @@
 namespace Mosaik.Tests;
 
-/// <summary>Where the programs of this repository lie that tests run as processes.</summary>
+/// <summary>Locates the programs of this repository that tests run as processes.</summary>
 internal static class Programs
 {
-    /// <summary>Beside the tests, unless <c>MOSAIK_PROGRAMS</c> names the folder of another build of them: a precompiled one.</summary>
+    /// <summary>The test output directory, unless <c>MOSAIK_PROGRAMS</c> names the directory of a precompiled build.</summary>
     public static readonly string Folder =
         Path.TrimEndingDirectorySeparator(Environment.GetEnvironmentVariable("MOSAIK_PROGRAMS") ?? AppContext.BaseDirectory);
 
     public static readonly string Tool = PathOf("Mosaik.Cli");
 
-    /// <summary>In that folder, or in the one of its own project next to it; where it was not precompiled, as it was built.</summary>
+    /// <summary>
+    /// Looks for the assembly in <see cref="Folder"/>, then in its own project's output directory for that build. Falls back to the regular
+    /// build if it was not precompiled.
+    /// </summary>
     public static string PathOf(string assembly) => Find(Folder, assembly) is var path && File.Exists(path)
         ? path
         : Find(Path.TrimEndingDirectorySeparator(AppContext.BaseDirectory), assembly);

@@ -21,7 +21,7 @@ public sealed class CodecTests
     {
         foreach (var vector in Vectors.All.GetProperty("bencode_must_reject").EnumerateArray())
             Assert.True(Bencode.Read(vector.Hex()) is null, vector.Text("why"));
-        Assert.Null(Bencode.Read("i1ei2e"u8.ToArray())); // something behind it
+        Assert.Null(Bencode.Read("i1ei2e"u8.ToArray())); // trailing data
         Assert.Null(Bencode.Read(Array.Empty<byte>()));
         Assert.Null(Bencode.Read("-1:"u8.ToArray()));
     }
@@ -32,7 +32,7 @@ public sealed class CodecTests
         var read = Vectors.All.GetProperty("bencode_must_accept").EnumerateArray()
             .Select(static v => (BencodeValue.Dictionary)Bencode.Read(v.Hex())!).ToArray();
         Assert.Equal(1, read[0].GetInteger("b"));
-        Assert.Equal(2, read[1].GetInteger("a")); // the last one counts
+        Assert.Equal(2, read[1].GetInteger("a")); // the last duplicate key wins
         Assert.Equal(long.MinValue, ((BencodeValue.Integer)Bencode.Read("i-9223372036854775808e"u8.ToArray())!).Value);
     }
 
@@ -100,7 +100,7 @@ public sealed class CodecTests
         Assert.False((item with { Value = "x"u8.ToArray() }).IsValid());
     }
 
-    /// <summary>Whatever arrives is read or ignored; what is read can be written again and says the same.</summary>
+    /// <summary>A mutated message is either ignored or parsed, and a parsed message round-trips.</summary>
     [Fact]
     public void Changed_messages_do_no_harm()
     {

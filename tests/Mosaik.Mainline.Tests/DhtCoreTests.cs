@@ -99,7 +99,7 @@ public sealed class DhtCoreTests
         var votes = new AddressVotes();
         for (var i = 1; i <= 7; i++)
             Assert.Null(votes.Add(IPAddress.Parse($"198.51.100.{i}"), Public));
-        Assert.Null(votes.Add(IPAddress.Parse("198.51.100.1"), Public)); // has said so before
+        Assert.Null(votes.Add(IPAddress.Parse("198.51.100.1"), Public)); // a duplicate vote
         Assert.Equal(Public, votes.Add(IPAddress.Parse("198.51.100.8"), Public));
     }
 
@@ -113,14 +113,14 @@ public sealed class DhtCoreTests
         Assert.False(store.IsValidToken(token, Public, TimeSpan.FromMinutes(20)));
         Assert.Equal(KrpcError.TooLarge, store.Put(Item(1, 1001), null));
         Assert.Equal(KrpcError.BadSignature, store.Put(Item(1, 1) with { Sequence = 2 }, null));
-        Assert.Null(store.Put(Item(1, 1), cas: 5)); // nothing is there that could be another one
-        Assert.Equal(KrpcError.NotMostRecent, store.Put(Item(1, 2), null)); // equally old, and says something else
+        Assert.Null(store.Put(Item(1, 1), cas: 5)); // CAS is ignored when no item is stored
+        Assert.Equal(KrpcError.NotMostRecent, store.Put(Item(1, 2), null)); // same sequence number, different value
         for (var i = 0; i < ItemStore.Capacity + 5; i++)
             Assert.Null(store.Put(MutableItem.Sign(new byte[32], new byte[1], 1, BitConverter.GetBytes(i)), null));
         Assert.Equal(ItemStore.Capacity, store.Count);
     }
 
-    /// <summary>One of many nodes in the bucket that is furthest from 0.</summary>
+    /// <summary>Creates a contact in the bucket that is farthest from node id 0.</summary>
     private static DhtContact Far(uint number) =>
         new(new NodeId((UInt128.One << 127) | ((UInt128)number << 110), 0), new IPEndPoint(IPAddress.Loopback, (int)number + 1));
 

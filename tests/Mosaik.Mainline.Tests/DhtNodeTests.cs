@@ -27,7 +27,7 @@ public sealed class DhtNodeTests
             Assert.Equal(PutResult.CasMismatch, await one.PutAsync(Item(3, "third"), cas: 1));
             Assert.Equal(PutResult.NotMostRecent, await one.PutAsync(Item(1, "late"), cas: null));
             AssertSame(next, await one.GetMostRecentAsync(item.PublicKey));
-            Assert.All(net.Nodes, static n => Assert.True(n.KnownNodes < 50)); // servers only: clients are kept by nobody
+            Assert.All(net.Nodes, static n => Assert.True(n.KnownNodes < 50)); // routing tables hold only servers, never clients
         });
     }
 
@@ -40,7 +40,7 @@ public sealed class DhtNodeTests
             await net.AddServersAsync(5);
             var before = net.Network.Sent;
             await Task.Delay(TimeSpan.FromHours(1), net.Scheduler.TimeProvider);
-            // Each pings the four others 12 times, and looks around itself 4 times.
+            // Each node pings the four others 12 times and refreshes its routing table 4 times.
             Assert.InRange(net.Network.Sent - before, 100, 2 * 5 * 4 * (12 + 4));
         });
     }
@@ -75,7 +75,7 @@ public sealed class DhtNodeTests
             Assert.Equal(PutResult.TooLarge, await client.PutAsync(Item(1, new string('x', 997)), null));
             await Task.Delay(TimeSpan.FromHours(1), net.Scheduler.TimeProvider);
         });
-        Assert.Equal(0, net.Network.Sent); // nobody was named, so nobody is asked
+        Assert.Equal(0, net.Network.Sent); // without bootstrap nodes, no query is sent
     }
 
     [Fact]

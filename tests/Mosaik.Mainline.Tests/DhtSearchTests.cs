@@ -8,7 +8,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Mainline.Tests;
 
-/// <summary>Whole nodes that are told nothing but the name of their network and a node of a DHT, which is in memory as they are.</summary>
+/// <summary>Discovery through the DHT. Each node knows only its network's name and one DHT node. Everything runs in memory.</summary>
 public sealed class DhtSearchTests
 {
     private static readonly NetworkId Name = NetworkId.From("my-app");
@@ -58,7 +58,7 @@ public sealed class DhtSearchTests
         });
     }
 
-    /// <summary>With these seeds the second node overwrites what the first has written a moment before.</summary>
+    /// <summary>With these seeds, the second node overwrites the slot that the first node has just written.</summary>
     [Theory]
     [InlineData(36), InlineData(41), InlineData(59)]
     public void Two_that_take_one_slot_at_once_both_get_one(ulong seed)
@@ -97,7 +97,7 @@ public sealed class DhtSearchTests
         });
     }
 
-    /// <summary>Anybody who knows the name can write there. A node that has another way in does not mind.</summary>
+    /// <summary>Anyone who knows the network name can overwrite the record. A node can still join by other means.</summary>
     [Theory]
     [InlineData(long.MaxValue, "nonsense"), InlineData(long.MaxValue, ""), InlineData(long.MinValue, ""), InlineData(1, "nonsense")]
     public void Nonsense_in_the_place_of_the_record_does_no_harm(long sequence, string value)
@@ -111,7 +111,7 @@ public sealed class DhtSearchTests
             Assert.Equal(PutResult.Stored, await client.PutAsync(MutableItem.Sign(key.ExportSeed(), Encoding.ASCII.GetBytes(value), sequence), null));
             await using Network one = await StartAsync(net, 1), other = await StartAsync(net, 2);
             await Task.Delay(TimeSpan.FromMinutes(3), net.Scheduler.TimeProvider);
-            Assert.Equal(sequence == long.MaxValue ? 0 : 1, one.Discovery.Catalog.SignedPeersCount); // nothing can follow the largest number
+            Assert.Equal(sequence == long.MaxValue ? 0 : 1, one.Discovery.Catalog.SignedPeersCount); // the maximum cannot be superseded
             await one.SyncWithAsync(other.Local.Address);
             var sent = net.Network.Sent;
             await Task.Delay(TimeSpan.FromMinutes(3), net.Scheduler.TimeProvider);

@@ -5,7 +5,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Mainline.Tests;
 
-/// <summary>A DHT in memory, under virtual time and in one thread. Nothing of it leaves the process.</summary>
+/// <summary>An in-memory DHT that runs on one thread in virtual time. No traffic leaves the process.</summary>
 internal sealed class DhtTestnet : IDisposable
 {
     private readonly SimulationRandom _random;
@@ -22,7 +22,7 @@ internal sealed class DhtTestnet : IDisposable
 
     public InMemoryDatagramNetwork Network { get; }
 
-    /// <summary>Where clients begin: the first server.</summary>
+    /// <summary>The bootstrap address, which is that of the first server.</summary>
     public string[] Bootstrap => [.. _nodes.Take(1).Select(static n => n.LocalEndPoint.ToString())];
 
     public IReadOnlyList<DhtNode> Nodes => _nodes;
@@ -31,7 +31,7 @@ internal sealed class DhtTestnet : IDisposable
 
     public void Run(Func<Task> scenario) => Scheduler.Run(scenario, TimeSpan.FromHours(10));
 
-    /// <summary>Adds servers, each of which is told of the first one.</summary>
+    /// <summary>Adds servers that bootstrap from the first server.</summary>
     public async Task AddServersAsync(int count)
     {
         for (var i = 0; i < count; i++)
@@ -43,10 +43,10 @@ internal sealed class DhtTestnet : IDisposable
         }
     }
 
-    /// <summary>A node that only asks.</summary>
+    /// <summary>Adds a node that sends queries but answers none.</summary>
     public DhtNode AddClient() => Open(isServer: false);
 
-    /// <summary>Takes a server away without a word.</summary>
+    /// <summary>Stops a server without notifying the other nodes.</summary>
     public async Task RemoveServerAsync(int index)
     {
         await _nodes[index].DisposeAsync();

@@ -4,17 +4,17 @@ using Mosaik.Testing;
 
 namespace Mosaik.Mainline.Tests;
 
-/// <summary>Alone, since it looks at the memory of the process.</summary>
+/// <summary>Runs the tests serially, because they measure the memory of the process.</summary>
 [CollectionDefinition(nameof(FloodTests), DisableParallelization = true)]
 public sealed class FloodCollection;
 
-/// <summary>What is left of everybody who asks a server.</summary>
+/// <summary>Measures the memory that a server retains after queries from many sources.</summary>
 [Collection(nameof(FloodTests))]
 public sealed class FloodTests
 {
     private const int Queries = 300_000;
 
-    /// <summary>Far less than one object for each of them.</summary>
+    /// <summary>The allowed growth in bytes, far less than one object per query.</summary>
     private const long Allowed = 4_000_000;
 
     [Fact]
@@ -24,11 +24,11 @@ public sealed class FloodTests
         var server = new DhtCore(new DhtSettings { IsServer = true }, random, default);
         var now = TimeSpan.Zero;
         var answers = 0;
-        Flood(1_000); // tables and code are there after these
+        Flood(1_000); // warms up the tables and the JIT
         var before = GC.GetTotalMemory(forceFullCollection: true);
         Flood(Queries);
         var after = GC.GetTotalMemory(forceFullCollection: true);
-        Assert.InRange(answers, Queries, 2 * Queries); // each is answered, and a few who ask are pinged
+        Assert.InRange(answers, Queries, 2 * Queries); // every query is answered, and a few senders are also pinged
         Assert.InRange(after - before, long.MinValue, Allowed);
         GC.KeepAlive(server);
 
@@ -36,7 +36,7 @@ public sealed class FloodTests
         {
             for (var i = 0; i < count; i++)
             {
-                // From anywhere, in any name, for anything.
+                // Random source address, node id and target.
                 var bytes = new byte[44];
                 random.Fill(bytes);
                 var body = new BencodeValue.Dictionary().With("id", bytes.AsMemory(0, 20)).With("target", bytes.AsMemory(20, 20));

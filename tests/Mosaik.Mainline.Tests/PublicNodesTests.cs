@@ -1,6 +1,6 @@
 namespace Mosaik.Mainline.Tests;
 
-/// <summary>The public DHT is for users who ask for it: no test, sample, benchmark or script begins there.</summary>
+/// <summary>The public DHT is opt-in for users: no test, sample, benchmark or script may bootstrap from it.</summary>
 public sealed class PublicNodesTests
 {
     private static readonly string[] Mentions =
@@ -18,7 +18,7 @@ public sealed class PublicNodesTests
         var found = files.Where(static f => Path.GetExtension(f) is ".cs" or ".sh" or ".py" or ".json" or "")
             .Where(static f => File.ReadAllText(f) is var text && Array.Exists(Mentions, m => text.Contains(m, StringComparison.Ordinal)))
             .Select(static f => Path.GetFileNameWithoutExtension(f));
-        // These check options and open no network with them.
+        // These tests only check the options and never connect to the public nodes.
         Assert.Subset(new HashSet<string> { nameof(PublicNodesTests), nameof(DhtSearchTests) }, found.ToHashSet());
     }
 }

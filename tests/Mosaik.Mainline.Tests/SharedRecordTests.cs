@@ -93,7 +93,7 @@ public sealed class SharedRecordTests
     public void Entries_expire_and_one_writing_takes_ten_minutes_at_most()
     {
         var entries = _record.Read(Find("second").Hex("dns"))!;
-        Assert.Equal([300u], SharedRecord.Age(entries, default, long.MaxValue, 0).Select(static e => e.TimeToLive)); // 600 has gone
+        Assert.Equal([300u], SharedRecord.Age(entries, default, long.MaxValue, 0).Select(static e => e.TimeToLive)); // TTL 600 has expired
         Assert.Equal(2, SharedRecord.Age(entries, default, long.MinValue, long.MaxValue).Count);
         Assert.Single(SharedRecord.Age(entries, entries[0].Peer, 0, 0));
     }

@@ -32,7 +32,7 @@ public sealed class SlotRecordTests
         Assert.Equal(_record.Text("dns"), Convert.ToHexStringLower(Slots[0].Write(node)));
         var item = MutableItem.Sign(Slots[0].Key.ExportSeed(), _record.Hex("dns"), long.Parse(_record.Text("timestamp"), null));
         Assert.Equal(_record.Text("signature"), Convert.ToHexStringLower(item.Signature.Span));
-        Assert.Null(Slots[1].Read(_record.Hex("dns"))); // names end in another key there
+        Assert.Null(Slots[1].Read(_record.Hex("dns"))); // the DNS names of slot 1 end in a different key
     }
 
     [Fact]

@@ -3,7 +3,7 @@ using Mosaik.Mdns.Protocol;
 
 namespace Mosaik.Mdns.Tests;
 
-/// <summary>Nodes on one network in virtual time, where every message arrives at once at everybody, its sender included.</summary>
+/// <summary>Simulates a LAN in virtual time. Every message immediately reaches every node, including its sender.</summary>
 public sealed class MdnsCoreTests
 {
     [Theory]
@@ -25,7 +25,7 @@ public sealed class MdnsCoreTests
         lan.Run(TimeSpan.FromMinutes(2));
         (lan.Queries, lan.Answers) = (0, 0);
         lan.Run(TimeSpan.FromMinutes(10));
-        Assert.InRange(lan.Queries, 50, 61); // one every 10 to 11 s, whoever asks
+        Assert.InRange(lan.Queries, 50, 61); // one query every 10 to 11 s across all nodes
         Assert.InRange(lan.Answers, lan.Queries * Math.Min(count, 2) * 9 / 10, lan.Queries * 4);
     }
 
@@ -66,7 +66,7 @@ public sealed class MdnsCoreTests
     {
         var core = new MdnsCore("a", static () => 0.5, TimeSpan.Zero) { HasIpv4 = true };
         core.OnQuery(overIpv6: true, TimeSpan.Zero);
-        core.OnQuery(overIpv6: false, TimeSpan.Zero); // the first one is being answered
+        core.OnQuery(overIpv6: false, TimeSpan.Zero); // ignored: a response to the first query is pending
         Assert.Equal(new MdnsSendRequest(IsQuery: false, OverIpv6: true), core.TakeDue(core.NextTimeout, isIsolated: true));
         Assert.Equal(new MdnsSendRequest(IsQuery: true, OverIpv6: false), core.TakeDue(core.NextTimeout, isIsolated: true));
     }
@@ -77,8 +77,8 @@ public sealed class MdnsCoreTests
         var core = new MdnsCore("a", static () => 0.5, TimeSpan.Zero);
         core.OnQuery(overIpv6: false, TimeSpan.Zero);
         Assert.True(core.OnResponse(At("b", 1), TimeSpan.Zero));
-        Assert.False(core.OnResponse(At("b", 1), TimeSpan.Zero)); // counts once
-        Assert.False(core.OnResponse(At("a", 1), TimeSpan.Zero)); // so does not what it has said itself
+        Assert.False(core.OnResponse(At("b", 1), TimeSpan.Zero)); // a duplicate is not counted
+        Assert.False(core.OnResponse(At("a", 1), TimeSpan.Zero)); // nor is the node's own response
         Assert.InRange(core.NextTimeout, TimeSpan.Zero, TimeSpan.FromSeconds(0.2));
         core.OnResponse(At("c", 1), TimeSpan.Zero);
         Assert.True(core.TakeDue(core.NextTimeout, isIsolated: true)!.Value.IsQuery);

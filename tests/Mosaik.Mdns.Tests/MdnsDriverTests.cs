@@ -10,7 +10,7 @@ namespace Mosaik.Mdns.Tests;
 
 public sealed class MdnsDriverTests
 {
-    /// <summary>Real sockets, on the loopback interface alone.</summary>
+    /// <summary>Uses real sockets, on the loopback interface only.</summary>
     [Fact]
     public async Task Two_nodes_find_each_other_over_loopback()
     {
@@ -18,7 +18,7 @@ public sealed class MdnsDriverTests
             .FirstOrDefault(static n => n.NetworkInterfaceType == NetworkInterfaceType.Loopback);
         Assert.SkipWhen(loopback is null, "there is no loopback interface");
         using var free = new UdpClient(new IPEndPoint(IPAddress.Loopback, 0));
-        var port = ((IPEndPoint)free.Client.LocalEndPoint!).Port; // it is bound
+        var port = ((IPEndPoint)free.Client.LocalEndPoint!).Port; // the socket is bound
         free.Dispose();
 
         Node a = new(1, TimeProvider.System), b = new(2, TimeProvider.System);
@@ -47,7 +47,7 @@ public sealed class MdnsDriverTests
             var sent = new HashSet<(int, bool)>();
             while (sent.Count < 2)
                 sent.Add(await networks.NextSentAsync(time));
-            Assert.Equal([(3, true), (4, false)], sent.Order()); // over IPv4 where there is any
+            Assert.Equal([(3, true), (4, false)], sent.Order()); // IPv4 is preferred where available
         }
 
         Assert.True(networks.IsDisposed);
@@ -66,7 +66,7 @@ public sealed class MdnsDriverTests
         networks.Problem = null;
         await networks.NextJoinAsync(time);
         await networks.NextJoinedAsync(time, node);
-        Assert.Equal([true, false], node.Told); // a problem, and its end
+        Assert.Equal([true, false], node.Told); // the failure, then the recovery
     }
 
     private sealed class Node
@@ -107,7 +107,7 @@ public sealed class MdnsDriverTests
         public async Task<MdnsAnnouncement> NextAsync() => await _heard.ReadAsync().AsTask().WaitAsync(BusyMachine.Patience);
     }
 
-    /// <summary>Networks that the test makes up.</summary>
+    /// <summary>Fake multicast networks that the test controls.</summary>
     private sealed class MemoryNetworks : IMulticast
     {
         private readonly Mailbox<bool> _joins = new(1000);
@@ -136,7 +136,7 @@ public sealed class MdnsDriverTests
 
         public Task<(int, bool)> NextSentAsync(FakeTimeProvider time) => WhileTimePassesAsync(_sent, time);
 
-        /// <summary>Lets time pass until the node was told that it reaches its networks.</summary>
+        /// <summary>Advances time until the driver reports that multicast is available again.</summary>
         public async Task NextJoinedAsync(FakeTimeProvider time, Node node)
         {
             using var limit = new CancellationTokenSource(BusyMachine.Patience);
@@ -154,7 +154,9 @@ public sealed class MdnsDriverTests
             return default;
         }
 
-        /// <summary>Time stands still while the loop works, as far as the test can tell: it is moved on in small steps.</summary>
+        /// <summary>
+        /// Advances time in small steps until the mailbox has an item, because the test cannot observe when the driver's loop is idle.
+        /// </summary>
         private static async Task<T> WhileTimePassesAsync<T>(Mailbox<T> mailbox, FakeTimeProvider? time)
         {
             using var limit = new CancellationTokenSource(BusyMachine.Patience);

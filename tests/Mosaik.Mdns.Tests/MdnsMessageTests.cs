@@ -82,7 +82,7 @@ public sealed class MdnsMessageTests
     public void Classes_with_a_flag_are_passed_over()
     {
         var question = MdnsMessage.WriteQuery(Vectors.Service);
-        question[^2] = 0x80; // asks for an answer to itself alone
+        question[^2] = 0x80; // the unicast-response bit
         Assert.Empty(Read(question, out var isQuery));
         Assert.False(isQuery);
 
@@ -121,7 +121,7 @@ public sealed class MdnsMessageTests
         }
     }
 
-    /// <summary>Whatever arrives is read or ignored; what is read can be written again.</summary>
+    /// <summary>A mutated message is either ignored or parsed, and a parsed message can be written again.</summary>
     [Fact]
     public void Changed_messages_do_no_harm()
     {

@@ -2,7 +2,10 @@ using System.Buffers;
 
 namespace Mosaik.Postcard.Tests;
 
-/// <summary>What codecs allocate. Some rent two arrays of one size, which tests beside them could take out of the shared pool.</summary>
+/// <summary>
+/// Measures codec allocations. Runs serially: some codecs rent two arrays of the same size, which parallel tests could take from the shared
+/// pool.
+/// </summary>
 [Collection(nameof(AllocationTests))]
 [CollectionDefinition(nameof(AllocationTests), DisableParallelization = true)]
 public sealed class AllocationTests

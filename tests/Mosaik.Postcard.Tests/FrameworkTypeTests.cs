@@ -4,7 +4,7 @@ using System.Text;
 
 namespace Mosaik.Postcard.Tests;
 
-/// <summary>Types of .NET that have a usual counterpart in Rust: the bytes are those of its crate.</summary>
+/// <summary>A .NET type with a common Rust counterpart is encoded exactly as that Rust crate encodes it.</summary>
 public sealed class FrameworkTypeTests
 {
     private static readonly PostcardSerializer Serializer = PostcardSerializer.Default;

@@ -4,7 +4,7 @@ using PolyType;
 
 namespace Mosaik.Postcard.Tests;
 
-/// <summary>Nothing arrives empty without a word: what would be lost is refused, with its name.</summary>
+/// <summary>No data is lost silently: a type with a member that would be lost is rejected, and the error names the member.</summary>
 public sealed class LostMemberTests
 {
     private static readonly PostcardSerializer Serializer = PostcardSerializer.Default;

@@ -222,7 +222,7 @@ public sealed class MalformedTests
 
     private sealed record Measured(Level8 Level);
 
-    /// <summary>Does something in the middle of the first measurement of a type that has it as a member.</summary>
+    /// <summary>Runs a callback while the minimum size of a containing type is computed for the first time.</summary>
     private sealed class SlowlyMeasured(Action measuring) : PostcardConverter<Level8>
     {
         private int _asked;

@@ -1,8 +1,8 @@
 namespace Mosaik.Postcard.Tests;
 
 /// <summary>
-/// Structured mutation of valid images: whatever the bytes are, decoding ends with a result, within a bound of memory that
-/// follows from the size of the input, and what canonical form accepts is exactly what encoding produces.
+/// Fuzzes the decoder with mutations of valid encodings. Decoding must always return a result, with memory use bounded by the input size,
+/// and canonical form must accept only the bytes that encoding produces.
 /// </summary>
 public sealed class MutationTests
 {

@@ -2,7 +2,10 @@ using PolyType;
 
 namespace Mosaik.Postcard.Tests;
 
-/// <summary>What a getter shows of a private field arrives, or the value is refused by name; types that lose nothing keep their bytes.</summary>
+/// <summary>
+/// A private field that a getter exposes either survives serialization or causes an error that names the getter. Types that lose no data
+/// keep their encoding.
+/// </summary>
 public sealed class PrivateFieldTests
 {
     [Fact]

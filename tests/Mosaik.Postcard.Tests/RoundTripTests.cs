@@ -118,7 +118,7 @@ public sealed class RoundTripTests
     [Fact]
     public void Runs_of_integers_equal_their_numbers_one_by_one()
     {
-        // Around every border of a varint length, in runs that begin and end anywhere within a vector.
+        // Values around every varint length boundary, in runs that start and end anywhere within a SIMD vector.
         uint[] borders = [0, 1, 63, 64, 127, 128, 129, 8191, 8192, 16383, 16384, 16385, 1 << 21, (1 << 28) - 1, 1 << 28, uint.MaxValue];
         Gen.Select(Gen.Int[0, borders.Length - 1].Select(i => borders[i]).Array[0, 40], Gen.Int[0, 40], Gen.UInt[0, 300].Array[0, 80], static (a, n, b) =>
                 (uint[])[.. Enumerable.Repeat(7u, n), .. a, .. b, .. Enumerable.Repeat(300u, n), .. a])

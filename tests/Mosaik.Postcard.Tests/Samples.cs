@@ -55,7 +55,7 @@ internal static class Samples
 
         public abstract PostcardResult Decode(ReadOnlySpan<byte> input, PostcardForm form);
 
-        /// <summary>Decodes, encodes the value, and returns the image, or null when decoding fails.</summary>
+        /// <summary>Decodes the input and returns the re-encoded value, or null when decoding fails.</summary>
         public abstract byte[]? DecodeAndEncode(ReadOnlySpan<byte> input, PostcardForm form);
     }
 

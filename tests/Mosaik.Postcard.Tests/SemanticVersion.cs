@@ -3,7 +3,7 @@ using System.Text.RegularExpressions;
 
 namespace Mosaik.Postcard.Tests;
 
-/// <summary>A validated string, as an example of a type with a converter of its own.</summary>
+/// <summary>A validated string, as an example of a type with a custom converter.</summary>
 [PostcardConverter(typeof(SemanticVersionConverter))]
 public sealed record SemanticVersion(string Text);
 

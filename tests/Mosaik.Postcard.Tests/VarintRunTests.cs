@@ -2,7 +2,7 @@ using CsCheck;
 
 namespace Mosaik.Postcard.Tests;
 
-/// <summary>Long runs of integers, which go by vectors, against the same integers one by one.</summary>
+/// <summary>Compares the SIMD encoding and decoding of integer sequences with the scalar code.</summary>
 public sealed class VarintRunTests
 {
     private const int MaxLength = 100;

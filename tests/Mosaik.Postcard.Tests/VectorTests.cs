@@ -6,8 +6,8 @@ using System.Text.Json;
 namespace Mosaik.Postcard.Tests;
 
 /// <summary>
-/// Every entry of the postcard categories of tests/vectors/wire.json, encode vectors in both directions. An entry, type or
-/// category field this class does not know is a failure.
+/// Checks every postcard vector in tests/vectors/wire.json. Encoding vectors are also decoded. An unknown entry, type or category fails the
+/// test.
 /// </summary>
 public sealed class VectorTests
 {

@@ -1,11 +1,11 @@
 namespace Mosaik.Quic.Peer;
 
-/// <summary>DATAGRAM frames there and back, one at a time.</summary>
+/// <summary>Echoes DATAGRAM frames, one at a time.</summary>
 internal static class DatagramWork
 {
     private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(10);
 
-    /// <summary>Sends back what arrives, until the connection ends.</summary>
+    /// <summary>Echoes every datagram until the connection closes.</summary>
     public static async Task EchoAsync(QuicConnection connection)
     {
         try
@@ -15,11 +15,11 @@ internal static class DatagramWork
         }
         catch (QuicException e) when (e.Kind == QuicErrorKind.ConnectionClosed)
         {
-            // The client has them all.
+            // The client has finished.
         }
     }
 
-    /// <summary>Sends so many of a size, and expects each one back.</summary>
+    /// <summary>Sends <paramref name="count"/> datagrams of <paramref name="size"/> bytes and verifies each echo.</summary>
     public static async Task<ExitCode> ExchangeAsync(QuicConnection connection, long count, int size)
     {
         var datagram = new byte[size];
@@ -42,7 +42,7 @@ internal static class DatagramWork
         return ExitCode.Ok;
     }
 
-    /// <summary>A large one has to wait until the path is known to carry it.</summary>
+    /// <summary>Retries until the datagram is accepted. A large datagram has to wait for path MTU discovery.</summary>
     private static async Task SendAsync(QuicConnection connection, byte[] datagram)
     {
         while (!connection.TrySendDatagram(datagram) && connection.CloseInfo is null)

@@ -1,8 +1,6 @@
 namespace Mosaik.Quic.Peer;
 
-/// <summary>
-/// One direction of a bad network. The n-th datagram has the same fate in every run with the same seed.
-/// </summary>
+/// <summary>Drops and reorders the datagrams of one direction. For a given seed, the n-th datagram is treated the same in every run.</summary>
 internal sealed class ImpairedLane(ulong seed, double loss, double reorder, TimeProvider clock, Action<HeldDatagram> pass)
 {
     private const int MaxHeld = 16;
@@ -12,10 +10,10 @@ internal sealed class ImpairedLane(ulong seed, double loss, double reorder, Time
     private ulong _random = seed;
     private long _bytes;
 
-    /// <summary>Larger datagrams are lost, and others after so many bytes.</summary>
+    /// <summary>Datagrams larger than <c>Size</c> are dropped. After <c>Bytes</c> bytes of traffic, the limit changes to <c>Then</c>.</summary>
     public (int Size, long Bytes, int Then) Mtu { get; init; } = (int.MaxValue, long.MaxValue, 0);
 
-    /// <summary>Bytes of the largest datagram that passed.</summary>
+    /// <summary>The size in bytes of the largest datagram that was not dropped.</summary>
     public int Largest { get; private set; }
 
     public long Seen { get; private set; }
@@ -27,7 +25,7 @@ internal sealed class ImpairedLane(ulong seed, double loss, double reorder, Time
     /// <summary>True while datagrams are held back.</summary>
     public bool IsHolding => _held.Count > 0;
 
-    /// <summary>Decides what becomes of a datagram.</summary>
+    /// <summary>Drops, delays or forwards a datagram.</summary>
     public void Push(HeldDatagram datagram)
     {
         Seen++;
@@ -54,7 +52,7 @@ internal sealed class ImpairedLane(ulong seed, double loss, double reorder, Time
         Release();
     }
 
-    /// <summary>Lets go of whatever is due.</summary>
+    /// <summary>Forwards the delayed datagrams that are due.</summary>
     public void Release()
     {
         for (var i = 0; i < _held.Count;)
@@ -70,7 +68,7 @@ internal sealed class ImpairedLane(ulong seed, double loss, double reorder, Time
         }
     }
 
-    /// <summary>SplitMix64, as the independent peer has it.</summary>
+    /// <summary>SplitMix64, the generator that the independent peer uses.</summary>
     public static ulong Next(ref ulong state)
     {
         var z = state += 0x9e3779b97f4a7c15;

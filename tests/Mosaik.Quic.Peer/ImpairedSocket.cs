@@ -3,8 +3,8 @@ using System.Net;
 namespace Mosaik.Quic.Peer;
 
 /// <summary>
-/// A socket in a bad network: loses and reorders datagrams in both directions, and can change its local port without a word,
-/// like a NAT that lost its table.
+/// A socket that drops and reorders datagrams in both directions. It can also change its local port silently, which simulates NAT
+/// rebinding.
 /// </summary>
 internal sealed class ImpairedSocket : IDatagramSocket, IDatagramReceiver
 {
@@ -66,10 +66,10 @@ internal sealed class ImpairedSocket : IDatagramSocket, IDatagramReceiver
         }
     }
 
-    /// <summary>From now on everything that is sent leaves.</summary>
+    /// <summary>Stops dropping and reordering outgoing datagrams.</summary>
     public void EndImpairment() => _outImpaired = false;
 
-    /// <summary>Goes on with a new local port.</summary>
+    /// <summary>Switches to a new local port.</summary>
     public void Rebind()
     {
         lock (_outLock)
@@ -104,7 +104,7 @@ internal sealed class ImpairedSocket : IDatagramSocket, IDatagramReceiver
 
     void IDatagramReceiver.OnFailed(Exception exception) => _receiver!.OnFailed(exception);
 
-    /// <summary>Prints what happened, if anything could.</summary>
+    /// <summary>Prints the drop and delay counts if impairment is enabled.</summary>
     public void Report()
     {
         if (!_impaired)

@@ -52,7 +52,7 @@ internal sealed class JsonLine : IDisposable
         return this;
     }
 
-    /// <summary>Prints it.</summary>
+    /// <summary>Writes the event to standard output.</summary>
     public void Print()
     {
         using var writer = _writer;
@@ -68,6 +68,6 @@ internal sealed class JsonLine : IDisposable
 
     public void Dispose() => _writer.Dispose();
 
-    /// <summary>A message for people, on standard error.</summary>
+    /// <summary>Writes a human-readable message to standard error.</summary>
     public static void Warn(string message) => Console.Error.WriteLine($"quic-peer: {message}");
 }

@@ -1,6 +1,6 @@
 namespace Mosaik.Quic.Peer;
 
-/// <summary>The generated data: any lost, repeated or moved piece, or data of another stream, shows.</summary>
+/// <summary>Generates stream data that reveals lost, duplicated or reordered bytes, and bytes from another stream.</summary>
 internal static class Pattern
 {
     /// <summary>Fills <paramref name="destination"/> with the bytes of a stream from <paramref name="offset"/> on.</summary>

@@ -1,6 +1,6 @@
 namespace Mosaik.Quic.Peer;
 
-/// <summary>One connection, one piece of work, one verdict.</summary>
+/// <summary>Opens one connection, runs the selected workload and returns the result as an exit code.</summary>
 internal sealed class PeerClient(PeerOptions options)
 {
     private const ulong Pings = 3;
@@ -60,7 +60,7 @@ internal sealed class PeerClient(PeerOptions options)
         return code;
     }
 
-    /// <summary>Whether routers on the way can tell of congestion by marks.</summary>
+    /// <summary>Prints the result of ECN validation.</summary>
     private static void PrintMarks(QuicConnection connection)
     {
         var marking = connection.Driver.Core.Recovery.Congestion.Ecn;
@@ -157,11 +157,11 @@ internal sealed class PeerClient(PeerOptions options)
         }
     }
 
-    /// <summary>The keep-alive timer, which is set short for this, sends PINGs; each is answered with a packet.</summary>
+    /// <summary>Waits until PINGs are acknowledged. The keep-alive timer sends them, and its interval is short in this mode.</summary>
     private static async Task<bool> PingAsync(QuicConnection connection)
     {
         var statistics = connection.Driver.Core.Statistics;
-        // What belongs to the handshake is over after a few ticks.
+        // Wait until the handshake traffic has stopped.
         await Task.Delay(20 * Tick);
         var before = statistics.PacketsReceived;
         while (statistics.PacketsReceived < before + Pings)
@@ -175,7 +175,7 @@ internal sealed class PeerClient(PeerOptions options)
         return true;
     }
 
-    /// <summary>Changes the local port once 64 KiB have moved.</summary>
+    /// <summary>Changes the local port after 64 KiB have been received.</summary>
     private static async Task RebindAsync(PeerEndpoint peer, QuicConnection connection)
     {
         const ulong MoveAfter = 64 * 1024;

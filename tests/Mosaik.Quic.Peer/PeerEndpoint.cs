@@ -6,7 +6,7 @@ using Mosaik.Quic.Driver.Sockets;
 
 namespace Mosaik.Quic.Peer;
 
-/// <summary>The endpoint behind a command: options, traces, a bad network if one was asked for.</summary>
+/// <summary>A QUIC endpoint configured from the command line, with tracing and optional network impairment.</summary>
 internal sealed class PeerEndpoint : IAsyncDisposable
 {
     private readonly PeerOptions _options;
@@ -49,19 +49,22 @@ internal sealed class PeerEndpoint : IAsyncDisposable
 
     public QuicEndpoint Endpoint { get; }
 
-    /// <summary>The number of a connection in events; that of its trace, which is made in the same order.</summary>
+    /// <summary>
+    /// Returns the number that identifies a connection in events. It equals the number of its trace, because both are created in the same
+    /// order.
+    /// </summary>
     public static long NumberOf(QuicConnection connection) => (long)connection.Driver.Core.Id;
 
     public PeerTrace TraceOf(QuicConnection connection) => _traces[NumberOf(connection)];
 
-    /// <summary>Goes on with a new local port, without telling QUIC.</summary>
+    /// <summary>Switches to a new local port without notifying the QUIC layer.</summary>
     public void Rebind(QuicConnection connection)
     {
         _socket!.Rebind(); // opened when the endpoint was bound
         JsonLine.Event("rebind", NumberOf(connection)).Print();
     }
 
-    /// <summary>From now on nothing is lost any more: a lost close is not repeated once this process has ended.</summary>
+    /// <summary>Stops dropping outgoing datagrams, because a lost CONNECTION_CLOSE cannot be resent after this process exits.</summary>
     public void EndImpairment() => _socket!.EndImpairment();
 
     public void PrintHandshake(QuicConnection connection)
@@ -105,7 +108,7 @@ internal sealed class PeerEndpoint : IAsyncDisposable
         },
     };
 
-    /// <summary>What a full packet carries, for turning bytes into packets.</summary>
+    /// <summary>The payload of a full packet, used to convert bytes to packets.</summary>
     private const int BytesPerPacket = 1150;
 
     private static IPAddress AnyAddressFor(IPEndPoint remote) =>

@@ -3,7 +3,7 @@ using System.Net;
 
 namespace Mosaik.Quic.Peer;
 
-/// <summary>What a stream is for.</summary>
+/// <summary>The workload that <c>--mode</c> or <c>--push</c> selects.</summary>
 internal enum Work
 {
     Echo,
@@ -57,7 +57,7 @@ internal sealed class PeerOptions
 
     public long Streams { get; private set; } = 1;
 
-    /// <summary>Bytes per stream; null where the mode left it open.</summary>
+    /// <summary>Bytes per stream, or null if the mode does not specify them.</summary>
     public long? Bytes { get; private set; }
 
     public ulong ErrorCode { get; private set; }
@@ -74,7 +74,7 @@ internal sealed class PeerOptions
 
     public bool Rebind { get; private set; }
 
-    /// <summary>Another address of the server, at which the connection shall go on.</summary>
+    /// <summary>Another address of the server, to which the connection migrates.</summary>
     public IPEndPoint? Move { get; private set; }
 
     public string? Relay { get; private set; }
@@ -111,7 +111,7 @@ internal sealed class PeerOptions
 
     public ulong RandomSeed { get; private set; } = 1;
 
-    /// <summary>Larger datagrams are lost, and others after so many bytes.</summary>
+    /// <summary>Datagrams larger than <c>Size</c> are dropped. After <c>Bytes</c> bytes of traffic, the limit changes to <c>Then</c>.</summary>
     public (int Size, long Bytes, int Then) Mtu { get; private set; } = (int.MaxValue, long.MaxValue, 0);
 
     public int? MaxDatagramSize { get; private set; }
@@ -160,7 +160,7 @@ internal sealed class PeerOptions
         }
         catch (FormatException)
         {
-            // Falls through to the same complaint.
+            // Reported by the exception below.
         }
         throw new UsageException($"not 64 hexadecimal digits: {name}");
     }

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Quic.Peer;
 
-/// <summary>Serves connections until it is stopped; with --once, one.</summary>
+/// <summary>Serves connections until it is stopped. With <c>--once</c>, it exits when the first connection closes.</summary>
 internal sealed class PeerServer(PeerOptions options)
 {
     private readonly TaskCompletionSource _firstEnded = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -44,7 +44,7 @@ internal sealed class PeerServer(PeerOptions options)
         _stop.TrySetResult();
     }
 
-    /// <summary>Also called for connections whose handshake failed, which nobody accepts.</summary>
+    /// <summary>Also called for connections whose handshake failed, which are never accepted.</summary>
     private void OnConnectionClosed(QuicCloseInfo info)
     {
         if (info.Kind == QuicCloseKind.StatelessReset || (info is { Kind: QuicCloseKind.Transport, Code: not 0 }))

@@ -4,13 +4,13 @@ using Mosaik.Quic.Tls;
 
 namespace Mosaik.Quic.Peer;
 
-/// <summary>Prints what happens to a connection below its handles: its end, key updates, changes of the path.</summary>
+/// <summary>Prints low-level events of a connection: key updates, path changes and the close.</summary>
 internal sealed class PeerTrace(long number, bool verbose, Action<QuicCloseInfo> onClosed) : ConnectionTrace
 {
     private ulong _announced;
     private bool _closed;
 
-    /// <summary>Key updates begun here and followed by the peer.</summary>
+    /// <summary>The key generation of the latest key update that this side initiated.</summary>
     public ulong LocalUpdates { get; private set; }
 
     public override void KeyUpdated(TimeSpan now, EncryptionLevel level, bool write, ulong generation)

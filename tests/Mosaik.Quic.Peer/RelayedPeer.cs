@@ -6,14 +6,14 @@ using Mosaik.Primitives;
 namespace Mosaik.Quic.Peer;
 
 /// <summary>
-/// One connection through a relay, on the transport of a node. The client sends a piece after the other, the server sends each one back,
-/// and both tell on which path they are.
+/// Runs one connection through a relay, using a node's transport. The client sends one chunk at a time, the server echoes it, and both
+/// print each switch between the relayed and the direct path.
 /// </summary>
 internal sealed class RelayedPeer(PeerOptions options)
 {
     private const int PieceLength = 3000;
 
-    /// <summary>Pieces after the last change: more packets than iroh sends before it updates its keys.</summary>
+    /// <summary>The number of chunks to send after the last path change, enough for iroh to update its keys.</summary>
     private const int LastPieces = 400;
 
     private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(10);
@@ -25,7 +25,7 @@ internal sealed class RelayedPeer(PeerOptions options)
     public async Task<ExitCode> RunAsync()
     {
         using var deadline = new CancellationTokenSource(options.Timeout ?? Timeout.InfiniteTimeSpan);
-        var relay = options.Relay!;    // it is why this runs
+        var relay = options.Relay!;    // this class runs only with --relay
         await using var transport = QuicTransport.Bind(new TransportOptions
         {
             SecretKey = SecretKey.FromSeed(options.Seed),
@@ -41,7 +41,7 @@ internal sealed class RelayedPeer(PeerOptions options)
             if (options.IsServer)
             {
                 var accepted = await transport.AcceptAsync(deadline.Token);
-                _ = transport.AcceptAsync(deadline.Token).AsTask();     // who accepts takes part in the guessing of ports
+                _ = transport.AcceptAsync(deadline.Token).AsTask();     // port guessing for NAT traversal needs a pending accept
                 return await EchoAsync(accepted, deadline.Token);
             }
             var connection = await transport.ConnectAsync(PeerId.FromRaw(options.Peer), [TransportAddress.Parse(relay)], options.Alpn[0], deadline.Token);

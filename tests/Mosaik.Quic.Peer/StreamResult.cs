@@ -2,7 +2,7 @@ using System.Security.Cryptography;
 
 namespace Mosaik.Quic.Peer;
 
-/// <summary>How one stream turned out.</summary>
+/// <summary>The outcome of a workload on one stream.</summary>
 internal sealed class StreamResult(long connection, long id) : IDisposable
 {
     private readonly IncrementalHash _hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
@@ -28,7 +28,7 @@ internal sealed class StreamResult(long connection, long id) : IDisposable
         _hash.AppendData(data);
     }
 
-    /// <summary>Prints the event. True if all went well.</summary>
+    /// <summary>Prints the result as an event and returns whether the workload succeeded.</summary>
     public bool Print()
     {
         if (IsWrong)

@@ -1,11 +1,11 @@
 namespace Mosaik.Quic.Peer;
 
-/// <summary>The pieces of work on one stream. Each prints its result and tells whether all went well.</summary>
+/// <summary>Workloads that run on one stream. Each prints its result and returns whether it succeeded.</summary>
 internal static class StreamWork
 {
     private const int ChunkLength = 64 * 1024;
 
-    /// <summary>Sends back what arrives.</summary>
+    /// <summary>Echoes the received data.</summary>
     public static Task<bool> EchoAsync(long connection, QuicStream stream) => ReportAsync(connection, stream, async result =>
     {
         var buffer = new byte[ChunkLength];
@@ -21,7 +21,7 @@ internal static class StreamWork
         stream.CompleteWrites();
     });
 
-    /// <summary>Reads to the end, then answers with FIN alone where that is possible.</summary>
+    /// <summary>Reads to the end, then sends only a FIN if the stream is writable.</summary>
     public static Task<bool> SinkAsync(long connection, QuicStream stream) => ReportAsync(connection, stream, async result =>
     {
         await ReadToEndAsync(stream, result, check: false);
@@ -29,7 +29,7 @@ internal static class StreamWork
             stream.CompleteWrites();
     });
 
-    /// <summary>Sends <paramref name="bytes"/> of the pattern and reads what comes.</summary>
+    /// <summary>Sends <paramref name="bytes"/> bytes of the pattern and reads the stream to its end.</summary>
     public static Task<bool> SourceAsync(long connection, QuicStream stream, long bytes) =>
         ReportAsync(connection, stream, async result =>
         {
@@ -38,7 +38,10 @@ internal static class StreamWork
             await reading;
         });
 
-    /// <summary>Sends the pattern and, on a bidirectional stream, expects as many bytes of it back as given.</summary>
+    /// <summary>
+    /// Sends <paramref name="send"/> bytes of the pattern and, on a bidirectional stream, expects <paramref name="expect"/> bytes of it
+    /// back.
+    /// </summary>
     public static Task<bool> ExchangeAsync(long connection, QuicStream stream, long send, long? expect) =>
         ReportAsync(connection, stream, async result =>
         {
@@ -65,7 +68,7 @@ internal static class StreamWork
             }
             catch (QuicException e) when (e.Kind == QuicErrorKind.StreamReset)
             {
-                // The peer has nothing left to answer with.
+                // The peer reset its direction too.
             }
         });
 

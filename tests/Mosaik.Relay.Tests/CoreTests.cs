@@ -3,7 +3,7 @@ using Mosaik.Relay.Protocol;
 
 namespace Mosaik.Relay.Tests;
 
-/// <summary>Nodes and their relay under virtual time.</summary>
+/// <summary>Tests the relay's client and server cores in virtual time.</summary>
 public sealed class CoreTests
 {
     [Fact]
@@ -15,7 +15,7 @@ public sealed class CoreTests
         Assert.Single(one.Attempts);
         Assert.Single(other.Attempts);
         Assert.Equal(2, relay.Core.Nodes);
-        // A ping every 15 s, which the relay takes for a sign of life: it asks nothing itself.
+        // The node pings every 15 s. The relay treats that as a heartbeat and sends no pings itself.
         Assert.Equal(Enumerable.Repeat(RelayFrameType.Pong, 1 + (3600 / 15)), one.Received.Select(static r => r.Type));
     }
 
@@ -26,7 +26,7 @@ public sealed class CoreTests
         VirtualNode one = relay.Add(1), other = relay.Add(2);
         Assert.True(one.Send(other, 7));
         Assert.True(other.Send(one, 8));
-        Assert.True(one.Send(new VirtualRelay(3).Add(9), 1)); // somebody who is not there
+        Assert.True(one.Send(new VirtualRelay(3).Add(9), 1)); // a node that is not connected to this relay
         relay.Run(TimeSpan.Zero);
         Assert.Contains((RelayFrameType.RelayToClientDatagram, 7), other.Received);
         Assert.Contains((RelayFrameType.RelayToClientDatagram, 8), one.Received);
@@ -41,7 +41,7 @@ public sealed class CoreTests
         var relay = new VirtualRelay(20);
         VirtualNode one = relay.Add(1), friend = relay.Add(2), stranger = relay.Add(3);
         one.Send(friend, 7);
-        stranger.Send(one, 8); // that says nothing about whom one wants to talk to
+        stranger.Send(one, 8); // sending to a node does not subscribe to its departure
         relay.Run(TimeSpan.Zero);
         var twin = relay.Add(1);
         relay.Run(TimeSpan.Zero);
@@ -79,7 +79,7 @@ public sealed class CoreTests
         cut.Reads = false;
         relay.Nodes.ForEach(n => n.Core.OnNetworkChanged(relay.Now));
         relay.Run(TimeSpan.FromSeconds(2));
-        relay.Nodes.ForEach(n => n.Core.OnNetworkChanged(relay.Now)); // the answer is not due later for that
+        relay.Nodes.ForEach(n => n.Core.OnNetworkChanged(relay.Now)); // does not extend the pong deadline
         relay.Run(TimeSpan.FromSeconds(2.9));
         Assert.Single(cut.Attempts);
         relay.Run(TimeSpan.FromSeconds(0.2));
@@ -102,7 +102,7 @@ public sealed class CoreTests
     [Fact]
     public void When_the_network_changes_a_refused_node_asks_at_once()
     {
-        var relay = new VirtualRelay(18) { IsAllowed = static _ => false }; // as a proxy does that lets nothing through
+        var relay = new VirtualRelay(18) { IsAllowed = static _ => false }; // like a proxy that blocks all traffic
         var node = relay.Add(1);
         relay.Run(TimeSpan.FromSeconds(1));
         relay.IsAllowed = static _ => true;
@@ -137,7 +137,7 @@ public sealed class CoreTests
         relay.IsUp = true;
         relay.Run(TimeSpan.FromSeconds(17));
         Assert.IsType<RelayClientState.Connected>(node.Core.State);
-        relay.Run(TimeSpan.FromSeconds(30)); // a connection that lasts makes up for all failures
+        relay.Run(TimeSpan.FromSeconds(30)); // a stable connection resets the backoff
         node.Core.OnConnectionLost("reset", relay.Now);
         relay.Run(TimeSpan.FromMilliseconds(21));
         Assert.IsType<RelayClientState.Connected>(node.Core.State);
@@ -166,7 +166,7 @@ public sealed class CoreTests
         Assert.Equal((4, 2), (relay.Core.Connections, relay.Core.Nodes));
         Assert.Contains(first.Received, r => r.Type == told);
         AssertReceives(third);
-        second.Core.Close(relay.Now); // one in the middle
+        second.Core.Close(relay.Now); // neither the oldest nor the newest
         relay.Run(TimeSpan.FromSeconds(2));
         third.Core.Close(relay.Now);
         relay.Run(TimeSpan.FromSeconds(2));
@@ -215,7 +215,7 @@ public sealed class CoreTests
         stuck.Reads = false;
         Assert.True(one.Send(stuck, 1));
         relay.Run(TimeSpan.Zero);
-        Assert.True(RelayServerCore.TryTake(stuck.Client!, relay.Now, out var message)); // connected; being written, and no end
+        Assert.True(RelayServerCore.TryTake(stuck.Client!, relay.Now, out var message)); // starts a write that never completes
         message.Release();
         relay.Run(TimeSpan.FromSeconds(4));
         Assert.Equal(["it has not accepted any data for 2 s"], stuck.Aborted);
@@ -232,7 +232,7 @@ public sealed class CoreTests
         for (var i = 0; i < 300; i++)
             Assert.Equal(i < RelayClientCore.MaxQueuedDatagrams - 1, node.Send(node, 2));
         relay.Run(TimeSpan.FromSeconds(1.5));
-        Assert.True(node.Send(node, 3)); // the first one has made room
+        Assert.True(node.Send(node, 3)); // the first datagram has expired
         node.Core.OnConnectionLost("", relay.Now);
         relay.IsUp = true;
         while (node.Core.State is not RelayClientState.Connected)

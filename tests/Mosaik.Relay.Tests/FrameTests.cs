@@ -48,12 +48,12 @@ public sealed class FrameTests
     public void Other_frames_are_read()
     {
         Assert.Equal("signature invalid", Read("03117369676e617475726520696e76616c6964").Text);
-        Assert.Equal("\uFFFD[2J\uFFFD", Read("0b1b5b324ae280ae").Text); // neither colours nor marks for the direction of writing
+        Assert.Equal("\uFFFD[2J\uFFFD", Read("0b1b5b324ae280ae").Text); // escape and bidi characters are replaced
         Assert.Equal("Hello? Yes this is dog.", Read("0b48656c6c6f3f20596573207468697320697320646f672e").Text);
         Assert.Equal(TimeSpan.FromMilliseconds(10), Read("0c0000000a00000014").ReconnectIn);
         Assert.Equal(TimeSpan.FromMilliseconds(20), Read("0c0000000a00000014").TryFor);
         Assert.Equal(Id, Read("08" + K).Id);
-        Assert.Equal(RelayFrameType.Status, Read("0d07").Type); // a number that nobody knows
+        Assert.Equal(RelayFrameType.Status, Read("0d07").Type); // an unknown status code
         Assert.Equal(RelayFrameType.Ping, Read("40092a2a2a2a2a2a2a2a").Type); // a longer form of the same type
         Assert.Equal(RelayFrameType.Unknown, Read("0e").Type);
         Assert.Equal(RelayFrameType.Unknown, Read("ffffffffffffffff00").Type);
@@ -91,7 +91,7 @@ public sealed class FrameTests
         Assert.False(RelayAuthentication.Verify(Seed.AsSpan(0, 16), frame));
     }
 
-    /// <summary>The nodes' answers to the relay come out the same, byte for byte, and so does every datagram that they sent.</summary>
+    /// <summary>Reproduces the recorded nodes' authentication responses and datagram frames byte for byte.</summary>
     [Fact]
     public void Recorded_conversations_are_read_and_written_the_same()
     {
@@ -125,7 +125,7 @@ public sealed class FrameTests
         Assert.True(datagrams > 10);
     }
 
-    /// <summary>What the recorded relay made of a frame with datagrams, this one makes of it.</summary>
+    /// <summary>This relay rewrites datagram frames exactly as the recorded relay did.</summary>
     [Fact]
     public void Recorded_datagrams_are_passed_on_the_same()
     {
@@ -143,11 +143,11 @@ public sealed class FrameTests
                 passed += received.Contains(Convert.ToHexString(RelayMessage.Of(frame).RewriteForForwarding(clients[from]).Span)) ? 1 : 0;
         }
 
-        // All but the last ones, which were sent when the recording ended.
+        // Compare with the frames that were forwarded, because the recording ended before the last ones were.
         Assert.Equal(connections.Sum(static c => c.Count(static f => f.Frame[0] is 6 or 7)), passed);
     }
 
-    /// <summary>Whatever arrives is read or refused; what is read fits into what arrived.</summary>
+    /// <summary>A mutated frame is either rejected or parsed, and the parsed fields lie within the input.</summary>
     [Fact]
     public void Changed_frames_do_no_harm()
     {

@@ -131,7 +131,7 @@ public sealed class HttpTests
         }
         catch (IOException)
         {
-            // Reset, because the relay has left some of it unread.
+            // The connection was reset, because the relay closed it with unread data.
         }
     }
 
@@ -140,7 +140,7 @@ public sealed class HttpTests
     {
         await using var relay = await RelayServer.StartAsync(RelayServerTests.Options with { AddressPort = 0 });
         var url = RelayServerTests.UrlOf(relay);
-        Assert.Equal("""{"status":"ok","connections":1,"nodes":0}""", await CurlAsync(url + "healthz")); // the first and only one
+        Assert.Equal("""{"status":"ok","connections":1,"nodes":0}""", await CurlAsync(url + "healthz")); // counts curl's connection
         var ping = await CurlAsync("-i", url + "ping");
         Assert.StartsWith("HTTP/1.1 200 OK\r\nAccess-Control-Allow-Origin: *\r\n", ping, StringComparison.Ordinal);
         Assert.Contains($"Mosaik-Address-Port: {relay.AddressPort}\r\n", ping, StringComparison.Ordinal);
@@ -150,7 +150,7 @@ public sealed class HttpTests
         Assert.Contains("426", await CurlAsync("-i", url + "relay"), StringComparison.Ordinal);
     }
 
-    /// <summary>Lets time pass until the relay closes a connection: its timer may begin later than the test goes on.</summary>
+    /// <summary>Advances time repeatedly until the relay closes the connection, because the relay may not have started its timer yet.</summary>
     private static async Task EndsAsync(StreamReader reader, FakeTimeProvider clock, TimeSpan step)
     {
         var end = reader.ReadLineAsync();

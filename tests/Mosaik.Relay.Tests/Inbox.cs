@@ -4,7 +4,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Relay.Tests;
 
-/// <summary>What a node gets from its relays.</summary>
+/// <summary>Records the datagrams and state changes that a node receives from its relay clients.</summary>
 internal sealed class Inbox : IRelayReceiver
 {
     private readonly Mailbox<Datagrams> _received = new(100_000);
@@ -13,10 +13,10 @@ internal sealed class Inbox : IRelayReceiver
     /// <summary>All states in order.</summary>
     public ConcurrentQueue<RelayClientState> States { get; } = new();
 
-    /// <summary>The next datagrams.</summary>
+    /// <summary>Waits for the next batch of datagrams.</summary>
     public async Task<Datagrams> NextAsync() => await _received.ReadAsync().AsTask().WaitAsync(BusyMachine.Patience);
 
-    /// <summary>Waits until a client that reports here has a state.</summary>
+    /// <summary>Waits until the client, which must report to this inbox, reaches a matching state.</summary>
     public async Task<T> UntilAsync<T>(RelayClient client, Func<T, bool>? wanted = null)
         where T : RelayClientState
     {

@@ -6,7 +6,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Relay.Tests;
 
-/// <summary>What does not go on for ever.</summary>
+/// <summary>Tests the connect timeout and the limits on connections and message size.</summary>
 public sealed class LimitTests
 {
     [Fact]
@@ -39,7 +39,7 @@ public sealed class LimitTests
         await client.ConnectAsync(relay.EndPoints[0]);
         Assert.Equal(0, await ReadAsync(client));
         await nodes[0].DisposeAsync();
-        await using var next = await new Node(9, RelayServerTests.UrlOf(relay), Node.WithRealClock).ConnectedAsync(); // tries until there is room
+        await using var next = await new Node(9, RelayServerTests.UrlOf(relay), Node.WithRealClock).ConnectedAsync(); // retries until admitted
         foreach (var node in nodes)
             await node.DisposeAsync();
     }
@@ -69,7 +69,7 @@ public sealed class LimitTests
         }
         catch (WebSocketException)
         {
-            // Reset, because the relay has left some of it unread.
+            // The connection was reset, because the relay closed it with unread data.
         }
 
         Task SendAsync(byte[] frame) => socket.SendAsync(frame, WebSocketMessageType.Binary, true, CancellationToken.None);

@@ -3,7 +3,7 @@ using Mosaik.Quic.Crypto;
 
 namespace Mosaik.Relay.Tests;
 
-/// <summary>A node with one relay. Its clock stands still, unless a test gives it another one: nothing is dropped on a busy machine.</summary>
+/// <summary>A node with one relay client. Its clock is frozen by default, so that nothing times out on a busy machine.</summary>
 internal sealed class Node : IAsyncDisposable
 {
     public Node(byte seed, Uri relay, Func<RelayClientOptions, RelayClientOptions>? change = null)
@@ -29,10 +29,10 @@ internal sealed class Node : IAsyncDisposable
 
     public ValueTask DisposeAsync() => Client.DisposeAsync();
 
-    /// <summary>For a node that has to try again.</summary>
+    /// <summary>Selects the system clock, which a node needs in order to reconnect.</summary>
     public static RelayClientOptions WithRealClock(RelayClientOptions options) => options with { TimeProvider = TimeProvider.System };
 
-    /// <summary>The id of a node that need not exist.</summary>
+    /// <summary>Returns the id for a seed without creating a node.</summary>
     public static byte[] IdOf(byte seed)
     {
         var id = new byte[32];

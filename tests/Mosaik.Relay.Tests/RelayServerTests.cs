@@ -14,9 +14,9 @@ namespace Mosaik.Relay.Tests;
 /// <summary>Nodes and relays on real sockets, all on loopback.</summary>
 public sealed class RelayServerTests
 {
-    private const ulong NoCommonProtocol = 0x100 + 120; // an alert of TLS
+    private const ulong NoCommonProtocol = 0x100 + 120; // the TLS alert no_application_protocol
 
-    /// <summary>A relay whose clock stands still: nothing is dropped on a busy machine.</summary>
+    /// <summary>Options with a frozen clock, so that nothing times out on a busy machine.</summary>
     internal static RelayServerOptions Options => new()
     {
         Listen = [new(IPAddress.Loopback, 0)],
@@ -62,7 +62,7 @@ public sealed class RelayServerTests
         }
 
         Assert.Equal(batch, received);
-        Assert.False(node.Client.TrySend(node.Id, Ecn.NotEct, 0, batch)); // no single datagram is so long
+        Assert.False(node.Client.TrySend(node.Id, Ecn.NotEct, 0, batch)); // too long for a single datagram
         Assert.False(node.Client.TrySend(node.Id, Ecn.NotEct, 0, []));
     }
 
@@ -125,14 +125,14 @@ public sealed class RelayServerTests
         using var folder = new TemporaryFolder();
         var (certificate, key) = folder.WriteCertificate("localhost");
         await using var relay = await RelayServer.StartAsync(Options with { CertificateFile = certificate, KeyFile = key });
-        var url = new Uri($"https://localhost.:{relay.EndPoints[0].Port}/"); // with the dot of public relays
+        var url = new Uri($"https://localhost.:{relay.EndPoints[0].Port}/"); // with a trailing dot, like public relay names
         using var trusted = X509CertificateLoader.LoadCertificateFromFile(certificate);
         RemoteCertificateValidationCallback isTrusted = (_, c, _, _) => c?.GetCertHashString() == trusted.GetCertHashString();
         await using var node = await new Node(1, url, o => o with { CertificateValidation = isTrusted }).ConnectedAsync();
         Assert.True(node.Client.TrySend(node.Id, Ecn.NotEct, 0, "x"u8));
         Assert.Equal("x", (await NextAsync(node)).Item4);
         Assert.NotNull((await RelayProbe.PingAsync(url, null, isTrusted)).Latency);
-        Assert.NotNull((await RelayProbe.PingAsync(url)).Failure); // nobody knows the authority
+        Assert.NotNull((await RelayProbe.PingAsync(url)).Failure); // the certificate is not trusted by default
     }
 
     [Fact]
@@ -145,7 +145,7 @@ public sealed class RelayServerTests
         var url = new Uri($"https://localhost:{relay.EndPoints[0].Port}/");
         var first = await HashAsync();
         folder.WriteCertificate("localhost", DateTime.UtcNow.AddMinutes(1));
-        Assert.Equal(first, await HashAsync()); // files are not looked at for every connection
+        Assert.Equal(first, await HashAsync()); // the files are not checked on every connection
         clock.Advance(TimeSpan.FromSeconds(10));
         var second = await HashAsync();
         Assert.NotEqual(first, second);
@@ -160,7 +160,7 @@ public sealed class RelayServerTests
     public async Task A_certificate_behind_a_link_is_renewed_too()
     {
         Assert.SkipWhen(OperatingSystem.IsWindows(), "needs the right to make links");
-        using TemporaryFolder links = new(), first = new(), second = new(); // the way in which Kubernetes mounts secrets
+        using TemporaryFolder links = new(), first = new(), second = new(); // mimics how Kubernetes mounts secrets
         first.WriteCertificate("localhost");
         second.WriteCertificate("localhost", DateTime.UtcNow.AddMinutes(1));
         string data = links.PathOf("data"), certificate = links.PathOf("certificate.pem"), key = links.PathOf("key.pem");
@@ -199,7 +199,7 @@ public sealed class RelayServerTests
         listener.SetMeasurementEventCallback<int>((i, value, _, _) => counted.Add((i.Name, null, value)));
         listener.Start();
         listener.RecordObservableInstruments();
-        // Relays of other tests count, too.
+        // The listener also sees the relays of other tests.
         Assert.Contains(counted, static c => c is ("mosaik.relay.nodes", null, 1));
         Assert.Contains(counted, static c => c is ("mosaik.relay.frames", null, 1));
         Assert.Contains(counted, static c => c is ("mosaik.relay.bytes", null, 5));
@@ -217,7 +217,7 @@ public sealed class RelayServerTests
         socket.Bind(new IPEndPoint(IPAddress.Loopback, 0));
         byte[] transaction = RandomNumberGenerator.GetBytes(12), request = new byte[StunBinding.RequestLength], response = new byte[100];
         StunBinding.WriteRequest(request, transaction);
-        var service = new IPEndPoint(IPAddress.Loopback, ping.AddressPort!.Value); // just compared
+        var service = new IPEndPoint(IPAddress.Loopback, ping.AddressPort!.Value); // asserted above
         await socket.SendToAsync("no request"u8.ToArray(), service);
         await socket.SendToAsync(request, service);
         var length = await socket.ReceiveAsync(response).WaitAsync(BusyMachine.Patience);
@@ -231,7 +231,7 @@ public sealed class RelayServerTests
         Assert.SkipUnless(OperatingSystem.IsLinux(), "elsewhere the machine has one address on loopback");
         await using var relay = await RelayServer.StartAsync(Options with { Listen = [new(IPAddress.Any, 0)], AddressPort = 0 });
         using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
-        await socket.ConnectAsync(new IPEndPoint(IPAddress.Parse("127.0.0.2"), relay.AddressPort!.Value)); // answers of others do not arrive
+        await socket.ConnectAsync(new IPEndPoint(IPAddress.Parse("127.0.0.2"), relay.AddressPort!.Value)); // filters other sources
         byte[] transaction = RandomNumberGenerator.GetBytes(12), request = new byte[StunBinding.RequestLength], response = new byte[100];
         StunBinding.WriteRequest(request, transaction);
         await socket.SendAsync(request);
@@ -247,7 +247,7 @@ public sealed class RelayServerTests
         await using var node = QuicEndpoint.Bind(new QuicOptions { IdentitySeed = new byte[32], BindEndPoints = [new(IPAddress.Loopback, 0)] });
         var refusal = await Assert.ThrowsAsync<QuicException>(
             async () => await node.ConnectAsync(new IPEndPoint(IPAddress.Loopback, port), Node.IdOf(1), ["/iroh-qad/0"]).AsTask().WaitAsync(BusyMachine.Patience));
-        Assert.Equal((true, NoCommonProtocol), (refusal.CloseInfo!.IsRemote, refusal.CloseInfo.Code)); // it did not give up by itself
+        Assert.Equal((true, NoCommonProtocol), (refusal.CloseInfo!.IsRemote, refusal.CloseInfo.Code)); // a refusal, not a timeout
     }
 
     [Fact]
@@ -275,7 +275,7 @@ public sealed class RelayServerTests
     {
         using var probe = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
         probe.Bind(new IPEndPoint(IPAddress.Loopback, 0));
-        return ((IPEndPoint)probe.LocalEndPoint!).Port; // bound, and free again
+        return ((IPEndPoint)probe.LocalEndPoint!).Port; // free once the probe is disposed
     }
 
     [Fact]
@@ -284,7 +284,7 @@ public sealed class RelayServerTests
         using var folder = new TemporaryFolder();
         var (certificate, key) = folder.WriteCertificate("relay.example");
         var text = await File.ReadAllTextAsync(certificate);
-        await File.WriteAllTextAsync(certificate, text, System.Text.Encoding.Unicode); // as Windows' editor and shell write it
+        await File.WriteAllTextAsync(certificate, text, System.Text.Encoding.Unicode); // UTF-16, as Windows tools write it
         await using var relay = await RelayServer.StartAsync(Options with { CertificateFile = certificate, KeyFile = key });
         Assert.Equal($"https://relay.example:{relay.EndPoints[0].Port}/", Assert.Single(relay.Urls).AbsoluteUri);
     }
@@ -306,12 +306,12 @@ public sealed class RelayServerTests
     public async Task A_relay_that_is_not_there_is_no_error()
     {
         using var keptPort = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
-        keptPort.Bind(new IPEndPoint(IPAddress.Loopback, 0)); // nobody else takes it, and nobody listens
+        keptPort.Bind(new IPEndPoint(IPAddress.Loopback, 0)); // reserves the port without listening
         var url = new Uri($"http://{keptPort.LocalEndPoint}/");
         Assert.NotNull((await RelayProbe.PingAsync(url)).Failure);
         await using var node = new Node(1, url);
-        Assert.NotEmpty((await node.Inbox.UntilAsync<RelayClientState.Connecting>(node.Client, static s => s.Failure is not null)).Failure!); // just seen
-        Assert.True(node.Client.TrySend(node.Id, Ecn.NotEct, 0, "x"u8)); // waits
+        Assert.NotEmpty((await node.Inbox.UntilAsync<RelayClientState.Connecting>(node.Client, static s => s.Failure is not null)).Failure!); // checked
+        Assert.True(node.Client.TrySend(node.Id, Ecn.NotEct, 0, "x"u8)); // queued until connected
     }
 
     [Fact]
@@ -342,7 +342,7 @@ public sealed class RelayServerTests
         Assert.SkipWhen(!Socket.OSSupportsIPv6, "needs IPv6");
         int port;
         await using (var first = await RelayServer.StartAsync(Options with { Listen = [new(IPAddress.IPv6Any, 0)] }))
-            port = first.EndPoints[0].Port; // free again, for both
+            port = first.EndPoints[0].Port; // free in both families after disposal
         IPEndPoint[] both = [new(IPAddress.Any, port), new(IPAddress.IPv6Any, port)];
         await using var relay = await RelayServer.StartAsync(Options with { Listen = both, AddressPort = 0 });
         Assert.NotNull((await RelayProbe.PingAsync(new Uri($"http://127.0.0.1:{port}/"))).Latency);
@@ -351,7 +351,7 @@ public sealed class RelayServerTests
 
     internal static Uri UrlOf(RelayServer relay) => new($"http://{relay.EndPoints[0]}/");
 
-    /// <summary>What a relay shows to who connects.</summary>
+    /// <summary>Returns the hash of the certificate that the relay presents.</summary>
     private static async Task<string?> CertificateHashAsync(Uri url)
     {
         string? seen = null;

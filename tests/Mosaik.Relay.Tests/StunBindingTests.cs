@@ -40,7 +40,9 @@ public sealed class StunBindingTests
         Assert.Equal(IPEndPoint.Parse(seen), found);
     }
 
-    /// <summary>CHANGE-REQUEST of RFC 5780, which wants an answer from elsewhere; then USERNAME and SOFTWARE, which change nothing.</summary>
+    /// <summary>
+    /// The first request has the unsupported CHANGE-REQUEST of RFC 5780. The second has USERNAME and SOFTWARE, which are ignored.
+    /// </summary>
     [Theory]
     [InlineData("000100082112a442b7e7a701bc34d686fa87dfae0003000400000006", "0111002421")]
     [InlineData("000100102112a442b7e7a701bc34d686fa87dfae00060002616200008022000178000000", "0101000c21")]

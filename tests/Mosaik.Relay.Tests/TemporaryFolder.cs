@@ -8,10 +8,9 @@ internal sealed class TemporaryFolder : IDisposable
 {
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("mosaik-relay-");
 
-    /// <summary>Where something in the folder is.</summary>
     public string PathOf(string name) => Path.Combine(_folder.FullName, name);
 
-    /// <summary>Writes a certificate that a host has given itself, in place of the one before.</summary>
+    /// <summary>Writes a self-signed certificate and its key, replacing any previous files.</summary>
     public (string Certificate, string Key) WriteCertificate(string host, DateTime? written = null)
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);

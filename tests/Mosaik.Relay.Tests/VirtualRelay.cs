@@ -4,27 +4,24 @@ using Mosaik.Relay.Protocol;
 
 namespace Mosaik.Relay.Tests;
 
-/// <summary>The cores of a relay and of its nodes, connected by messages that take no time, under a clock that the test moves.</summary>
+/// <summary>Simulates a relay server core and its client cores in virtual time. Messages are delivered instantly.</summary>
 internal sealed class VirtualRelay(ulong seed, long maxWaitingBytes = 1 << 30, int? bytesPerSecond = null)
 {
     private readonly SeededRandom _random = new(seed);
 
-    /// <summary>The time.</summary>
     public TimeSpan Now { get; private set; }
 
     /// <summary>Whether nodes can connect.</summary>
     public bool IsUp { get; set; } = true;
 
-    /// <summary>Who may.</summary>
+    /// <summary>Decides which nodes the relay admits.</summary>
     public Func<RelayId, bool> IsAllowed { get; set; } = static _ => true;
 
-    /// <summary>The relay.</summary>
     public RelayServerCore Core { get; private set; } = new(new SeededRandom(~seed), maxWaitingBytes, bytesPerSecond);
 
-    /// <summary>The nodes.</summary>
     public List<VirtualNode> Nodes { get; } = [];
 
-    /// <summary>A new node.</summary>
+    /// <summary>Adds a node and runs its first connection attempt.</summary>
     public VirtualNode Add(byte key, bool knowsStatus = false)
     {
         var node = new VirtualNode(this, key, knowsStatus, new RelayClientCore(_random, Now));
@@ -33,7 +30,7 @@ internal sealed class VirtualRelay(ulong seed, long maxWaitingBytes = 1 << 30, i
         return node;
     }
 
-    /// <summary>Lets time pass, from one thing to do to the next.</summary>
+    /// <summary>Advances time, processing messages and timeouts as they become due.</summary>
     public void Run(TimeSpan time)
     {
         var end = Now + time;
@@ -54,7 +51,7 @@ internal sealed class VirtualRelay(ulong seed, long maxWaitingBytes = 1 << 30, i
         Now = end;
     }
 
-    /// <summary>The relay ends, and another one takes its place.</summary>
+    /// <summary>Announces a restart and replaces the server core.</summary>
     public void Restart()
     {
         Core.AnnounceRestart();
@@ -62,7 +59,7 @@ internal sealed class VirtualRelay(ulong seed, long maxWaitingBytes = 1 << 30, i
         Core = new RelayServerCore(_random, maxWaitingBytes, bytesPerSecond);
     }
 
-    /// <summary>The relay's part of a new connection.</summary>
+    /// <summary>Starts the server side of a handshake.</summary>
     public RelayServerHandshake Accept() => new(_random, IsAllowed);
 
     private sealed class SeededRandom(ulong seed) : RandomSource
@@ -91,32 +88,32 @@ internal sealed class VirtualNode : IRelayConnection
 
     public ReadOnlySpan<byte> Id => _key.PublicKey.Span;
 
-    /// <summary>The connection as the relay has it; null without one.</summary>
+    /// <summary>The server side of this node's connection, or null while disconnected.</summary>
     public RelayServerClient? Client { get; private set; }
 
-    /// <summary>When the node has tried to connect.</summary>
+    /// <summary>The times of the node's connection attempts.</summary>
     public List<TimeSpan> Attempts { get; } = [];
 
-    /// <summary>What has come, datagrams as their first byte.</summary>
+    /// <summary>The type and first payload byte of each received frame.</summary>
     public List<(RelayFrameType Type, int Value)> Received { get; } = [];
 
-    /// <summary>Who has sent the last datagrams, as the relay says.</summary>
+    /// <summary>The source id of the last datagram frame received.</summary>
     public byte[] Source { get; private set; } = [];
 
-    /// <summary>Whether the node reads; the relay waits to write otherwise.</summary>
+    /// <summary>Whether the node reads. If false, its messages stay queued at the relay.</summary>
     public bool Reads { get; set; } = true;
 
-    /// <summary>Whether the network carries what the node writes.</summary>
+    /// <summary>Whether the node's messages reach the relay.</summary>
     public bool Writes { get; set; } = true;
 
-    /// <summary>Why the relay has ended connections.</summary>
+    /// <summary>The reasons for which the relay aborted this node's connections.</summary>
     public List<string> Aborted { get; } = [];
 
     public bool Send(VirtualNode to, byte datagram) =>
         Core.TrySend(RelayMessage.OfDatagrams(to.Id, Ecn.NotEct, 0, [datagram]), 1, _relay.Now);
 
-    /// <summary>Does what can be done now.</summary>
-    /// <returns>Whether there was anything.</returns>
+    /// <summary>Connects if an attempt is due, or transfers at most one message in each direction.</summary>
+    /// <returns>Whether any work was done.</returns>
     public bool Move()
     {
         if (Client is not null && !Core.IsOpen)
@@ -155,7 +152,7 @@ internal sealed class VirtualNode : IRelayConnection
         if (relay.Client is not { } id)
         {
             node.Receive(refusal);
-            Core.OnRefused(node.Problem!, _relay.Now); // the relay has said why
+            Core.OnRefused(node.Problem!, _relay.Now); // set by the refusal
             return;
         }
 
@@ -176,7 +173,7 @@ internal sealed class VirtualNode : IRelayConnection
             return false;
         Core.OnWritten();
         if (Writes)
-            _server!.Receive(client, message, _relay.Now); // there is a client
+            _server!.Receive(client, message, _relay.Now); // set while connected
         else
             message.Release();
         return true;
@@ -203,7 +200,7 @@ internal sealed class VirtualNode : IRelayConnection
 
     private void Disconnect()
     {
-        _server!.Remove(Client!); // both are there, or neither
+        _server!.Remove(Client!); // both are set while connected
         Client = null;
     }
 }

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Mosaik.Relay.Tests;
 
-/// <summary>The warnings of a relay, one after the other.</summary>
+/// <summary>A logger that queues a relay's warnings for a test to read.</summary>
 internal sealed class Warnings : ILoggerFactory, ILogger
 {
     private readonly Channel<string> _lines = Channel.CreateUnbounded<string>();
@@ -24,6 +24,6 @@ internal sealed class Warnings : ILoggerFactory, ILogger
 
     public void Dispose()
     {
-        // There is nothing to give back.
+        // There is nothing to release.
     }
 }

@@ -1,6 +1,6 @@
 namespace Mosaik.Waiting.Tests;
 
-/// <summary>What is started in a call and outlives it sees nothing of the caller's context.</summary>
+/// <summary>Background tasks and timers do not inherit the execution context of the caller that starts them.</summary>
 public sealed class CallerContextTests
 {
     private static readonly AsyncLocal<string?> Request = new();

@@ -1,6 +1,6 @@
 namespace Mosaik.Waiting.Tests;
 
-/// <summary>A reader that continues behind the loop that posted to it.</summary>
+/// <summary>Tests continuation chaining: a reader resumes on the thread of the loop that posted to it, once that loop waits again.</summary>
 public sealed class ContinuationChainTests
 {
     [Fact]
@@ -97,7 +97,7 @@ public sealed class ContinuationChainTests
         var reading = output.ReadAsync().AsTask();
         Assert.True(output.TryPostLast(3));
         Assert.Equal(3, await reading.WaitAsync(BusyMachine.Patience));
-        Assert.True(output.TryPostLast(4)); // nobody waits: it is stored
+        Assert.True(output.TryPostLast(4)); // no reader is waiting, so the item is queued
         Assert.False(output.TryPostLast(5));
         Assert.Equal(4, await output.ReadAsync());
     }

@@ -14,7 +14,7 @@ public sealed class InvariantTests
     }
 #else
     [Fact]
-    public void A_release_does_not_even_ask()
+    public void A_release_build_does_not_evaluate_the_condition()
     {
         var asked = 0;
         Invariant.Holds(++asked < 0);

@@ -178,8 +178,7 @@ public sealed class MailboxTests
     [Fact]
     public void Does_not_allocate_in_steady_state()
     {
-        // All on this thread: a scheduler that runs a task inline when asked to is not involved, because no wait
-        // outlives its call; waits in line are covered by pooling, which the second half measures.
+        // Covers only operations that complete synchronously. The next test measures pending waits, which are pooled.
         var mailbox = new Mailbox<long>(8);
         void Round()
         {

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Time.Testing;
 
 namespace Mosaik.Waiting.Tests;
 
-/// <summary>No continuation leaves the given scheduler, whatever the flags of the await and the end of the wait.</summary>
+/// <summary>Continuations always run on the given scheduler, regardless of <c>ConfigureAwait</c> and of how the wait completes.</summary>
 public sealed class SchedulerTests
 {
     [Theory]
@@ -71,7 +71,7 @@ public sealed class SchedulerTests
         };
         scheduler.RunAll();
 
-        // The ends come from other threads, so that staying put is not luck.
+        // Complete the waits from other threads, so that a continuation cannot run on the right thread by accident.
         void FromAnotherThread(Action action)
         {
             var thread = new Thread(() => action());

@@ -137,8 +137,8 @@ public sealed class SignalTests
             _ = signal.WaitAsync(TimeSpan.FromSeconds(1)).AsTask();
         });
 
-        // The callback of an earlier wait comes now. Where it starts the timer for what is left, the wait ends and another one
-        // begins, unless that has to wait for the callback.
+        // Fire a stale timer callback. While it re-arms the timer for the remaining time, another thread completes the wait and starts a
+        // new one, unless the callback blocks that thread.
         time.Changing = () =>
         {
             time.Changing = null;
@@ -150,7 +150,7 @@ public sealed class SignalTests
         Assert.Equal(TimeSpan.FromSeconds(1), time.Due);
     }
 
-    /// <summary>One timer, which fires when the test says so.</summary>
+    /// <summary>A frozen clock with one timer, which the test fires manually.</summary>
     private sealed class StoppedTimeProvider : TimeProvider, ITimer
     {
         private TimerCallback? _callback;
@@ -168,7 +168,7 @@ public sealed class SignalTests
             return this;
         }
 
-        public void Fire() => _callback!(_state); // made by the first wait
+        public void Fire() => _callback!(_state); // set by the first wait
 
         public bool Change(TimeSpan dueTime, TimeSpan period)
         {

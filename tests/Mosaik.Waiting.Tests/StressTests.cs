@@ -2,7 +2,7 @@ using CsCheck;
 
 namespace Mosaik.Waiting.Tests;
 
-/// <summary>Real threads, many of them, and a model.</summary>
+/// <summary>Multithreaded stress tests of the waiting primitives, and a model-based test of the mailbox.</summary>
 public sealed class StressTests
 {
     [Theory]
@@ -183,7 +183,7 @@ public sealed class StressTests
         }
     }
 
-    /// <summary>Random operations against a queue with a line of writers and a pending reader.</summary>
+    /// <summary>Compares the mailbox under random operations with a model: a queue, a list of blocked writers and a pending reader.</summary>
     [Fact]
     public void Behaves_like_its_model() =>
         Gen.Select(Gen.Int[1, 4], Gen.Int[0, 7].Array[0, 80]).ForAll((capacity, operations) =>

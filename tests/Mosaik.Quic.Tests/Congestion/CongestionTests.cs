@@ -17,7 +17,7 @@ public sealed class CongestionTests
         return rtt;
     }
 
-    /// <summary>Fills the window, then has all of it acknowledged one round trip later, in one ACK frame per two packets.</summary>
+    /// <summary>Fills the window, then acknowledges all of it one round trip later, with one ACK frame per two packets.</summary>
     internal static TimeSpan Round(CongestionController c, TimeSpan now, RttEstimator rtt)
     {
         var packets = (int)(c.Available / c.MaxDatagramSize);
@@ -139,7 +139,7 @@ public sealed class CongestionTests
     [InlineData(false)]
     public void Many_acks_before_the_next_packet_do_not_look_idle(bool cubic)
     {
-        // A receive drain delivers the ACKs of a whole window at once; the last ones see almost nothing in flight.
+        // One receive batch delivers the ACKs of a whole window, so almost nothing is in flight when the last ones are processed.
         var c = Create(cubic);
         Round(c, T0, Rtt(100));
         Assert.Equal(24_000, c.Window);

@@ -3,7 +3,7 @@ using Mosaik.Quic.Recovery;
 
 namespace Mosaik.Quic.Tests.Congestion;
 
-/// <summary>The figures of RFC 9438.</summary>
+/// <summary>Checks CUBIC against the formulas of RFC 9438.</summary>
 public sealed class CubicTests
 {
     private const int Mss = 1200;
@@ -49,8 +49,8 @@ public sealed class CubicTests
             now = CongestionTests.Round(c, now, rtt);
             var t = (now - epoch).TotalSeconds;
             var expected = 0.4 * Math.Pow(t + 0.1 - k, 3) + 320;
-            // Per round trip the window makes up 1 − 1/e of its distance to the target; the first one belongs to Reno, since
-            // W(0) is the window itself (§4.3).
+            // Each round trip closes 1 − 1/e of the window's distance to the target. The first round trip is in the Reno-friendly region,
+            // because W(0) equals the window (§4.3).
             double lag = t < 2 ? 8 : 4;
             Assert.InRange(c.Window / (double)Mss, Math.Max(224, expected - lag), expected + 0.5);
             Assert.True(c.Window >= last);
@@ -103,7 +103,7 @@ public sealed class CubicTests
             now = CongestionTests.Round(c, now, rtt);
             Assert.InRange(c.Window / (double)Mss, 14 + round * alpha * 0.9, 14 + round * alpha + 0.01);
         }
-        // Once back at the old window, Reno's own step: one datagram per round trip.
+        // After reaching the old maximum, the window grows at Reno's rate of one datagram per round trip.
         while (c.Window < 21 * Mss)
             now = CongestionTests.Round(c, now, rtt);
         var before = c.Window;
@@ -145,7 +145,7 @@ public sealed class CubicTests
         Assert.InRange(idle.Window, busy.Window - 2 * Mss, busy.Window + 2 * Mss);
         Assert.True(busy.Window < 320 * Mss);          // a minute more would have taken it far beyond the plateau
 
-        // Silence without any packet does not count either.
+        // A period without any packets does not advance the curve either.
         now1 += TimeSpan.FromMinutes(1);
         for (var i = 0; i < 5; i++)
         {

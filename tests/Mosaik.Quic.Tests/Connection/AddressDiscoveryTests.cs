@@ -14,7 +14,7 @@ public sealed class AddressDiscoveryTests
     public void A_client_is_told_where_it_is_seen_and_again_when_that_changes(string kind)
     {
         using var certificate = NewCertificate(kind);
-        // Longer than a server may send to an address that is not proved.
+        // The certificate chain exceeds the anti-amplification limit for an unvalidated address.
         var (world, client, server, asking) = Ask(CertifiedKey.From(certificate, Enumerable.Repeat(certificate, 12)));
         world.RunUntil(() => asking.Core.ObservedAddress is not null);
         Assert.Equal(client.Address, asking.Core.ObservedAddress);
@@ -104,7 +104,7 @@ public sealed class AddressDiscoveryTests
     private static X509Certificate2 NewCertificate(string kind)
     {
         using var curve = ECDsa.Create(kind == "P-384" ? ECCurve.NamedCurves.nistP384 : ECCurve.NamedCurves.nistP256);
-        using var rsa = RSA.Create(2048);   // makes its key only when it is used
+        using var rsa = RSA.Create(2048);   // generates its key lazily
         var request = kind == "RSA"
             ? new CertificateRequest("CN=relay.test", rsa, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1)
             : new CertificateRequest("CN=relay.test", curve, HashAlgorithmName.SHA256);

@@ -26,13 +26,13 @@ public sealed class CloseTests
         (var world, var clientNode, var server, var client, var peer) = Scenarios.Connected();
         peer.ReadsAtOnce = false;
         var id = client.Open();
-        client.Write(id, Scenarios.Bytes(200_000));     // more than the first window: some is under way, some not sent
+        client.Write(id, Scenarios.Bytes(200_000));     // exceeds the initial window: some data is in flight, some is unsent
         world.RunFor(0.012);
         Assert.True(clientNode.Settings.Connection.Buffers.Outstanding > 0);
         client.Close();
         world.RunUntil(() => client.Drained && peer.Drained, 5);
         Assert.Equal(0, clientNode.Settings.Connection.Buffers.Outstanding);
-        // What was received stays readable, and goes back with the reading.
+        // Received data stays readable, and reading it returns its buffers to the pool.
         Assert.True(server.Settings.Connection.Buffers.Outstanding > 0);
         peer.ReadAll(id);
         Assert.NotEmpty(peer.Received[id]);
@@ -122,7 +122,7 @@ public sealed class CloseTests
     {
         (var world, var clientNode, var server, var client, var peer) = Scenarios.Connected();
         world.RunFor(1);
-        // The close is lost; the other side keeps talking.
+        // The close is lost, so the server keeps sending.
         world.Filter = d => d.From.Port != 1000;
         client.Close(5, "x");
         world.Settle();

@@ -8,8 +8,8 @@ using Mosaik.Quic.Tests.Tls;
 namespace Mosaik.Quic.Tests.Connection;
 
 /// <summary>
-/// Two endpoint cores joined without a network or a queue: every datagram is handled from the buffer it was written to.
-/// Nothing of the harness allocates, so that what the cores allocate can be measured.
+/// Two endpoint cores connected without a network or queue: each datagram is processed in the buffer it was written to. The harness does
+/// not allocate, so tests can measure the allocations of the cores.
 /// </summary>
 internal sealed class DirectPair : IDisposable
 {
@@ -55,7 +55,7 @@ internal sealed class DirectPair : IDisposable
         Assert.True(core.IsHandshakeConfirmed);
     }
 
-    /// <summary>One turn of each side, a hundred microseconds of time.</summary>
+    /// <summary>Advances time by 100 microseconds and runs one turn of each endpoint.</summary>
     public void Step()
     {
         Now += TimeSpan.FromMicroseconds(100);

@@ -1,6 +1,6 @@
 namespace Mosaik.Quic.Tests.Connection;
 
-/// <summary>Connections on paths that mark, clear marks, or drop what is marked.</summary>
+/// <summary>Connections on paths that set ECN marks, clear them, or drop marked packets.</summary>
 public sealed class EcnTests
 {
     [Fact]
@@ -37,7 +37,7 @@ public sealed class EcnTests
         Assert.True(client.Core.Recovery.Congestion.IsSlowStart, "the window stays reduced");
     }
 
-    /// <summary>A receiver whose buffer is full, or that was not scheduled.</summary>
+    /// <summary>Simulates a receiver whose buffer is full or whose thread was not scheduled.</summary>
     [Fact]
     public void A_burst_of_losses_is_no_reason_to_stop_marking()
     {
@@ -47,7 +47,7 @@ public sealed class EcnTests
         Assert.False(client.Core.Recovery.Congestion.Ecn.HasFailed);
     }
 
-    /// <summary>What two processors hand on can change its order.</summary>
+    /// <summary>Packets that are handled by two CPUs can be reordered.</summary>
     [Fact]
     public void First_marked_packets_that_are_overtaken_are_no_reason_to_stop_marking()
     {

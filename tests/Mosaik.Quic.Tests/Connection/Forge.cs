@@ -7,15 +7,15 @@ namespace Mosaik.Quic.Tests.Connection;
 /// <summary>Writes the frames of a forged packet.</summary>
 internal delegate void FrameSource(ref FrameWriter writer);
 
-/// <summary>Makes authentic packets a real peer would not send, with the keys of one side of a connection.</summary>
+/// <summary>Forges packets that a well-behaved peer would not send, protected with the real keys of one side of a connection.</summary>
 internal static class Forge
 {
-    /// <summary>Far above what the real sender uses, so that no number is used twice.</summary>
+    /// <summary>Keeps forged packet numbers far above those of the real sender, so that no number is used twice.</summary>
     private const ulong NumberOffset = 5000;
 
     private static ulong Next;
 
-    /// <summary>A packet as if <paramref name="from"/> had sent it.</summary>
+    /// <summary>Builds a packet as if <paramref name="from"/> had sent it.</summary>
     public static byte[] Packet(Peer from, ReadOnlySpan<byte> payload, EncryptionLevel level = EncryptionLevel.OneRtt,
         byte reservedBits = 0, int padTo = 0, ulong? number = null, bool? phase = null, PacketKeys? keys = null)
     {
@@ -38,7 +38,7 @@ internal static class Forge
         return packet[..length];
     }
 
-    /// <summary>The bytes of frames.</summary>
+    /// <summary>Returns the encoded frames that <paramref name="source"/> writes.</summary>
     public static byte[] Frames(FrameSource source)
     {
         var bytes = new byte[1400];

@@ -164,7 +164,7 @@ public sealed class HandshakeTests
         var world = new World();
         var client = world.Add("10.0.0.1:1000");
         var server = world.Add("10.0.0.2:2000");
-        // All server datagrams with a Handshake packet are lost until the limit is used up; only then a probe helps.
+        // The server's datagrams are lost until it reaches the anti-amplification limit, so only a client probe can unblock it.
         long credit = 3600;
         var clientProbed = false;
         var sentByClient = 0;

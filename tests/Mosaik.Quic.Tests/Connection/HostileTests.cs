@@ -4,12 +4,10 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Tests.Connection;
 
-/// <summary>
-/// Every way to break the protocol ends the connection with the code RFC 9000 names.
-/// </summary>
+/// <summary>Each protocol violation closes the connection with the error code that RFC 9000 specifies.</summary>
 public sealed class HostileTests
 {
-    /// <summary>1-RTT payloads of a client and what a server answers.</summary>
+    /// <summary>Invalid 1-RTT payloads from a client, with the error code expected from the server.</summary>
     public static TheoryData<string, string, ulong> ClientPayloads => new()
     {
         { "frame type 0x1f", "1f", 0x07 },
@@ -54,7 +52,7 @@ public sealed class HostileTests
         world.Send(new Datagram(world.Nodes[0].Address, server.Address, packet));
         world.RunUntil(() => peer.Closed, 1, what);
         AssertOurs(peer, code, what);
-        // The other side hears of it.
+        // The client receives the close.
         world.RunUntil(() => client.Closed, 1, what);
     }
 
@@ -65,7 +63,7 @@ public sealed class HostileTests
         var clientNode = world.Add("10.0.0.1:1000");
         var server = world.Add("10.0.0.2:2000");
         var client = clientNode.Connect(server);
-        // Bytes far behind the ClientHello, with a gap before them; the ClientHello follows and completes the level.
+        // CRYPTO data at an offset far beyond the ClientHello. The ClientHello arrives afterwards and completes the encryption level.
         var frames = Forge.Frames((ref FrameWriter w) =>
         {
             w.TryBeginCrypto(3000, 10, out var data);
@@ -77,7 +75,7 @@ public sealed class HostileTests
         AssertOurs(server.Peers[0], (ulong)QuicError.ProtocolViolation);
     }
 
-    /// <summary>1-RTT payloads of a server and what a client answers.</summary>
+    /// <summary>Invalid 1-RTT payloads from a server, with the error code expected from the client.</summary>
     public static TheoryData<string, string, ulong> ServerPayloads => new()
     {
         { "empty NEW_TOKEN", "0700", 0x07 },
@@ -105,7 +103,7 @@ public sealed class HostileTests
     [InlineData("0701aa")]                                      // NEW_TOKEN
     [InlineData("06000d" + "04000009" + "000000000000000000")]   // NewSessionTicket
     [InlineData("1e")]                                          // HANDSHAKE_DONE again
-    [InlineData("1b0000000000000001")]                          // PATH_RESPONSE nobody asked for
+    [InlineData("1b0000000000000001")]                          // unsolicited PATH_RESPONSE
     [InlineData("03000000000a0b0c")]                            // ACK with ECN counts
     [InlineData("00000000")]                                    // nothing but padding
     public void Harmless_frames_of_a_server_are_tolerated(string payload)
@@ -168,7 +166,7 @@ public sealed class HostileTests
     public void Empty_payload_is_a_protocol_violation()
     {
         (var world, _, var server, var client, var peer) = Scenarios.Connected();
-        // Four bytes of packet number and nothing else is the smallest packet that can be opened.
+        // The smallest packet that can be decrypted has a four-byte packet number and no payload.
         Send(world, server, Forge.Packet(client, default));
         world.RunUntil(() => peer.Closed, 1);
         AssertOurs(peer, 0x0a);
@@ -247,8 +245,7 @@ public sealed class HostileTests
         (var world, _, var server, var client, var peer) = Scenarios.Connected();
         world.RunFor(0.2);
         var good = Forge.Packet(client, [0x01]);
-        // A Handshake packet cannot be opened any more and is skipped by its length; the short one behind names another
-        // id.
+        // The Handshake packet can no longer be decrypted and is skipped. The short-header packet after it has a different connection id.
         var datagram = new byte[60 + good.Length];
         var layout = PacketHeaderWriter.WriteLong(datagram, PacketType.Handshake,
             ConnectionId.FromUInt64(peer.Core.LocalIds[0].AsUInt64), client.Core.LocalInitialId, default, 2, 1, 4);
@@ -347,7 +344,7 @@ public sealed class HostileTests
     public void Acknowledging_a_skipped_number_is_found_out()
     {
         (var world, _, var server, var client, var peer) = Scenarios.Connected();
-        // Enough packets of the server that at least one number of [0, 64) was left out.
+        // Make the server send enough packets to skip at least one packet number in [0, 64).
         for (var i = 0; i < 80; i++)
         {
             var id = peer.Open(bidirectional: false);
@@ -378,7 +375,7 @@ public sealed class HostileTests
             w.TryWritePing();
         });
         server.Receive(new Datagram(clientNode.Address, server.Address, Forge.Packet(client, frames, number: Number - 1)));
-        world.RunFor(1);    // time stands still while an acknowledgement is due that cannot be sent
+        world.RunFor(1);    // would livelock if an acknowledgement stayed due but could not be sent
         Assert.False(peer.Core.Level(EncryptionLevel.OneRtt).Space.Acks.IsPending);
         Assert.False(peer.Closed);
     }
@@ -389,7 +386,7 @@ public sealed class HostileTests
         (var world, var clientNode, var server, var client, var peer) = Scenarios.Connected();
         world.RunFor(0.2);
         world.Filter = d => d.From.Port == 1000;
-        // Each gap in the numbers asks for an acknowledgement at once.
+        // Each gap in the packet numbers triggers an immediate acknowledgement.
         var largest = 0;
         for (ulong n = 0; n < 100_000 && !peer.Closed; n++)
         {

@@ -177,7 +177,9 @@ public sealed class KeyUpdateTests
         Assert.Equal(Scenarios.Bytes(length), client.Received[id]);
     }
 
-    /// <summary>The client's keys move on without the client knowing: a flip of the peer, packet by packet.</summary>
+    /// <summary>
+    /// Delivers a forged packet in the next key phase, so that the server sees a key update while the real client keeps its keys.
+    /// </summary>
     private static void Flip(World world, Node server, Peer client, ulong number)
     {
         using var keys = client.Core.OneRttKeys.Write.NextGeneration();

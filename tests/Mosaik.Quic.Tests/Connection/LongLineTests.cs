@@ -3,12 +3,12 @@ using Mosaik.Quic.Streams;
 
 namespace Mosaik.Quic.Tests.Connection;
 
-/// <summary>Bulk data over lines with long round trips, by the clock of the world.</summary>
+/// <summary>Bulk transfers over high-latency links, in simulated time.</summary>
 public sealed class LongLineTests
 {
     private static readonly byte[] Seed = new byte[32];
 
-    /// <summary>A receiver of much sends thousands of acknowledgements. They do not use up the pace of its own messages.</summary>
+    /// <summary>A bulk receiver sends thousands of acknowledgements, which must not consume the pacing budget of its own messages.</summary>
     [Fact]
     public void Who_receives_much_is_heard_at_once()
     {
@@ -124,7 +124,7 @@ public sealed class LongLineTests
         Assert.InRange(receiver.Core.BufferedReceiveBytes, 1_000_000UL, 1_250_000UL);
     }
 
-    /// <summary>What an overflowing queue does to a large window: more gaps than a peer may leave in a small one.</summary>
+    /// <summary>A queue overflow in a large window leaves more gaps than are permitted in a small window.</summary>
     [Fact]
     public void A_grown_window_survives_the_loss_of_every_other_packet()
     {
@@ -188,7 +188,7 @@ public sealed class LongLineTests
         return (receiver.BytesRead - before) * 8 / seconds / 1_000_000;
     }
 
-    /// <summary>Both ends are made from public options, so that their defaults count.</summary>
+    /// <summary>Configures both endpoints from the public options, so that the production defaults apply.</summary>
     private static (World World, Node Client, Node Server, Peer ClientPeer, Peer ServerPeer) Connected(
         double milliseconds, double megabitsPerSecond, QuicOptions? options = null)
     {
@@ -205,7 +205,7 @@ public sealed class LongLineTests
         return connected;
     }
 
-    /// <summary>Keeps a stream full.</summary>
+    /// <summary>Keeps the send buffer of a stream full.</summary>
     private sealed class Flow
     {
         private static readonly byte[] Chunk = new byte[65_536];

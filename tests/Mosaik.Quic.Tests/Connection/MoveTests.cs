@@ -6,7 +6,7 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Tests.Connection;
 
-/// <summary>A client goes on at another address of its server.</summary>
+/// <summary>A client migrates to another address of its server.</summary>
 public sealed class MoveTests
 {
     private static readonly IPEndPoint Other = IPEndPoint.Parse("10.0.5.2:2500");
@@ -14,7 +14,7 @@ public sealed class MoveTests
 
     [Theory]
     [InlineData(false, 0)]
-    [InlineData(true, 0)]       // the client appears at another address on the new way, too
+    [InlineData(true, 0)]       // the client also has a different address on the new path
     [InlineData(false, 0.1)]
     [InlineData(true, 0.1)]
     [Slow]
@@ -30,7 +30,7 @@ public sealed class MoveTests
             {
                 if (d.To.Equals(Other))
                     d.From = clientThere;
-                // Each address sees ids of its own (RFC 9000 §9.5).
+                // No connection id is used for more than one address (RFC 9000 §9.5).
                 if ((d.Bytes[0] & PacketHeader.LongHeaderBit) == 0 && (d.To.Equals(Other) || d.To.Equals(server.Address)))
                 {
                     var id = BinaryPrimitives.ReadUInt64BigEndian(d.Bytes.AsSpan(1));
@@ -51,7 +51,7 @@ public sealed class MoveTests
             world.RunUntil(() => peer.Ended.Contains(up) && client.Ended.Contains(down), 30, "the data of both");
             Assert.Equal(Scenarios.Bytes(250_000), peer.Received[up]);
             Assert.Equal(Scenarios.Bytes(250_000, salt: 3), client.Received[down]);
-            world.RunFor(6);    // a keep-alive, and what it repairs
+            world.RunFor(6);    // time for a keep-alive and the retransmissions that it triggers
             Assert.Equal(clientThere, peer.Core.Path.Remote);
             Assert.Equal(Other.Address, peer.Core.Path.Local);
             Assert.Equal((5, 5), (client.Core.RemoteIds.Count, peer.Core.RemoteIds.Count));
@@ -181,7 +181,7 @@ public sealed class MoveTests
     public void The_answer_has_to_come_back_by_the_new_way()
     {
         (var world, _, var server, var client, _) = Connected();
-        // Somebody swallows what the server sends from its other address.
+        // Drop everything that the server sends from its other address.
         world.Filter = d => !d.From.Equals(Other);
         client.Core.TryMigrate(world.Now, new PathAddress(Other));
         world.RunFor(8);

@@ -2,7 +2,7 @@ using System.Net;
 
 namespace Mosaik.Quic.Tests.Connection;
 
-/// <summary>The host that was dialled gets another address.</summary>
+/// <summary>The server's address changes during a connection.</summary>
 public sealed class MovedServerTests
 {
     private static readonly IPEndPoint There = IPEndPoint.Parse("10.0.5.2:2000");
@@ -27,7 +27,7 @@ public sealed class MovedServerTests
         }
     }
 
-    /// <summary>Behind a router that has got another address nobody is told; the next keep-alive shows it.</summary>
+    /// <summary>When the public address of a NAT changes, neither side is notified. The next keep-alive reveals the change.</summary>
     [Fact]
     public void A_quiet_connection_follows_there_and_back()
     {
@@ -42,7 +42,9 @@ public sealed class MovedServerTests
         Assert.Equal((null, null, 5), (client.CloseInfo, peer.CloseInfo, client.Core.RemoteIds.Count));
     }
 
-    /// <summary>The server replaces ids when it hears that they are retired, which it cannot at its old address.</summary>
+    /// <summary>
+    /// The server replaces connection ids when it learns that they are retired, but it no longer receives packets at its old address.
+    /// </summary>
     [Fact]
     public void A_client_that_has_no_spare_connection_id_follows()
     {
@@ -87,7 +89,7 @@ public sealed class MovedServerTests
             byte[] copy = [.. d.Bytes];
             copy[^1] ^= areDamaged ? (byte)1 : (byte)0;
             clientNode.Receive(new Datagram(There, d.To, copy));    // before the original
-            return !areDamaged;                                     // what is not authentic moves nothing even in silence
+            return !areDamaged;                                     // a corrupted copy must not cause migration even if the original is lost
         };
         peer.Write(peer.Open(), Scenarios.Bytes(20_000), finish: true);
         world.RunFor(10);

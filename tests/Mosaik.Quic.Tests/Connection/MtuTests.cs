@@ -1,6 +1,6 @@
 namespace Mosaik.Quic.Tests.Connection;
 
-/// <summary>Whole connections on paths that carry more than 1200 bytes, or no longer do.</summary>
+/// <summary>Path MTU discovery and black hole detection on complete connections.</summary>
 public sealed class MtuTests
 {
     [Theory]
@@ -13,7 +13,7 @@ public sealed class MtuTests
         (var world, _, _, var client, var peer) = Scenarios.Connected(profile: new NetworkProfile { Mtu = carried });
         Send(world, client, peer, 5_000_000);
         Assert.InRange(client.Core.DatagramSize, expected - 20, expected);
-        // Lost probes say nothing about the load of the path.
+        // Lost MTU probes are not a congestion signal.
         Assert.Equal(0UL, client.Core.Recovery.Congestion.CongestionEvents);
     }
 
@@ -26,7 +26,7 @@ public sealed class MtuTests
             profile: new NetworkProfile { Mtu = 65_000 });
         Send(world, client, peer, 3_000_000);
         Assert.Equal(60_000, client.Core.DatagramSize);
-        Assert.Equal(1200, peer.Core.DatagramSize);     // it has sent nothing worth a probe
+        Assert.Equal(1200, peer.Core.DatagramSize);     // the server has sent too little to start probing
     }
 
     [Fact]
@@ -45,7 +45,7 @@ public sealed class MtuTests
 
     [Theory]
     [InlineData(false)]
-    [InlineData(true)]      // small packets still pass, so that acknowledgements go on
+    [InlineData(true)]      // small packets still pass, so acknowledgements continue
     public void A_route_that_carries_less_does_not_stop_the_data(bool hasSmallTraffic)
     {
         (var world, _, _, var client, var peer) = Scenarios.Connected();

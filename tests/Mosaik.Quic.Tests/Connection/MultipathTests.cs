@@ -44,7 +44,7 @@ public sealed class MultipathTests
         pair.Transfer(pair.Client, 10_000);
         pair.World.RunFor(10);
         Assert.Empty(pair.SentDirectly);
-        pair.World.Send(new Datagram(pair.ServerNode.Address, pair.ClientNode.Address, [0]));   // opens the server's router
+        pair.World.Send(new Datagram(pair.ServerNode.Address, pair.ClientNode.Address, [0]));   // opens the server's NAT
         pair.Client.Core.TryMigrate(pair.World.Now, new PathAddress(pair.ServerNode.Address));
         pair.Direct().Transfer(pair.Server, 10_000);
         Assert.True(pair.Client.Core.PathSlots.IsEmpty && pair.Server.Core.PathSlots.IsEmpty);
@@ -105,7 +105,7 @@ public sealed class MultipathTests
         var (from, to) = clientSends ? (pair.Client, pair.Server) : (pair.Server, pair.Client);
         var (id, data) = (from.Open(bidirectional: false), Scenarios.Bytes(1_000_000));
         var (read, readAt, longest) = (0L, pair.World.Now, TimeSpan.Zero);
-        // A steady flow that the line carries: what is measured is the change, and no queue.
+        // Send steadily below the link's capacity, to measure the address change and not queuing delay.
         for (var at = 0; at < data.Length; at += 1000)
         {
             if (at == data.Length / 2)
@@ -134,12 +134,12 @@ public sealed class MultipathTests
     public void A_server_gives_up_a_direct_path_that_works_only_towards_a_client_which_sticks_to_it()
     {
         var pair = new RelayedPair().Direct();
-        var routers = pair.World.Filter!;   // the pair has set it
+        var routers = pair.World.Filter!;   // set by RelayedPair
         pair.World.Filter = datagram => !datagram.To.Equals(pair.ServerNode.Address) && routers(datagram);
         for (var second = 0; second < PathManager.SilenceTimeout.TotalSeconds + 2; second++)
         {
             pair.World.RunFor(1);
-            pair.Client.Core.PathOf(1)?.OnAcknowledged(ulong.MaxValue, pair.Client.Core.OneRttKeys);  // as iroh, it never doubts for long
+            pair.Client.Core.PathOf(1)?.OnAcknowledged(ulong.MaxValue, pair.Client.Core.OneRttKeys);  // keeps trusting the path, like iroh
         }
         Assert.Equal([0u], RelayedPair.OpenPaths(pair.Client));
         pair.Transfer(pair.Client, 10_000);
@@ -155,7 +155,7 @@ public sealed class MultipathTests
         Assert.Equal([1u], RelayedPair.OpenPaths(pair.Server));
         pair.Transfer(pair.Server, 10_000);
 
-        // Then a move is the way back to it.
+        // An explicit migration returns to the relay.
         (pair.IsRelayDown, pair.IsDirectWayCut) = (false, true);
         pair.Client.Core.TryMigrate(pair.World.Now, new PathAddress(RelayedPair.ServerAtRelay));
         pair.World.RunUntil(() => pair.Client.MovesEnded == 1, seconds: 1);
@@ -182,12 +182,12 @@ public sealed class MultipathTests
     public void A_new_path_whose_client_does_not_answer_is_sent_three_times_what_came_on_it()
     {
         var pair = new RelayedPair();
-        var (routers, opened, answered) = (pair.World.Filter!, 0, 0);   // the pair has set it
+        var (routers, opened, answered) = (pair.World.Filter!, 0, 0);   // RelayedPair sets the filter
         pair.World.Filter = datagram =>
         {
             if (datagram.To.Equals(pair.ClientNode.Address) && opened > 0)
             {
-                answered += datagram.Bytes.Length == PathSet.SmallestUsefulDatagram ? 0 : datagram.Bytes.Length;    // but for probes
+                answered += datagram.Bytes.Length == PathSet.SmallestUsefulDatagram ? 0 : datagram.Bytes.Length;    // excludes probes
                 return false;
             }
             var isDirect = datagram.To.Equals(pair.ServerNode.Address);
@@ -297,7 +297,7 @@ public sealed class MultipathTests
     [InlineData("7e750800")]            // PATH_ABANDON beyond the limit
     [InlineData("7e760801")]            // PATH_STATUS_BACKUP likewise
     [InlineData("7e790800")]            // PATH_RETIRE_CONNECTION_ID likewise
-    [InlineData("7e790309")]            // the same for an id that never was
+    [InlineData("7e790309")]            // the same for a connection id that was never issued
     [InlineData("803d7f9001cb0071140fa2")]  // ADD_ADDRESS from a client
     public void What_no_honest_client_says_about_paths_ends_the_connection(string frames)
     {
@@ -307,7 +307,9 @@ public sealed class MultipathTests
         Assert.Equal((false, (ulong)QuicError.ProtocolViolation), (pair.Server.CloseInfo!.IsRemote, pair.Server.CloseInfo.Code));
     }
 
-    /// <summary>With a number that the client has taken for it, so that the server's acknowledgement is in order.</summary>
+    /// <summary>
+    /// Sends forged frames with a packet number that the client records as sent, so that the server's acknowledgement is valid.
+    /// </summary>
     private static void FromClient(RelayedPair pair, FrameSource source)
     {
         var frames = default(SentFrameList);

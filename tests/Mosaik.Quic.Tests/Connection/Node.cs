@@ -7,7 +7,7 @@ using Mosaik.Quic.Streams;
 
 namespace Mosaik.Quic.Tests.Connection;
 
-/// <summary>One endpoint core of a <see cref="World"/>, with what happened to its connections.</summary>
+/// <summary>An endpoint core in a <see cref="World"/>. It records the events of its connections.</summary>
 internal sealed class Node
 {
     public const string Alpn = "/test/1";
@@ -36,7 +36,7 @@ internal sealed class Node
 
     public IPEndPoint Address { get; set; }
 
-    /// <summary>Further addresses that lead here, and that answers leave from when they were asked.</summary>
+    /// <summary>Additional addresses of this node. A reply is sent from the address that received the request.</summary>
     public List<IPEndPoint> Aliases { get; } = [];
 
     public Ed25519SigningKey Identity { get; }
@@ -60,7 +60,7 @@ internal sealed class Node
         return Track(core);
     }
 
-    /// <summary>Forgets everything, as a restarted process does.</summary>
+    /// <summary>Discards all state, like a restarted process.</summary>
     public void Restart()
     {
         Core = new QuicEndpointCore(Settings);
@@ -129,7 +129,7 @@ internal sealed class Peer(World world, QuicConnectionCore core) : IConnectionLi
 
     public bool Drained { get; private set; }
 
-    /// <summary>Attempts to move that have ended, well or not.</summary>
+    /// <summary>The number of migration attempts that have succeeded or failed.</summary>
     public int MovesEnded { get; private set; }
 
     public List<StreamEvent> StreamEvents { get; } = [];

@@ -7,9 +7,9 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Quic.Tests.Connection;
 
 /// <summary>
-/// A peer with the habits of noq: it leaves out packet numbers, 0 included, updates its keys after 10 to 999 packets,
-/// sends every datagram from several addresses until the handshake is over, probes 1452 bytes, splits its ClientHello,
-/// and shuffles its transport parameters with grease among them.
+/// Tests against a peer that behaves like the QUIC library noq: it skips packet numbers (including 0), updates its keys after 10 to 999
+/// packets, sends every datagram from several addresses during the handshake, probes an MTU of 1452 bytes, splits its ClientHello, and
+/// shuffles and greases its transport parameters.
 /// </summary>
 public sealed class NoqLikePeerTests
 {
@@ -32,7 +32,7 @@ public sealed class NoqLikePeerTests
         Assert.True(copies > 0);
         Assert.Single(ours.Peers);
         Assert.Equal(1UL, ours.Core.Statistics.ConnectionsAccepted);
-        // If a copy came first, the server answered there, and followed the client when the copies ended.
+        // If a copy arrived first, the server replied to that address and migrated when the copies stopped.
         Assert.InRange(ours.Peers[0].Core.Statistics.Migrations, 0UL, 1UL);
     }
 

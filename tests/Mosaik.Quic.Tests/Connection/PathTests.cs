@@ -122,7 +122,7 @@ public sealed class PathTests
         world.Settle();
         Assert.Contains((other, 1200), sent);
         sent.Clear();
-        // Not more than three times what came in, to an address nobody has vouched for.
+        // An unvalidated address is sent at most three times the bytes received from it.
         server.Receive(new Datagram(other, server.Address, Forge.Packet(client, challenge, padTo: 100)));
         world.Settle();
         Assert.Contains((other, 300), sent);
@@ -152,7 +152,7 @@ public sealed class PathTests
         Assert.InRange(sent, 1, 300);
     }
 
-    /// <summary>The packet that would have proved the first address of the client came from another one.</summary>
+    /// <summary>The packet that would have validated the client's first address came from another address.</summary>
     [Fact]
     public void An_address_that_was_left_before_it_was_proved_is_not_challenged()
     {
@@ -186,7 +186,7 @@ public sealed class PathTests
         (var world, var clientNode, var server, var client, var peer) = Scenarios.Connected();
         world.RunFor(0.5);
         var id = client.Open();
-        // Nothing reaches the first new address, so it is never proved.
+        // Nothing reaches the first new address, so it is never validated.
         var dead = IPEndPoint.Parse("10.9.9.9:1");
         world.Filter = d => !d.To.Equals(dead);
         clientNode.Address = dead;
@@ -221,8 +221,7 @@ public sealed class PathTests
     {
         (var world, var clientNode, var server, var client, var peer) = Scenarios.Connected();
         world.RunFor(0.5);
-        // Somebody on the way takes one packet of the client and sends it from an address of his own, where he answers
-        // whatever he can forward.
+        // An on-path attacker intercepts one client packet and forwards it from the attacker's own address.
         var other = IPEndPoint.Parse("6.6.6.6:666");
         var isTaken = false;
         world.Filter = d =>
@@ -347,7 +346,7 @@ public sealed class PathTests
         for (var i = 0; i < 5; i++)
         {
             var packet = Forge.Packet(client, [0x01]);
-            // Header protection covers neither the id nor the rest of the header length, but the tag does: seal anew.
+            // The authentication tag covers the connection id, so each id needs a newly encrypted packet.
             var number = 9000 + (ulong)i;
             var fresh = new byte[64];
             var layout = PacketHeaderWriter.WriteShort(fresh, peer.Core.LocalIds[i], false, number, 4);

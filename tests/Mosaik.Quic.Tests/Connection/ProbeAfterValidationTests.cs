@@ -1,6 +1,6 @@
 namespace Mosaik.Quic.Tests.Connection;
 
-/// <summary>Found by the simulation of the world quic: a server that never probed again.</summary>
+/// <summary>Regression test for a bug that the "quic" simulation found: a server never probed again.</summary>
 public sealed class ProbeAfterValidationTests
 {
     [Fact]
@@ -17,8 +17,8 @@ public sealed class ProbeAfterValidationTests
         {
             if (!datagram.From.Equals(fromClient))
                 return !silent;
-            // The first Initial arrives; what follows is lost until the server has used up three times its size, and then a
-            // small Handshake packet validates the address without lifting the limit by itself.
+            // The first Initial arrives. Later packets are lost until the server reaches the anti-amplification limit. Then a Handshake
+            // packet validates the address, although it is too small to lift the limit by its size.
             var arrives = !firstSent || (world.Now - start > TimeSpan.FromSeconds(3) && datagram.Bytes.Length < 400);
             firstSent = true;
             return arrives || silent;
@@ -28,7 +28,7 @@ public sealed class ProbeAfterValidationTests
         {
             if (e.Kind != Mosaik.Quic.Connection.ConnectionEventKind.Connected)
                 return;
-            silent = true;   // its first flight is lost
+            silent = true;   // the server's first stream data is lost
             var id = peer.Open();
             peer.Write(id, data, finish: true);
         };
@@ -38,7 +38,7 @@ public sealed class ProbeAfterValidationTests
         Assert.Empty(dialled.Received);
         silent = false;
         world.Filter = null;
-        // Well before the client's keep-alive asks for an answer.
+        // The deadline is well before the client's keep-alive would elicit a response.
         world.RunUntil(() => dialled.Ended.Count == 1, 3, "the server's data");
         Assert.Equal(data, dialled.Received.Values.Single());
     }

@@ -7,10 +7,8 @@ using Mosaik.Quic.Tls;
 namespace Mosaik.Quic.Tests.Connection;
 
 /// <summary>
-/// Random interactions over random networks. Whatever happens: data arrives intact and in order, ends arrive, no packet
-/// number is used twice with one key, nothing beyond three times is sent to an address before it is validated, buffers
-/// stay
-/// within their windows, and the run ends.
+/// Runs random operations under random network conditions and checks that data and FINs arrive intact and in order, no packet number is
+/// reused with a key, the anti-amplification limit holds, buffers stay within their windows, and the run terminates.
 /// </summary>
 public sealed class RandomInteractionTests
 {
@@ -133,7 +131,7 @@ public sealed class RandomInteractionTests
         }
     }
 
-    /// <summary>No number twice with one key: per sending connection, level and number.</summary>
+    /// <summary>Checks that a connection never reuses a packet number at an encryption level.</summary>
     private sealed class PacketNumberCheck
     {
         private readonly HashSet<(NumberTrace, EncryptionLevel, ulong)> _used = [];
@@ -149,7 +147,7 @@ public sealed class RandomInteractionTests
     }
 
     /// <summary>
-    /// Until the server has a Handshake packet of the client, it may send three times what it received.
+    /// Checks that the server sends at most three times the bytes it received until a Handshake packet arrives from the client.
     /// </summary>
     private sealed class AmplificationCheck(Node server)
     {

@@ -4,8 +4,8 @@ using Mosaik.Quic.Connection;
 namespace Mosaik.Quic.Tests.Connection;
 
 /// <summary>
-/// A client that dials its server through a relay. Each is behind a router that lets in only whom it has written to, and knows its
-/// public address.
+/// A client that connects to its server through a relay. Each side knows its public address and is behind a NAT that admits packets only
+/// from addresses that the side has sent to.
 /// </summary>
 internal sealed class RelayedPair
 {
@@ -46,15 +46,15 @@ internal sealed class RelayedPair
 
     public bool IsRelayDown { get; set; }
 
-    /// <summary>Where the server's router shows it to the client, if not at the port that it knows.</summary>
+    /// <summary>The server's address as the client sees it, if the NAT uses a different port than the server advertises.</summary>
     public IPEndPoint? ServerSeenAt { get; set; }
 
     public bool ClientHasRouter { get; set; } = true;
 
-    /// <summary>Bytes that the relay has passed on.</summary>
+    /// <summary>Bytes that were sent through the relay.</summary>
     public long Relayed { get; private set; }
 
-    /// <summary>Datagrams that were sent past the relay, whether they arrived or not.</summary>
+    /// <summary>Datagrams that bypassed the relay, whether or not they arrived.</summary>
     public List<(IPEndPoint To, int Length)> SentDirectly { get; } = [];
 
     public bool IsDirect => !IsRelayed(Client.Core.Path.Remote) && !IsRelayed(Server.Core.Path.Remote);
@@ -70,7 +70,7 @@ internal sealed class RelayedPair
         return this;
     }
 
-    /// <summary>Sends so many bytes from one end, and waits until they have arrived as they were.</summary>
+    /// <summary>Sends <paramref name="length"/> bytes from one side and verifies that they arrive intact.</summary>
     public void Transfer(Peer from, int length)
     {
         var (to, id, data) = (from == Client ? Server : Client, from.Open(bidirectional: false), Scenarios.Bytes(length));

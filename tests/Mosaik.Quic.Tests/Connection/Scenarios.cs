@@ -3,7 +3,7 @@ using Mosaik.Quic.Streams;
 
 namespace Mosaik.Quic.Tests.Connection;
 
-/// <summary>Pieces that many scenarios share.</summary>
+/// <summary>Helpers shared by the connection tests.</summary>
 internal static class Scenarios
 {
     /// <summary>A recognisable pattern.</summary>

@@ -211,7 +211,7 @@ public sealed class StreamScenarioTests
         client.Core.Finish(id);
         world.RunUntil(() => peer.Ended.Contains(id), 60);
         var seconds = (world.Now - start).TotalSeconds;
-        // 5 MB through 1 MB/s: at least 70 % of the line is used, and the queue was never filled for long.
+        // 5 MB at 1 MB/s: link utilization is at least 70 %, and the queue is never full for long.
         Assert.InRange(seconds, 5, 7.2);
         Assert.True(client.Core.Recovery.Congestion.CongestionEvents > 0);
         Assert.Equal(data, peer.Received[id]);
@@ -246,7 +246,7 @@ public sealed class StreamScenarioTests
         (before, start) = (server.Sent, world.Now);
         client.Write(id, [2]);
         world.RunUntil(() => server.Sent > before, 1);
-        Assert.Equal(TimeSpan.FromMilliseconds(30), world.Now - start);      // 5 ms on the way, 25 ms of delay
+        Assert.Equal(TimeSpan.FromMilliseconds(30), world.Now - start);      // 5 ms of latency plus 25 ms of ACK delay
         world.RunFor(0.1);
         before = server.Sent;
         client.Write(id, Scenarios.Bytes(2000));

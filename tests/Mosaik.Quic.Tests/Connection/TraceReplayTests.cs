@@ -12,7 +12,7 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Tests.Connection;
 
-/// <summary>Recorded conversations with noq, replayed (tests/vectors/quic-traces/README.md, assertions 13 to 16).</summary>
+/// <summary>Replays recorded connections with noq (tests/vectors/quic-traces/README.md, assertions 13 to 16).</summary>
 public sealed class TraceReplayTests
 {
     private static readonly PathAddress Path = new(IPEndPoint.Parse("10.0.0.2:2000"));
@@ -27,7 +27,7 @@ public sealed class TraceReplayTests
     [MemberData(nameof(Clients))]
     public void Client_core_talks_to_the_recorded_server(string name)
     {
-        SystemCiphers.Need(CipherSuite.ChaCha20Poly1305Sha256); // it was offered when they were recorded
+        SystemCiphers.Need(CipherSuite.ChaCha20Poly1305Sha256); // the recorded client offered this suite
         var trace = TraceFile.Get(name);
         var owner = new ReplayOwner(trace);
         var core = QuicConnectionCore.Connect(Settings(trace), owner, 1, TimeSpan.Zero, Path,
@@ -92,7 +92,7 @@ public sealed class TraceReplayTests
         Assert.True(flip > 0 && flip < packets.Length);
         Assert.Equal(47UL, packets[flip].Pn);
         AssertOpens(trace, packets);
-        // The packet that flips overtakes the one before: the old keys are still there.
+        // The first packet of the new key phase overtakes its predecessor, which needs the old keys.
         (packets[flip - 1], packets[flip]) = (packets[flip], packets[flip - 1]);
         AssertOpens(trace, packets);
     }

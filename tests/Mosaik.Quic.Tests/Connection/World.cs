@@ -5,12 +5,12 @@ using Mosaik.Quic.Tests.Tls;
 
 namespace Mosaik.Quic.Tests.Connection;
 
-/// <summary>What the network does to datagrams.</summary>
+/// <summary>The conditions of the simulated network.</summary>
 internal sealed record NetworkProfile
 {
     public TimeSpan Latency { get; init; } = TimeSpan.FromMilliseconds(5);
 
-    /// <summary>Up to so much is added at random: datagrams overtake each other.</summary>
+    /// <summary>The maximum random delay added to the latency. It reorders datagrams.</summary>
     public TimeSpan Jitter { get; init; }
 
     public double Loss { get; init; }
@@ -19,16 +19,16 @@ internal sealed record NetworkProfile
 
     public double CongestionMarks { get; init; }
 
-    /// <summary>Larger datagrams vanish.</summary>
+    /// <summary>Larger datagrams are dropped.</summary>
     public int Mtu { get; init; } = 1500;
 
-    /// <summary>Bytes per second; 0 = unlimited. A queue of <see cref="QueueBytes"/> is in front of it.</summary>
+    /// <summary>The link's bandwidth, or 0 for unlimited. Datagrams wait in a queue of <see cref="QueueBytes"/> bytes.</summary>
     public double BytesPerSecond { get; init; }
 
     public int QueueBytes { get; init; } = 200_000;
 }
 
-/// <summary>A datagram under way.</summary>
+/// <summary>A datagram in flight.</summary>
 internal sealed class Datagram(IPEndPoint from, IPEndPoint to, byte[] bytes)
 {
     public IPEndPoint From { get; set; } = from;
@@ -41,13 +41,12 @@ internal sealed class Datagram(IPEndPoint from, IPEndPoint to, byte[] bytes)
 }
 
 /// <summary>
-/// Endpoint cores, a network between them and a clock, all in one thread: a run is a function of its seed. Deliveries
-/// of
-/// one instant form one receive drain.
+/// A single-threaded simulation of endpoint cores, a network and a clock, deterministic for a given seed. Datagrams that arrive at the same
+/// instant form one receive batch.
 /// </summary>
 internal sealed class World
 {
-    /// <summary>So many steps without an end are a livelock.</summary>
+    /// <summary>A run that exceeds this many steps is reported as a livelock.</summary>
     private const int MaxSteps = 2_000_000;
 
     private readonly PriorityQueue<Datagram, (long Ticks, long Sequence)> _network = new();
@@ -64,10 +63,10 @@ internal sealed class World
 
     public List<Node> Nodes { get; } = [];
 
-    /// <summary>Sees every datagram as it leaves; false = it is lost. It may change it.</summary>
+    /// <summary>Called for every datagram that is sent. It may modify the datagram, or return false to drop it.</summary>
     public Func<Datagram, bool>? Filter { get; set; }
 
-    /// <summary>Makes a copy that arrives right after the original; null = none.</summary>
+    /// <summary>Returns a copy to deliver right after the original, or null for no copy.</summary>
     public Func<Datagram, Datagram?>? Copy { get; set; }
 
     public Node Add(string address, Func<EndpointSettings, EndpointSettings>? configure = null,
@@ -86,7 +85,7 @@ internal sealed class World
             return;
         if (datagram.Bytes.Length > Profile.Mtu || Random.NextDouble() < Profile.Loss)
             return;
-        // A router marks only what says that it may be marked.
+        // A router marks only ECN-capable packets.
         if (Random.NextDouble() < Profile.CongestionMarks && datagram.Ecn != Ecn.NotEct)
             datagram.Ecn = Ecn.Ce;
         var copy = Copy?.Invoke(datagram);
@@ -122,7 +121,6 @@ internal sealed class World
             Assert.Fail($"not reached within {seconds} s of simulated time: {what ?? "condition"}");
     }
 
-    /// <summary>Runs for a time.</summary>
     public void RunFor(double seconds) => Run(static () => false, Now + TimeSpan.FromSeconds(seconds));
 
     /// <summary>Lets every node do what is due now.</summary>

@@ -2,7 +2,7 @@ using System.Text.Json;
 
 namespace Mosaik.Quic.Tests.Driver;
 
-/// <summary>Datagrams and traces as an application sees them.</summary>
+/// <summary>Tests datagrams and qlog traces through the public API.</summary>
 public sealed class DatagramHandleTests
 {
     private static QuicOptions Want(QuicOptions options) => options with { DatagramQueueLength = 4 };

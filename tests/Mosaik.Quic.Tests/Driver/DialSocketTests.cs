@@ -3,7 +3,7 @@ using System.Net.Sockets;
 
 namespace Mosaik.Quic.Tests.Driver;
 
-/// <summary>While secrets are logged, every dialled connection has a socket of its own.</summary>
+/// <summary>When TLS key logging is enabled, every outgoing connection has a dedicated socket.</summary>
 public sealed class DialSocketTests
 {
     [Fact]
@@ -44,7 +44,7 @@ public sealed class DialSocketTests
             Assert.Equal(2, sockets.Count);
             await connection.CloseAsync(7, "done");
             Assert.Equal(7ul, (await (await accepting).WaitClosedAsync()).Code);
-            Assert.False(sockets[1].IsDisposed); // the peer may ask once more
+            Assert.False(sockets[1].IsDisposed); // the close may have to be resent
             await world.Delay(TimeSpan.FromSeconds(5));
             Assert.True(sockets[1].IsDisposed);
             Assert.False(sockets[0].IsDisposed);

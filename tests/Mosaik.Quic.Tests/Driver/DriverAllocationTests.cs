@@ -1,6 +1,6 @@
 namespace Mosaik.Quic.Tests.Driver;
 
-/// <summary>What an operation allocates in steady state, measured over the whole process: nothing else may run meanwhile.</summary>
+/// <summary>Measures steady-state allocations across the whole process, so no other test may run concurrently.</summary>
 [Collection(nameof(DriverAllocationTests))]
 [CollectionDefinition(nameof(DriverAllocationTests), DisableParallelization = true)]
 public sealed class DriverAllocationTests
@@ -21,7 +21,8 @@ public sealed class DriverAllocationTests
         var before = GC.GetTotalAllocatedBytes(precise: true);
         await RoundTripsAsync(stream, buffer, Count);
         var perRoundTrip = (GC.GetTotalAllocatedBytes(precise: true) - before) / (double)Count;
-        // Four operations, four continuations, about four packets. What is left is the runtime's own: timers, tiering.
+        // A round trip has four operations, four continuations and about four packets. The allowance covers the runtime's timers and tiered
+        // JIT.
         Assert.True(perRoundTrip < 200, $"{perRoundTrip} bytes per round trip");
         stream.CompleteWrites();
         await serving.WaitAsync(BusyMachine.Patience);

@@ -25,7 +25,7 @@ internal sealed class DriverWorld : IDisposable
 
     public TimeProvider Time => Scheduler.TimeProvider;
 
-    /// <summary>An endpoint on a host of its own.</summary>
+    /// <summary>Adds an endpoint on a new host.</summary>
     public QuicEndpoint Add(
         Func<QuicOptions, QuicOptions>? change = null, Func<IDatagramSocket, IDatagramSocket>? wrap = null)
     {
@@ -60,7 +60,7 @@ internal sealed class DriverWorld : IDisposable
         return (connection, await accepting);
     }
 
-    /// <summary>A stream of both sides, opened by the client, on which one byte has passed.</summary>
+    /// <summary>Opens a bidirectional stream from the client, transfers one byte and returns both ends.</summary>
     public static async Task<(QuicStream Client, QuicStream Server)> OpenPair(QuicConnection client, QuicConnection server)
     {
         var accepting = server.AcceptStreamAsync(QuicStreamDirection.Bidirectional);

@@ -4,7 +4,7 @@ using Mosaik.Quic.Tls;
 
 namespace Mosaik.Quic.Tests.Driver;
 
-/// <summary>Endpoints over the real driver and the real cores, in virtual time: dialling, accepting, ending.</summary>
+/// <summary>Tests connecting, accepting and closing with the real driver and cores, in virtual time.</summary>
 public sealed class EndpointHandleTests
 {
     private static readonly byte[] Hello = "hello, world"u8.ToArray();
@@ -177,7 +177,7 @@ public sealed class EndpointHandleTests
                 await accepting;
             }
 
-            // One may wait, and counts until it is accepted.
+            // One connection fills the queue until it is accepted.
             await DriverWorld.Connect(world.Add(), listener);
             await world.Delay(TimeSpan.FromMilliseconds(100));
             var refused = await Assert.ThrowsAsync<QuicException>(async () => await DriverWorld.Connect(world.Add(), listener));
@@ -205,7 +205,7 @@ public sealed class EndpointHandleTests
             }
             await world.Delay(TimeSpan.FromSeconds(1));
 
-            // All of it is left to one turn.
+            // Hold the turn, so that the close and all writes are processed together.
             var driver = connection.Driver.Driver.Turns;
             Assert.True(driver.TryEnter());
             var closing = connection.CloseAsync(0);

@@ -3,7 +3,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Quic.Tests.Driver;
 
-/// <summary>An endpoint asks for fine timers while it has connections, and takes every request back.</summary>
+/// <summary>An endpoint requests high-resolution timers while it has connections, and always releases the request.</summary>
 public sealed class FineTimersTests : IDisposable
 {
     private readonly DriverWorld _world = new();

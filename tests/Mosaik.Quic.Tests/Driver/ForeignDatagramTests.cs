@@ -14,7 +14,7 @@ public sealed class ForeignDatagramTests
         var accepting = one.AcceptAsync();
         await other.ConnectAsync(one.LocalEndPoints[0], one.PublicKey, [LoopbackTests.Alpn]);
         byte[] datagram = [0, 1, .. Enumerable.Range(0, 50).Select(static i => (byte)i)];
-        while (!received.Task.IsCompleted) // they may get lost
+        while (!received.Task.IsCompleted) // datagrams may be lost
         {
             other.SendForeignDatagram(one.LocalEndPoints[0], datagram);
             await Task.WhenAny(received.Task, Task.Delay(100));

@@ -2,7 +2,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Quic.Tests.Driver;
 
-/// <summary>The handles over the real driver and the real cores, in virtual time.</summary>
+/// <summary>Tests the connection and stream API with the real driver and cores, in virtual time.</summary>
 public sealed class HandleTests
 {
     private static readonly byte[] Hello = "hello, world"u8.ToArray();
@@ -51,7 +51,7 @@ public sealed class HandleTests
             object? sender = null;
             world.Network.Tap = (from, _, _) => sent += (sender ??= from).Equals(from) ? 1 : 0;
             Assert.True(stream.WriteAsync(Hello).IsCompletedSuccessfully);
-            Assert.Equal(1, sent); // on this thread, before anything else had a turn
+            Assert.Equal(1, sent); // sent synchronously on this thread
             Assert.True(stream.WriteAsync(Hello).IsCompletedSuccessfully);
             Assert.True(stream.WriteAsync(Hello).IsCompletedSuccessfully);
             Assert.Equal(1, sent);
@@ -77,9 +77,9 @@ public sealed class HandleTests
                 questions.Add(question);
                 answering.Add(AnswerAsync(answer));
             }
-            await world.Delay(TimeSpan.FromMilliseconds(100)); // after a longer silence, an ACK would leave before the answers
+            await world.Delay(TimeSpan.FromMilliseconds(100)); // after a longer idle period, an ACK would be sent before the responses
 
-            // The first write after a lull leaves alone; those that follow share a packet.
+            // The first write after an idle period gets its own packet. The following writes share one.
             await other.WriteAsync(Hello);
             foreach (var question in questions)
                 await question.WriteAsync(Hello);
@@ -177,7 +177,7 @@ public sealed class HandleTests
             Assert.Equal(new QuicCloseInfo(QuicCloseKind.Application, true, 4711, "enough"), info);
             Assert.Equal(info, client.CloseInfo);
             Assert.False((await server.WaitClosedAsync()).IsRemote);
-            // Later ones likewise.
+            // Operations that start after the close fail too.
             await Assert.ThrowsAsync<QuicException>(async () => await a.WriteAsync(new byte[1]));
             await Assert.ThrowsAsync<QuicException>(
                 async () => await client.OpenStreamAsync(QuicStreamDirection.Unidirectional));
@@ -255,7 +255,7 @@ public sealed class HandleTests
             foreach (var wait in waits)
                 await Assert.ThrowsAnyAsync<OperationCanceledException>(() => wait);
 
-            // The next in line are served as if the cancelled ones had never been.
+            // The cancelled operations do not affect later ones.
             var opening = client.OpenStreamAsync(QuicStreamDirection.Bidirectional).AsTask();
             b.Reset(1);
             a.CompleteWrites();
@@ -329,7 +329,7 @@ public sealed class HandleTests
             var receiving = await server.AcceptStreamAsync(QuicStreamDirection.Unidirectional);
             sending.Reset(77);
             await world.Delay(TimeSpan.FromMilliseconds(100));
-            receiving.StopSending(0); // without a read, which would have told of the reset
+            receiving.StopSending(0); // without a prior read, which would have reported the reset
             await client.OpenStreamAsync(QuicStreamDirection.Unidirectional);
             var reset = await Assert.ThrowsAsync<QuicException>(async () => await receiving.ReadAsync(new byte[1]));
             Assert.Equal((QuicErrorKind.StreamReset, 77ul), (reset.Kind, reset.ErrorCode));

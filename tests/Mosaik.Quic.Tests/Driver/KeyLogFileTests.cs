@@ -3,7 +3,7 @@ using Mosaik.Quic.Driver.Files;
 
 namespace Mosaik.Quic.Tests.Driver;
 
-/// <summary>The file named by SSLKEYLOGFILE, which this process has set for nobody else.</summary>
+/// <summary>Tests the file that SSLKEYLOGFILE names. No other test in this process uses the variable.</summary>
 public sealed class KeyLogFileTests
 {
     private const string Variable = "SSLKEYLOGFILE";
@@ -27,10 +27,10 @@ public sealed class KeyLogFileTests
             await File.WriteAllTextAsync(path, "from an earlier run\n");
             await Task.WhenAll(Enumerable.Range(0, Writers).Select(writer => Task.Run(() =>
             {
-                // Opened anew each time: what a process of its own would do.
+                // Reopen the file for each batch, as a separate process would.
                 for (var i = 0; i < Lines; i += 10)
                 {
-                    var write = Sink(path, out var file)!; // it can be opened
+                    var write = Sink(path, out var file)!; // the path is writable
                     using (file)
                     {
                         for (var line = i; line < i + 10; line++)
@@ -61,7 +61,7 @@ public sealed class KeyLogFileTests
         {
             var path = Path.Combine(folder.FullName, "keys");
             Sink(path, out var file);
-            file!.Dispose(); // it can be opened
+            file!.Dispose(); // the path is writable
             Assert.Equal(
                 UnixFileMode.None,
                 File.GetUnixFileMode(path) & ~(UnixFileMode.UserRead | UnixFileMode.UserWrite));

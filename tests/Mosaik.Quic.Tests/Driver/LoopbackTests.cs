@@ -38,7 +38,7 @@ public sealed class LoopbackTests
         await using var other = Bind(2, kind, watched: true);
         var ports = await Task.WhenAll(
             ServeAsync(one), ServeAsync(other), ExchangeAsync(one, other), ExchangeAsync(other, one)).WaitAsync(Patience);
-        // One or two may come back: the system is free to give a port again when its connection is over.
+        // Up to two ports may repeat, because the OS can reuse the port of a closed connection.
         Assert.InRange(ports.SelectMany(static list => list).Distinct().Count(), (2 * Count) - 2, 2 * Count);
         Assert.DoesNotContain(one.LocalEndPoints[0].Port, ports[1]);
         Assert.DoesNotContain(other.LocalEndPoints[0].Port, ports[0]);
@@ -84,11 +84,11 @@ public sealed class LoopbackTests
         var reading = ReadAsync();
         await stream.WriteAsync(new byte[1]);
         await reading.WaitAsync(Patience);
-        await Assert.ThrowsAsync<QuicException>(() => serving.WaitAsync(Patience)); // the client is gone in the middle
+        await Assert.ThrowsAsync<QuicException>(() => serving.WaitAsync(Patience)); // the client closed mid-stream
 
         async Task ReadAsync()
         {
-            // Whatever thread a read continues on, blocking there must not keep the next answer away.
+            // Blocking the thread that runs a read's continuation must not prevent the next read from completing.
             var buffer = new byte[1];
             for (var i = 0; i < 5; i++)
             {
@@ -250,7 +250,7 @@ public sealed class LoopbackTests
             }
             catch (OperationCanceledException)
             {
-                // Withdrawn without effect: the next read goes on where the last one ended.
+                // The cancelled read consumed no data.
             }
             await cancelling;
         }

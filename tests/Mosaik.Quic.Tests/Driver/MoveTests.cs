@@ -2,7 +2,7 @@ using System.Net;
 
 namespace Mosaik.Quic.Tests.Driver;
 
-/// <summary>Handles of connections that move, over a socket with addresses that only it understands.</summary>
+/// <summary>Tests connection migration through the public API, over a socket that maps a virtual address to the peer.</summary>
 public sealed class MoveTests
 {
     private static readonly IPEndPoint MadeUp = IPEndPoint.Parse("[fd15:70a::1234]:7");
@@ -91,7 +91,7 @@ public sealed class MoveTests
         });
     }
 
-    /// <summary>Reaches one peer in two ways: by its address, and as <see cref="MadeUp"/> through another socket.</summary>
+    /// <summary>Reaches one peer on two paths: at its real address, and at <see cref="MadeUp"/> through a second socket.</summary>
     private sealed class TwoWaySocket(IDatagramSocket first, IDatagramSocket second, IPEndPoint peer) : IDatagramSocket
     {
         public IDatagramSocket Second => second;

@@ -5,7 +5,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Quic.Tests.Driver;
 
-/// <summary>Sockets that have no room, refuse sizes, cannot segment, or die.</summary>
+/// <summary>Tests sockets that have a full send buffer, reject datagrams, limit segmentation, or fail.</summary>
 public sealed class SocketTroubleTests
 {
     [Fact]
@@ -119,7 +119,7 @@ public sealed class SocketTroubleTests
                 await world.Delay(TimeSpan.FromMilliseconds(1));
             }
 
-            // They come while a thread of the application is inside, which does the first ones only.
+            // The datagrams arrive while an application thread holds the turn, and its time budget covers only the first few.
             clock.Step = TimeSpan.FromMicroseconds(60);
             numbers.Clear();
             var driver = server.Driver.Driver.Turns;
@@ -213,11 +213,11 @@ public sealed class SocketTroubleTests
         Assert.True(Assert.Single(opened).IsDisposed);
     }
 
-    /// <summary>A scenario of a listener and a dialler, whose socket is the one in trouble.</summary>
+    /// <summary>Runs a scenario with a listener and a client whose socket injects faults.</summary>
     private static void Run(Func<DriverWorld, QuicEndpoint, QuicEndpoint, TroubledSocket, Task> scenario) =>
         RunAll((world, listener, dialler, sockets) => scenario(world, listener, dialler, sockets.Current));
 
-    /// <summary>The same with all sockets that the dialler opens, one after the other.</summary>
+    /// <summary>Runs a scenario with access to every socket that the client opens.</summary>
     private static void RunAll(Func<DriverWorld, QuicEndpoint, QuicEndpoint, TroubledSockets, Task> scenario)
     {
         using var world = new DriverWorld();
@@ -252,7 +252,7 @@ public sealed class SocketTroubleTests
         }
     }
 
-    /// <summary>A socket that keeps what it receives until it is told to deliver.</summary>
+    /// <summary>A socket that holds received datagrams until the test delivers them.</summary>
     private sealed class HoldingSocket(IDatagramSocket inner) : IDatagramSocket, IDatagramReceiver
     {
         private IDatagramReceiver? _receiver;
@@ -294,7 +294,7 @@ public sealed class SocketTroubleTests
         public void Dispose() => inner.Dispose();
     }
 
-    /// <summary>A clock that moves on each time it is read, as if the machine were busy.</summary>
+    /// <summary>A clock that advances each time it is read, as if the machine were busy.</summary>
     private sealed class PassingClock(TimeProvider inner) : ForwardingClock(inner)
     {
         private TimeSpan _passed;

@@ -22,12 +22,12 @@ public sealed class TurnGateTests
         work.Gate.Leave(TurnBudget.ApplicationThread);
         Assert.Equal((20 - TurnBudget.ApplicationThread.Passes, 1), (work.Left, work.HandOvers));
         Assert.All(work.Shares, static share => Assert.Equal(TurnBudget.ApplicationThread, share));
-        // Whoever it was handed to does the rest.
+        // The next turn finishes the work that was handed over.
         work.Gate.RequestTurn();
         Assert.Equal((0, 1), (work.Left, work.HandOvers));
     }
 
-    /// <summary>Work that brings more work, as traffic does.</summary>
+    /// <summary>A work item that requeues itself, like continuous traffic.</summary>
     private sealed class Work : IWork
     {
         public Work(int count)

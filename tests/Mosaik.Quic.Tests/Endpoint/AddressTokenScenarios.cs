@@ -3,7 +3,7 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Tests.Endpoint;
 
-/// <summary>Clients that come again to a server under pressure.</summary>
+/// <summary>Tests address tokens of clients that reconnect to a server under handshake pressure.</summary>
 public sealed class AddressTokenScenarios
 {
     [Fact]
@@ -15,7 +15,7 @@ public sealed class AddressTokenScenarios
         for (var i = 0; i < 3; i++)
         {
             replies.Clear();
-            Connect(world, clientNode, server);     // each connection brings the token for the next
+            Connect(world, clientNode, server);     // each connection obtains the token for the next
             Assert.DoesNotContain(PacketType.Retry, replies);
         }
     }
@@ -43,7 +43,7 @@ public sealed class AddressTokenScenarios
         server.Receive(new Datagram(clientNode.Address, server.Address, [.. first]));
         world.Settle();
         Assert.Equal(PacketType.Initial, replies[^1]);
-        first[6] ^= 1;      // another connection with the same token: the keys follow from this id, so it does not even open
+        first[6] ^= 1;      // reuses the token with another connection id, whose derived keys cannot decrypt the packet
         server.Receive(new Datagram(clientNode.Address, server.Address, [.. first]));
         world.Settle();
         Assert.Equal(PacketType.Retry, replies[^1]);

@@ -62,16 +62,16 @@ public sealed class EndpointTests
         long before = 0;
         for (var i = 0; i < Count; i++)
         {
-            if (i == Known) // what is used once is there
+            if (i == Known) // warm-up is complete
                 before = GC.GetAllocatedBytesForCurrentThread();
             random.NextBytes(datagram);
             server.Core.HandleDatagram(TimeSpan.Zero, path, Ecn.NotEct, datagram, out _);
         }
-        // Less than a byte for each: a shared pool may have been emptied meanwhile, and lends new arrays.
+        // Allow up to one byte per datagram, because a shared pool may have been trimmed and must allocate new arrays.
         Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, Count - Known);
         Assert.Equal(32UL, server.Core.Statistics.VersionNegotiationsSent);
         datagram[0] = 0xc0;
-        for (var i = 1; i <= 100; i++) // one for each 10 ms, once those 32 are paid for
+        for (var i = 1; i <= 100; i++) // the burst of 32 has refilled, then one more is allowed every 10 ms
             server.Core.HandleDatagram(TimeSpan.FromMilliseconds(320 + i), path, Ecn.NotEct, datagram, out _);
         Assert.Equal(32UL + 32 + 10, server.Core.Statistics.VersionNegotiationsSent);
     }
@@ -110,7 +110,7 @@ public sealed class EndpointTests
     {
         (var world, var clientNode, var server, var client, var peer) = Scenarios.Connected();
         world.RunFor(0.5);
-        // The server retires its first ids, the client moves on, and then the server forgets everything.
+        // The server retires its first connection ids, the client switches to a later id, and the server restarts.
         var frames = Forge.Frames((ref FrameWriter w) =>
             w.TryWriteNewConnectionId(5, 2, ConnectionId.FromUInt64(77), new byte[StatelessResetToken.Length]));
         clientNode.Receive(new Datagram(server.Address, clientNode.Address, Forge.Packet(peer, frames)));
@@ -188,7 +188,7 @@ public sealed class EndpointTests
         var server = world.Add("10.0.0.2:2000");
         world.Filter = d =>
         {
-            // Longer than its packet: the datagram is cut, not the packet inside.
+            // Truncate the client's datagrams to the given length.
             d.Bytes = d.From.Port == 1000 ? d.Bytes[..Math.Min(length, d.Bytes.Length)] : d.Bytes;
             return true;
         };
@@ -267,7 +267,7 @@ public sealed class EndpointTests
         var one = IPEndPoint.Parse("1.1.1.1:1");
         for (var i = 0; i < 25; i++)
             server.Receive(new Datagram(one, server.Address, initials[i]));
-        // Up to the threshold a source may have any number of handshakes; above it everybody is sent a Retry.
+        // Below the threshold, the per-source limit does not apply. Above it, every client is sent a Retry.
         Assert.Equal(20, server.Core.UnfinishedHandshakes);
         for (var i = 25; i < 30; i++)
             server.Receive(new Datagram(IPEndPoint.Parse($"2.2.2.{i}:1"), server.Address, initials[i]));
@@ -347,11 +347,11 @@ public sealed class EndpointTests
         var peer = client.Connect(server);
         world.RunFor(0.05);
         Assert.NotNull(second);
-        // A copy from another address of the client: the one that is worth something may still come.
+        // A copy from another address is ignored, because the valid original may still arrive.
         server.Receive(new Datagram(IPEndPoint.Parse("10.0.0.9:1000"), server.Address, [.. second]));
         Assert.Equal(0, server.Core.ConnectionCount);
         Assert.Equal(0UL, server.Core.Statistics.ConnectionsRefused);
-        // A process that was started anew does not know the key of the token, and pressure or not, says so.
+        // A restarted server has a new token key and responds with INVALID_TOKEN, whether or not it is under pressure.
         server.Restart();
         server.Receive(new Datagram(client.Address, server.Address, [.. second]));
         Assert.Equal(0, server.Core.ConnectionCount);
@@ -387,7 +387,7 @@ public sealed class EndpointTests
         world.Settle();
         client.Receive(new Datagram(server.Address, client.Address, Retry(peer, goodTag: true)));
         world.Filter = null;
-        // The server takes the token for nothing special and does not send retry_source_connection_id.
+        // The server ignores the unknown token and does not send retry_source_connection_id.
         world.RunUntil(() => peer.Closed, 5);
         Assert.Equal((QuicCloseKind.Transport, false, (ulong)QuicError.TransportParameterError),
             (peer.CloseInfo!.Kind, peer.CloseInfo.IsRemote, peer.CloseInfo.Code));
@@ -422,7 +422,7 @@ public sealed class EndpointTests
             c => c with { ConnectionReceiveWindow = 400_000, StreamReceiveWindow = 400_000 });
         Peer[] peers = [.. Enumerable.Range(0, 4).Select(_ => client.Connect(server))];
         world.RunUntil(() => peers.All(static p => p.Confirmed) && server.Peers.Count == 4);
-        // Nobody reads what two of them send.
+        // The server does not read from two of the connections.
         Peer[] unread = [.. server.Peers.Take(2)];
         foreach (var peer in unread)
             peer.ReadsAtOnce = false;
@@ -433,7 +433,7 @@ public sealed class EndpointTests
             Assert.InRange(peer.Core.Write(0, Scenarios.Bytes(200_000)).Count, 1, 200_000);
         world.RunFor(5);
         Assert.True(server.Core.BufferedReceiveBytes > 600_000);
-        // The other two go on, far beyond their first window.
+        // The other two connections continue far beyond their initial window.
         Peer[] read = [.. server.Peers.Skip(2)];
         for (var i = 0; i < 20; i++)
         {
@@ -443,7 +443,7 @@ public sealed class EndpointTests
         }
         Assert.All(read, static peer => Assert.InRange(peer.Received[0].Count, 1_500_000, int.MaxValue));
         Assert.All(unread, static peer => Assert.InRange(peer.Core.BufferedReceiveBytes, 0UL, 400_000UL));
-        // Reading gives the others their credit back.
+        // Reading restores the credit of the stalled connections.
         foreach (var peer in unread)
         {
             peer.ReadsAtOnce = true;
@@ -484,7 +484,7 @@ public sealed class EndpointTests
         }
 
         Allocated(10);
-        // Keys, and the exception by which the base class library reports a wrong tag; a connection has 12 KB.
+        // The limit covers the keys and the BCL's exception for a wrong tag. A connection would allocate 12 KB.
         Assert.InRange(Allocated(100) / 100, 0, 6_000);
         Assert.Equal(0, server.Core.ConnectionCount);
         Assert.Equal(0UL, server.Core.Statistics.ConnectionsAccepted);

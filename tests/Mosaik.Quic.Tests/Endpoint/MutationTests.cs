@@ -6,7 +6,7 @@ using Mosaik.Quic.Tests.Tls;
 
 namespace Mosaik.Quic.Tests.Endpoint;
 
-/// <summary>Mutated, truncated and random datagrams: never an exception, never unbounded state.</summary>
+/// <summary>Mutated, truncated and random datagrams must never cause an exception or unbounded state.</summary>
 public sealed class MutationTests
 {
     private const int Rounds = 120_000;
@@ -71,7 +71,7 @@ public sealed class MutationTests
             {
                 var original = recent[(int)random.NextBelow((ulong)recent.Count)];
                 var datagram = Mutate(original.Bytes, random);
-                // An unchanged copy is a duplicate; everything else must fail to open.
+                // An unchanged copy is a duplicate. Any other datagram must fail decryption.
                 var target = original.To.Equals(server.Address) ? server : clientNode;
                 var from = random.NextBelow(50UL) == 0 ? IPEndPoint.Parse("6.6.6.6:6") : original.From;
                 target.Receive(new Datagram(from, original.To, datagram));
@@ -97,7 +97,7 @@ public sealed class MutationTests
             var peer = client.Connect(server);
             world.RunFor(5);
             complete += peer.Confirmed ? 1 : 0;
-            // Anyone can forge an Initial packet, so a handshake may be ended; nothing else may happen.
+            // Anyone can forge an Initial packet, so some handshakes may fail. No other effect is allowed.
         }
         Assert.True(complete > 50, $"only {complete} of 60");
     }
@@ -118,7 +118,7 @@ public sealed class MutationTests
                 copy.CopyTo(longer, 0);
                 return longer;
             case 3:
-                // The header, where the structure is.
+                // Target the header fields.
                 copy[(int)random.NextBelow((ulong)Math.Min(copy.Length, 60))] = (byte)random.NextBelow(256UL);
                 return copy;
             default:

@@ -243,7 +243,7 @@ public sealed class ConnectionIdsTests
         Assert.Equal((Id(0), Id(2)), (ids.Current, ids.UsedFor(b)));
         ids.RetireReservedExcept(b);
         Assert.Equal([1ul], Write(ids));
-        Assert.Null(ids.OnNewConnectionId(1, 0, Id(1), Token(1)));     // a late copy of what is retired
+        Assert.Null(ids.OnNewConnectionId(1, 0, Id(1), Token(1)));     // a late duplicate of a retired id
         Assert.Equal(4, ids.Count);
     }
 
@@ -284,7 +284,7 @@ public sealed class ConnectionIdsTests
         Assert.Null(ids.OnNewConnectionId(1, 0, Id(1), Token(1)));
         Assert.True(ids.TryReserve(IPEndPoint.Parse("10.0.0.1:1"), out _));
         ids.RetireReservedExcept(null);
-        // The peer wants all before number 1 back, and does not know yet that this one is retired as well.
+        // The peer asks to retire all ids below 1, and does not know yet that id 1 is already retired.
         Assert.Null(ids.OnNewConnectionId(1, 1, Id(1), Token(1)));
         Assert.Equal(Id(0), ids.Current);
         Assert.Null(ids.OnNewConnectionId(2, 1, Id(2), Token(2)));
@@ -311,7 +311,7 @@ public sealed class ConnectionIdsTests
         Assert.Throws<InvalidOperationException>(() => ids.SetInitial(Id(3)));
     }
 
-    /// <summary>Whatever a peer sends: bounded state, or one of the three errors.</summary>
+    /// <summary>For any sequence of frames, the state stays bounded or an error is returned.</summary>
     [Fact]
     public void Random_frames_keep_the_store_bounded()
     {

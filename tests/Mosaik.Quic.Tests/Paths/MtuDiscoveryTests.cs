@@ -31,7 +31,7 @@ public sealed class MtuDiscoveryTests
         var probes = Search(mtu, T0, carried);
         Assert.InRange(mtu.Current, carried - MtuDiscovery.Resolution, carried);
         Assert.InRange(probes, 1, 45);
-        // Routes change: later it is tried again, and not before.
+        // Routes change, so the search repeats after the search interval.
         Assert.False(mtu.TryTakeProbe(T0 + MtuDiscovery.SearchInterval - TimeSpan.FromSeconds(1), out _));
         Search(mtu, T0 + MtuDiscovery.SearchInterval, 60_000);
         Assert.Equal(60_000, mtu.Current);

@@ -95,7 +95,7 @@ public sealed class AckRangesTests
         Assert.Equal([new(15, 15)], ranges.NewestFirst.ToArray());
     }
 
-    /// <summary>Against a set: numbers 0…200 in random order with duplicates and confirmations; fewer than 64 ranges.</summary>
+    /// <summary>Compares with a set as the model, for random insertions, duplicates and removals that produce fewer than 64 ranges.</summary>
     [Fact]
     public void Agrees_with_a_set()
     {
@@ -144,7 +144,7 @@ public sealed class AckRangesTests
         return numbers;
     }
 
-    /// <summary>Against a set: jumps beyond the window clear exactly what they leave behind.</summary>
+    /// <summary>Compares with a set as the model: a large jump must clear exactly the numbers that leave the window.</summary>
     [Fact]
     public void Window_agrees_with_a_set_over_large_jumps()
     {
@@ -156,7 +156,7 @@ public sealed class AckRangesTests
             var any = false;
             foreach (var step in steps)
             {
-                // Every third number lies behind the largest one.
+                // About one number in three is below the largest.
                 var number = step % 3 == 0 ? (largest > step ? largest - step : 0) : largest + step;
                 var tooOld = any && largest >= number && largest - number >= DuplicateWindow.Size;
                 var expected = !tooOld && !received.Contains(number);

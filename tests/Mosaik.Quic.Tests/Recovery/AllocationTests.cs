@@ -8,7 +8,7 @@ public sealed class AllocationTests
 {
     private const int InFlight = 500;
 
-    /// <summary>Sends, acknowledges and loses packets; every packet has six frames, so the list overflows its inline room.</summary>
+    /// <summary>Sends, acknowledges and loses packets. With six or more frames per packet, the frame list exceeds its inline capacity.</summary>
     private sealed class Loop : ISentFrameHandler
     {
         private readonly LossDetector _loss;
@@ -46,7 +46,7 @@ public sealed class AllocationTests
             }
         }
 
-        /// <summary>Acknowledges the newest packets but one in a hundred, which is lost.</summary>
+        /// <summary>Acknowledges all outstanding packets except one, which is declared lost.</summary>
         public bool Acknowledge()
         {
             var largest = _space.NextPacketNumber - 1;

@@ -67,7 +67,7 @@ public sealed class LossDetectorPropertyTests
                     return false;
                 }
             }
-            // The end: acknowledge all that may be acknowledged, one range between two skipped numbers each.
+            // Finally, acknowledge every outstanding packet.
             _now += TimeSpan.FromMilliseconds(10);
             foreach (var number in _outstanding.Keys.ToArray())
                 Assert.Null(loss.OnAckReceived(_now, PacketSpaceId.Application, 0, [new PacketNumberRange(number, number)]));
@@ -88,7 +88,9 @@ public sealed class LossDetectorPropertyTests
             _once &= _reported.Add(number);
         }
 
-        /// <summary>What the detector has settled leaves the model; only the detector knows which packets it holds lost.</summary>
+        /// <summary>
+        /// Removes from the model the packets that the detector has resolved. Only the detector knows which packets it declared lost.
+        /// </summary>
         private void Forget(PacketSpace space)
         {
             foreach (var number in _outstanding.Keys.ToArray())

@@ -45,7 +45,10 @@ internal sealed class LossHarness : ISentFrameHandler
 
     public QuicError? Ack(ulong number, PacketSpaceId space = PacketSpaceId.Application) => Ack(number, number, space);
 
-    /// <summary>A confirmed connection with one RTT sample and nothing in flight; packet numbers start at 1. A millisecond later.</summary>
+    /// <summary>
+    /// Sets up a confirmed connection with one RTT sample and nothing in flight, then advances the clock by 1 ms. The next packet number is
+    /// 1.
+    /// </summary>
     public LossHarness Established(double rttMs = 100)
     {
         Loss.DiscardSpace(Now, PacketSpaceId.Initial);

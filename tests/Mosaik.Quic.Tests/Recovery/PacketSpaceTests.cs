@@ -91,7 +91,7 @@ public sealed class PacketSpaceTests
         Assert.False(space.ShouldElicitAck);
     }
 
-    /// <summary>The last place of the first interval, then the first of the second.</summary>
+    /// <summary>Selects the last number of the first interval, then the first number of the second.</summary>
     private sealed class EdgeRandom : RandomSource
     {
         private int _calls;

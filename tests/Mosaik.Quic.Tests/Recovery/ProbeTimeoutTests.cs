@@ -20,7 +20,7 @@ public sealed class ProbeTimeoutTests
         Expire(h);
         Assert.Equal(1, h.Loss.ProbeTimeoutCount);
         Assert.Equal(2, h.Loss[PacketSpaceId.Initial].ProbesPending);
-        Assert.Equal([0ul], h.Lost);                                    // its frames are repeated
+        Assert.Equal([0ul], h.Lost);                                    // its frames are retransmitted
         Assert.Equal(1200, h.Congestion.BytesInFlight);                 // the packet is not lost
         h.Send(PacketSpaceId.Initial);
         Assert.Equal(1, h.Loss[PacketSpaceId.Initial].ProbesPending);
@@ -166,7 +166,7 @@ public sealed class ProbeTimeoutTests
         Assert.Equal([1ul, 2ul, 3ul, 4ul], h.Lost);
         h.Wait(1);
         Assert.Null(h.Ack(1, 5));
-        Assert.Equal([5ul], h.Acked);                                   // the others were handed back already
+        Assert.Equal([5ul], h.Acked);                                   // the other frames were already requeued
         Assert.Equal(0, h.Congestion.BytesInFlight);
     }
 

@@ -49,7 +49,7 @@ public sealed class RttEstimatorTests
         rtt.Update(Ms(84), ackDelay: Ms(5));
         Assert.Equal(Ms(80.5), rtt.Smoothed);      // 84, not 79
         rtt.Update(Ms(40), ackDelay: Ms(25));
-        Assert.Equal(Ms(40), rtt.Min);             // the minimum takes samples as they are
+        Assert.Equal(Ms(40), rtt.Min);             // the minimum is not adjusted for ACK delay
     }
 
     [Fact]

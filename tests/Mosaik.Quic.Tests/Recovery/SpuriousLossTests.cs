@@ -59,7 +59,7 @@ public sealed class SpuriousLossTests
         losses.Add(8);
         losses.EndBatch(isReduction: true);
         losses.Add(9);
-        losses.EndBatch(isReduction: true);         // only the newest reduction can be taken back
+        losses.EndBatch(isReduction: true);         // only the newest reduction can be undone
         Assert.True(losses.Remove(9, 9));
         for (ulong n = 0; n <= SpuriousLosses.Capacity; n++)
             losses.Add(n);

@@ -6,8 +6,8 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Quic.Tests.Streams;
 
 /// <summary>
-/// Two stream sets joined by packets without crypto. Packets are written by one set, may be lost, doubled or delayed past
-/// others, are parsed and applied to the other set, and their fate is reported back, late and out of order.
+/// Connects two stream sets with unencrypted packets that may be lost, duplicated or reordered. Acknowledgements and losses are reported to
+/// the sender late and out of order.
 /// </summary>
 internal sealed class FramePipe : IDisposable
 {
@@ -29,7 +29,7 @@ internal sealed class FramePipe : IDisposable
         Server.ApplyPeerParameters(client);
     }
 
-    /// <summary>Memory of both sides; what is returned is overwritten, so that a late use shows as wrong data.</summary>
+    /// <summary>The buffer pool of both sides. Returned blocks are overwritten, so that a use after free corrupts the data.</summary>
     internal BlockPool Pool { get; } = new() { Poison = true };
 
     internal StreamSet Client { get; }
@@ -39,7 +39,7 @@ internal sealed class FramePipe : IDisposable
     internal bool IsIdle => _flight[0].Count == 0 && _flight[1].Count == 0
         && !Client.HasPendingFrames && !Server.HasPendingFrames;
 
-    /// <summary>One packet in each direction at most, then some deliveries.</summary>
+    /// <summary>Sends at most one packet and delivers at most two in each direction.</summary>
     internal void Step()
     {
         Send(Client, _flight[0]);

@@ -64,7 +64,7 @@ public sealed class ReassemblerTests
             Assert.True(reassembler.TryInsert((ulong)(2 * i) + 1, [1]));
         Assert.Equal(Reassembler.MaxRanges, reassembler.Ranges);
         Assert.True(reassembler.MemoryHeld <= (16 * Reassembler.MaxRanges) + (16 * 1024));
-        Assert.True(reassembler.TryInsert(3, [1]));   // a duplicate is no range
+        Assert.True(reassembler.TryInsert(3, [1]));   // a duplicate adds no range
         Assert.False(reassembler.TryInsert(5000, [1]));
     }
 

@@ -37,7 +37,7 @@ public sealed class SendBufferTests
         Assert.True(buffer.TryGetNext(30, out var range));
         Assert.Equal(new ByteRange(0, 10), range);
         Assert.Equal(20, buffer.OnAcknowledged(0, 10));
-        buffer.OnLost(5, 25);   // a second copy is declared lost: only what is missing goes again
+        buffer.OnLost(5, 25);   // a second copy is declared lost: only unacknowledged bytes are resent
         Assert.True(buffer.TryGetNext(30, out range));
         Assert.Equal(new ByteRange(20, 30), range);
         Assert.Equal(10, buffer.OnAcknowledged(20, 10));
@@ -88,7 +88,7 @@ public sealed class SendBufferTests
                     frames.Add((range.Start, length));
                     break;
                 case 3 when frames.Count > 0:
-                    (var offset, var count) = frames[random.Below(frames.Count)];   // stays: duplicates and late news
+                    (var offset, var count) = frames[random.Below(frames.Count)];   // kept, for duplicate and late ACKs
                     var baseBefore = Base(state);
                     var released = buffer.OnAcknowledged(offset, count);
                     for (var i = 0; i < count; i++)

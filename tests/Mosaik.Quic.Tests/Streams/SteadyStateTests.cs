@@ -5,7 +5,7 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Tests.Streams;
 
-/// <summary>No memory per packet once pools and rings are warm: sent, acknowledged, received, read.</summary>
+/// <summary>Sending, acknowledging, receiving and reading allocate nothing once pools and ring buffers are warm.</summary>
 public sealed class SteadyStateTests
 {
     private const int InFlight = 64;
@@ -17,7 +17,7 @@ public sealed class SteadyStateTests
     [Theory]
     [InlineData(1, false)]
     [InlineData(100, false)]
-    [InlineData(1, true)]      // every eighth packet is lost: pieces, ranges and retransmission
+    [InlineData(1, true)]      // every eighth packet is lost, which exercises reassembly and retransmission
     [InlineData(20, true)]
     public void A_bulk_transfer_allocates_nothing_per_packet(int streams, bool loss)
     {

@@ -23,7 +23,7 @@ internal sealed class StreamApp(StreamSet set, bool isServer, SeededRandom rando
 
     internal int Finished { get; private set; }
 
-    /// <summary>Per stream and direction: how much was written, for the comparison at the end.</summary>
+    /// <summary>Bytes written to each finished stream, for comparison with the peer's <see cref="ReadToEnd"/>.</summary>
     internal Dictionary<ulong, ulong> Written { get; } = [];
 
     /// <summary>Per stream: how much was read up to FIN; absent when the stream ended otherwise.</summary>

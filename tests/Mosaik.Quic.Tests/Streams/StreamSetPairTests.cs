@@ -3,7 +3,10 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Tests.Streams;
 
-/// <summary>Two stream sets under loss, duplication and reordering: prefix, credit, ends, no lost wake-up, no leak.</summary>
+/// <summary>
+/// Runs two stream sets under loss, duplication and reordering. Data must arrive in order and within flow control limits, every stream must
+/// finish, and no wake-up or buffer may be lost.
+/// </summary>
 public sealed class StreamSetPairTests
 {
     [Theory]

@@ -240,7 +240,7 @@ public sealed class StreamSetTests
         Assert.Equal(["StreamsAvailable 2"], Events(client));
         Assert.True(client.TryOpen(false, out var id));
         Assert.Equal(402UL, id.Value);
-        client.OnLost(blocked);   // the limit has moved on
+        client.OnLost(blocked);   // the limit has been raised since
         Assert.False(client.HasPendingFrames);
     }
 

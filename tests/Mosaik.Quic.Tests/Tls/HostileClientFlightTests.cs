@@ -3,7 +3,7 @@ using Mosaik.Quic.Tls;
 
 namespace Mosaik.Quic.Tests.Tls;
 
-/// <summary>What a server answers to a client that cannot or will not authenticate itself.</summary>
+/// <summary>Checks the alerts that a server sends to a client that fails to authenticate.</summary>
 public sealed class HostileClientFlightTests
 {
     private static readonly Dictionary<string, (Action<TlsPuppet> Edit, int? Alert)> Flights = new()
@@ -66,7 +66,7 @@ public sealed class HostileClientFlightTests
         if (alert is { } code)
         {
             AssertFails(server, EncryptionLevel.Handshake, flight, code);
-            // Only what follows a good Finished finds an authenticated peer; the connection ends all the same.
+            // Only in this case was the peer authenticated before the failure, because its Finished was valid.
             Assert.Equal(name == "bytes after Finished", !server.Core.PeerPublicKey.IsEmpty);
             return;
         }

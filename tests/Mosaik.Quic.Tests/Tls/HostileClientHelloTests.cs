@@ -3,9 +3,7 @@ using Mosaik.Quic.Tls;
 
 namespace Mosaik.Quic.Tests.Tls;
 
-/// <summary>
-/// What a server answers to a wrong ClientHello: docs/protocol/quic.md#refused-handshakes.
-/// </summary>
+/// <summary>Checks the alerts that a server sends for an invalid ClientHello (docs/protocol/quic.md#refused-handshakes).</summary>
 public sealed class HostileClientHelloTests
 {
     private const int ProtocolViolation = -0x0a;
@@ -98,7 +96,7 @@ public sealed class HostileClientHelloTests
         ["X.509 beside raw keys"] = h => h.Set(19, 2, 0, 2),
     };
 
-    // A point of order 8 (RFC 7748 §7 speaks of such points).
+    // A point of order 8 (see RFC 7748 §7).
     private static byte[] OrderEight =>
         TlsMessages.Hex("e0eb7a7c3b41b8ae1656e3faf19fc46ada098deb9c32b1fd866205165f49b800");
 
@@ -235,7 +233,7 @@ public sealed class HostileClientHelloTests
         Assert.Equal(alert is { } code ? TlsPair.ErrorOf(code) : QuicError.NoError, server.Core.ErrorCode);
         if (!accepted)
             return;
-        // There is no third one.
+        // A third ClientHello is rejected.
         Assert.False(server.Core.Receive(EncryptionLevel.Initial, TlsPair.PuppetClientHello()));
         Assert.Equal(TlsPair.ErrorOf(10), server.Core.ErrorCode);
     }

@@ -3,9 +3,7 @@ using Mosaik.Quic.Tls;
 
 namespace Mosaik.Quic.Tests.Tls;
 
-/// <summary>
-/// What a client answers to a wrong server: docs/protocol/quic.md#refused-handshakes.
-/// </summary>
+/// <summary>Checks the alerts that a client sends to a misbehaving server (docs/protocol/quic.md#refused-handshakes).</summary>
 public sealed class HostileServerTests
 {
     private const string SmallOrder = "c7176a703d4dd84fba3c0b760d10670f2a2053fa2c39ccc64ec7fd7792ac037a";
@@ -161,7 +159,7 @@ public sealed class HostileServerTests
         Assert.Equal(
             puppet.HelloExtensions!.Where(e => e.Type == 44).Select(e => e.Data),
             TlsMessages.Split(two.Extensions).Where(e => e.Type == 44).Select(e => e.Data));
-        // A second one is refused, whatever it says.
+        // A second HelloRetryRequest is always rejected.
         AssertFails(client, EncryptionLevel.Initial, retry, 10);
     }
 

@@ -2,7 +2,7 @@ using System.Numerics;
 
 namespace Mosaik.Quic.Tests.Tls;
 
-/// <summary>A small seeded generator (splitmix64): the same seed, the same handshake.</summary>
+/// <summary>A small seeded generator (splitmix64) that makes handshakes reproducible.</summary>
 internal sealed class SeededRandom(ulong seed) : RandomSource
 {
     private ulong _state = seed;

@@ -40,7 +40,7 @@ public sealed class TlsHandshakeTests
         using var client = TlsPair.StartClient();
         using var server = TlsPair.StartServer();
         Run(client, server, int.MaxValue);
-        foreach (var schedule in new[] { client.Core.Schedule!, server.Core.Schedule! }) // made with ServerHello
+        foreach (var schedule in new[] { client.Core.Schedule!, server.Core.Schedule! }) // created with the ServerHello
         {
             Assert.All(schedule.Current.ToArray(), static b => Assert.Equal(0, b));
             Assert.All(schedule.ClientHandshakeTraffic.ToArray(), static b => Assert.Equal(0, b));
@@ -115,7 +115,7 @@ public sealed class TlsHandshakeTests
     [Fact]
     public void Flights_have_the_sizes_of_the_profile()
     {
-        SystemCiphers.Need(CipherSuite.ChaCha20Poly1305Sha256); // it is among those offered
+        SystemCiphers.Need(CipherSuite.ChaCha20Poly1305Sha256); // the expected sizes include this suite
         using var client = TlsPair.StartClient(TlsPair.ClientSettings with
         {
             Random = new SeededRandom(1),
@@ -174,7 +174,7 @@ public sealed class TlsHandshakeTests
         using var server = TlsPair.StartServer(TlsPair.ServerSettings with { Random = new SeededRandom(2), Alpn = ["other"] });
         Assert.False(client.Deliver(server));
         Assert.Equal((TlsPair.ErrorOf(120), TlsAlert.NoApplicationProtocol), (server.Core.ErrorCode, server.Core.Alert!.Value));
-        // It stays failed and quiet.
+        // The core stays failed and emits no events.
         Assert.False(server.Core.Receive(EncryptionLevel.Initial, [1]));
         Assert.False(server.Core.TryPollEvent(out _));
     }

@@ -4,7 +4,7 @@ using Mosaik.Quic.Tls;
 
 namespace Mosaik.Quic.Tests.Tls;
 
-/// <summary>Polls a core and keeps what it said: the bytes per level, the keys, the parameters, the order.</summary>
+/// <summary>Polls a TLS handshake core and records its events, sent bytes per level, keys and the peer's transport parameters.</summary>
 internal sealed class TlsHarness(TlsHandshakeCore core) : IDisposable
 {
     private readonly List<byte>[] _sent = [[], [], []];
@@ -57,7 +57,7 @@ internal sealed class TlsHarness(TlsHandshakeCore core) : IDisposable
         return [.. all.Skip(from)];
     }
 
-    /// <summary>Hands what this side has sent to the other, in pieces; false when the other side failed.</summary>
+    /// <summary>Delivers this side's pending bytes in fragments. Returns false if the receiver fails.</summary>
     internal bool Deliver(TlsHarness to, int pieceLength = int.MaxValue)
     {
         Drain();
@@ -74,7 +74,7 @@ internal sealed class TlsHarness(TlsHandshakeCore core) : IDisposable
         return true;
     }
 
-    /// <summary>Checks that the installed 1-RTT keys are those of the trace, by what they seal.</summary>
+    /// <summary>Checks that the installed 1-RTT keys match the trace by comparing ciphertexts.</summary>
     internal void AssertKeysSeal(TraceFile trace)
     {
         var writer = trace.Deterministic!.Role;

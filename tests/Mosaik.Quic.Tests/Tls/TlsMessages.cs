@@ -79,8 +79,8 @@ internal sealed class EditableClientHello
 }
 
 /// <summary>
-/// One side of a handshake made of loose parts, so that any part can be wrong: the parts that are not touched are
-/// those of an honest peer, with the right signatures and Finished over whatever was sent.
+/// A scripted TLS peer whose messages a test can corrupt field by field. Unmodified fields are valid, and the signature and Finished cover
+/// the bytes that were actually sent.
 /// </summary>
 internal sealed class TlsPuppet : IDisposable
 {
@@ -140,7 +140,7 @@ internal sealed class TlsPuppet : IDisposable
 
     internal Func<byte[], byte[]> EditFinished { get; set; } = verifyData => verifyData;
 
-    /// <summary>Changes, drops or repeats whole messages: name and message in, bytes out.</summary>
+    /// <summary>Maps a message's name and bytes to the bytes to send, so that a test can change, drop or repeat the message.</summary>
     internal Func<string, byte[], byte[]> Edit { get; set; } = (_, message) => message;
 
     internal void Observe(byte[] message)
@@ -209,7 +209,7 @@ internal sealed class TlsPuppet : IDisposable
         }
     }
 
-    /// <summary>Walks the messages of a flight into the transcript.</summary>
+    /// <summary>Appends each message of a flight to the transcript.</summary>
     internal void ObserveAll(ReadOnlySpan<byte> flight)
     {
         while (!flight.IsEmpty)

@@ -5,12 +5,12 @@ using Mosaik.Quic.Tls;
 namespace Mosaik.Quic.Tests.Tls;
 
 /// <summary>
-/// More than 100,000 damaged messages, at every level and in every state of both roles: a core answers true or false
-/// with an error, never with an exception, and takes little memory. A failure prints the seed that repeats it.
+/// Fuzzes client and server with more than 100,000 mutated handshake messages. The core must accept the input or report an error, without
+/// throwing and with bounded memory. A failure prints the seed that reproduces it.
 /// </summary>
 public sealed class TlsMutationTests
 {
-    // Whatever happens, one handshake of honest size costs less than this; a message adds at most a few times its size.
+    // The allocation limit is a fixed amount for a normal handshake plus a multiple of the input size.
     private const long MemoryOfAHandshake = 64 * 1024;
     private const int MemoryPerByte = 4;
 
@@ -107,7 +107,7 @@ public sealed class TlsMutationTests
                 var core = TlsHandshakeCore.Client(ReplayedClient());
                 core.Start();
                 Assert.True(core.Receive(EncryptionLevel.Initial, hello));
-                // A damaged flight that still completes would mean that a change went unnoticed.
+                // If a mutated flight completes the handshake, the tampering went undetected.
                 var bytes = Apply(flight, mutations.Mutations, fixLength: false);
                 var accepted = Feed(core, EncryptionLevel.Handshake, bytes, mutations.Piece);
                 Assert.True(!accepted || bytes.AsSpan().SequenceEqual(flight));
@@ -153,7 +153,7 @@ public sealed class TlsMutationTests
             .Where(m => m.Name is "ServerHello" or "HelloRetryRequest")
             .Select(m => m.Bytes);
 
-    // Feeds in pieces, polls everything, and checks the promises. True when the handshake is complete.
+    // Delivers the bytes in fragments and checks allocations, error state and events. Returns whether the handshake completed.
     private static bool Feed(TlsHandshakeCore core, EncryptionLevel level, byte[] bytes, int piece)
     {
         using (core)

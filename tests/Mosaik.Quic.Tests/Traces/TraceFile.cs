@@ -35,12 +35,10 @@ internal sealed record TraceFile(
 
     private static readonly Lazy<TraceFile[]> Loaded = new(LoadAll);
 
-    /// <summary>
-    /// Every trace of the directory, by name. Byte arrays are shared: a test copies before it opens in place.
-    /// </summary>
+    /// <summary>All traces, sorted by name. Their byte arrays are shared, so a test must copy one before decrypting in place.</summary>
     internal static IReadOnlyList<TraceFile> All => Loaded.Value;
 
-    /// <summary>The four whose profile side must be reproduced byte for byte.</summary>
+    /// <summary>The four traces in which one side used fixed inputs and must be reproduced byte for byte.</summary>
     internal static IEnumerable<TraceFile> AllDeterministic => All.Where(trace => trace.Deterministic is not null);
 
     /// <summary>The suite of the Handshake and 1-RTT levels.</summary>
@@ -61,7 +59,7 @@ internal sealed record TraceFile(
     internal byte[] KeyLogSecret(string label) =>
         Convert.FromHexString(KeyLog.Single(line => line.StartsWith(label + " ", StringComparison.Ordinal)).Split(' ')[2]);
 
-    /// <summary>Which side sent something.</summary>
+    /// <summary>Returns the side named "client" or "server".</summary>
     internal TraceSide SideOf(string from) => from == "client" ? Client : Server;
 
     private static TraceFile[] LoadAll()

@@ -4,7 +4,10 @@ using Mosaik.Quic.Tests.Crypto;
 
 namespace Mosaik.Quic.Tests.Traces;
 
-/// <summary>Assertions 1, 2, 3, 5 and 17 of the traces: keys, opening and sealing of every recorded packet.</summary>
+/// <summary>
+/// Checks key derivation, decryption and encryption of every recorded packet (tests/vectors/quic-traces/README.md, assertions 1, 2, 3, 5
+/// and 17).
+/// </summary>
 public sealed class TracePacketTests
 {
     private const int ShortHeaderConnectionIdLength = 8;
@@ -120,7 +123,7 @@ public sealed class TracePacketTests
             foreach (var packet in datagram.Packets)
             {
                 var keys = keyring.Of(datagram.From, packet);
-                // Every byte of small packets, a walking selection of large ones; the bit walks as well.
+                // Corrupt every byte of small packets and a rotating sample of large ones. The flipped bit rotates too.
                 var step = Math.Max(1, packet.Size / 48);
                 for (var i = position++ % step; i < packet.Size; i += step)
                 {
@@ -155,7 +158,7 @@ public sealed class TracePacketTests
         var bytes = datagram.Bytes.AsSpan(packet.At, packet.Size).ToArray();
         if (flippedBit >= 0)
             bytes[flippedBit / 8] ^= (byte)(1 << (flippedBit % 8));
-        // The place of the packet number is known from the intact packet: what is tested is the protection.
+        // Take the packet number offset from the intact packet, so that only packet protection is tested.
         var offset = packet.Header.Length - packet.PnLength;
         if (!PacketProtection.TryRemoveHeaderProtection(keys.HeaderProtection, bytes, offset, out var length, out var number))
             return false;
@@ -177,7 +180,7 @@ public sealed class TracePacketTests
         }
     }
 
-    // Keys are compared by what they do: PacketKeys does not reveal them.
+    // PacketKeys does not expose its keys, so compare their output.
     private static void AssertSameKeys(CipherSuite suite, TraceKey recorded, PacketKeys keys)
     {
         using var protection = HeaderProtection.Create(suite, recorded.Hp);

@@ -8,7 +8,8 @@ using Mosaik.Quic.Tls;
 namespace Mosaik.Quic.Tests.Traces;
 
 /// <summary>
-/// Assertions 6 to 9, 11 and 12 of the traces: transcript, signatures, key schedule, exporter, same bytes.
+/// Checks the transcript, signatures, key schedule, exporter and emitted bytes against recorded connections
+/// (tests/vectors/quic-traces/README.md, assertions 6 to 9, 11 and 12).
 /// </summary>
 public sealed class TraceTlsTests
 {
@@ -63,7 +64,7 @@ public sealed class TraceTlsTests
                 Assert.Equal(message.Signature, signature);
                 Assert.True(Ed25519Strict.Verify(side.PublicKey, input, signature));
                 Assert.False(Ed25519Strict.Verify(other.PublicKey, input, signature));
-                // One bit of every byte of the signature: the rest follows from the strict vectors.
+                // Flip one bit in each byte of the signature. The strict Ed25519 vectors cover the other cases.
                 for (var i = 0; i < signature.Length; i++)
                 {
                     signature[i] ^= (byte)(1 << (i % 8));
@@ -172,7 +173,7 @@ public sealed class TraceTlsTests
         var trace = TraceFile.Get(name);
         var fixedInputs = trace.Deterministic!;
         if (fixedInputs.Role == "client")
-            SystemCiphers.Need(CipherSuite.ChaCha20Poly1305Sha256); // it was offered when they were recorded
+            SystemCiphers.Need(CipherSuite.ChaCha20Poly1305Sha256); // the recorded client offered this suite
         using var identity = Ed25519SigningKey.FromSeed(trace.SideOf(fixedInputs.Role).IdentitySeed);
         var lines = new List<string>();
         using var core = CreateCore(trace, identity, lines.Add);
@@ -228,7 +229,7 @@ public sealed class TraceTlsTests
         Assert.Equal(trace.TransportParameters.Client, harness.PeerParameters);
         if (trace.Tls.Any(m => m.Name == "HelloRetryRequest"))
         {
-            // Nothing in a HelloRetryRequest is random, so ours is the recorded one but for the order of extensions.
+            // A HelloRetryRequest has no random content, so ours matches the recording except for the order of extensions.
             var retry = trace.Tls.Single(m => m.Name == "HelloRetryRequest").Bytes;
             Assert.Equal(retry.Order(), harness.Sent(EncryptionLevel.Initial).AsSpan(0, retry.Length).ToArray().Order());
         }

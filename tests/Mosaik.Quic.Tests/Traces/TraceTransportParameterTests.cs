@@ -2,7 +2,10 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Tests.Traces;
 
-/// <summary>Assertion 10 of the traces: both blocks parse, and their connection IDs are those of the packets.</summary>
+/// <summary>
+/// Checks that both sides' recorded transport parameters parse and match the packets' connection IDs (tests/vectors/quic-traces/README.md,
+/// assertion 10).
+/// </summary>
 public sealed class TraceTransportParameterTests
 {
     public static TheoryData<string> Traces => TraceFile.Names(_ => true);
@@ -32,7 +35,7 @@ public sealed class TraceTransportParameterTests
     public void The_profile_side_encodes_to_the_recorded_bytes(string name)
     {
         var trace = TraceFile.Get(name);
-        // The filter of the theory data leaves only traces that have it.
+        // The theory data contains only deterministic traces.
         var recorded = trace.Deterministic!.Role == "client" ? trace.TransportParameters.Client : trace.TransportParameters.Server;
         Assert.Equal(Convert.ToHexStringLower(recorded), Convert.ToHexStringLower(Parse(recorded).Encode()));
     }

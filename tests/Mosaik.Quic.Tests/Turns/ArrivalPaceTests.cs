@@ -14,7 +14,7 @@ public sealed class ArrivalPaceTests
             pace.OnArrived(1, TimeSpan.FromMicroseconds(20));
         Assert.InRange(needed, 20, 100);
 
-        // In bursts it is the same, and a short break changes nothing.
+        // Polling continues for bursts at the same average rate, and after a short pause.
         for (var i = 0; i < 100; i++)
             pace.OnArrived(5, TimeSpan.FromMicroseconds(100));
         pace.OnArrived(1, TimeSpan.FromMicroseconds(150));

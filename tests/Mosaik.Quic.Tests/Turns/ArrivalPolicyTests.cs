@@ -2,7 +2,7 @@ using Mosaik.Quic.Turns;
 
 namespace Mosaik.Quic.Tests.Turns;
 
-/// <summary>What a thread that receives does beside, as a table. Times are in microseconds.</summary>
+/// <summary>Tests the receive thread's batching and inlining policy. Times are in microseconds.</summary>
 public sealed class ArrivalPolicyTests
 {
     [Theory]
@@ -14,13 +14,13 @@ public sealed class ArrivalPolicyTests
         Assert.Equal(goesOn, ArrivalPolicy.ShouldKeepDraining(datagrams, TimeSpan.FromMicroseconds(elapsed)));
 
     [Theory]
-    // A quick one costs nothing, and nothing is forgiven.
+    // A fast reader leaves the cooldown unchanged.
     [InlineData(0, 100, 0)]
     [InlineData(500, 100, 500)]
-    // A slow one costs twenty times its length, from now on or from the end of what is owed.
+    // A slow reader adds twenty times its run time to the remaining cooldown.
     [InlineData(-900, 101, 2020)]
     [InlineData(500, 1000, 20_500)]
-    // What lasts longer than the role has held up nobody.
+    // The run time is capped, because a blocked receive thread is replaced.
     [InlineData(0, 3_000_000, 200_000)]
     public void Slow_readers_are_followed_by_a_rest(int owed, int run, int expected) => Assert.Equal(
         TimeSpan.FromMicroseconds(expected),

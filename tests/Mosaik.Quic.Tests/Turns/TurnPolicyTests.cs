@@ -2,48 +2,46 @@ using Mosaik.Quic.Turns;
 
 namespace Mosaik.Quic.Tests.Turns;
 
-/// <summary>Who sends, and when, as a table. Times are in microseconds.</summary>
+/// <summary>Tests when data is sent, and on which thread. Times are in microseconds.</summary>
 public sealed class TurnPolicyTests
 {
-    /// <summary>
-    /// A writer comes. Before him, the last write and the last time that somebody was told of received data.
-    /// </summary>
-    /// <param name="now">When he comes.</param>
-    /// <param name="lastWrite">The write before.</param>
-    /// <param name="lastTold">When somebody was told of received data.</param>
-    /// <param name="expected">How many were told and have not come.</param>
-    /// <param name="length">What he writes.</param>
+    /// <summary>Checks how a write is sent, given the previous write and the pending readers.</summary>
+    /// <param name="now">The time of the write.</param>
+    /// <param name="lastWrite">The time of the previous write.</param>
+    /// <param name="lastTold">When a reader was last notified of received data.</param>
+    /// <param name="pendingReaders">The number of readers that were notified and have not resumed.</param>
+    /// <param name="length">The number of bytes written.</param>
     /// <param name="hasWork">Whether there is anything to send.</param>
-    /// <param name="expectedDeparture">What he does.</param>
+    /// <param name="expectedDeparture">The name of the expected send action.</param>
     [Theory]
-    // A small write after a lull leaves at once.
+    // A small write after an idle gap is sent inline.
     [InlineData(1000, 900, 0, 0, 64, true, nameof(SendAction.SendInline))]
     [InlineData(1000, 900, 0, 0, 4096, true, nameof(SendAction.SendInline))]
-    // A large one is sealed by another thread, while the next is being prepared.
+    // A large write is encrypted on another thread while the writer prepares the next one.
     [InlineData(1000, 900, 0, 0, 4097, true, nameof(SendAction.Schedule))]
     // Writes that follow each other closely share packets.
     [InlineData(1000, 996, 0, 0, 64, true, nameof(SendAction.Schedule))]
     [InlineData(1000, 995, 0, 0, 64, true, nameof(SendAction.Schedule))]
     [InlineData(1000, 994, 0, 0, 64, true, nameof(SendAction.SendInline))]
-    // Few who are on their way are not waited for, many are.
+    // With four or more pending readers, the write is batched with their responses.
     [InlineData(1000, 900, 990, 3, 64, true, nameof(SendAction.SendInline))]
     [InlineData(1000, 900, 990, 4, 64, true, nameof(SendAction.Schedule))]
-    // Not for ever: they may lack a thread.
+    // Batching times out, because the readers may be waiting for a thread.
     [InlineData(6000, 900, 1001, 4, 64, true, nameof(SendAction.Schedule))]
     [InlineData(6000, 900, 1000, 4, 64, true, nameof(SendAction.SendInline))]
-    // Nothing came of the write: the window is full, or the connection has ended.
+    // There is nothing to send: the window is full, or the connection is closed.
     [InlineData(1000, 900, 0, 0, 64, false, nameof(SendAction.None))]
     [InlineData(1000, 900, 0, 0, 9000, false, nameof(SendAction.None))]
     public void After_a_write(
-        int now, int lastWrite, int lastTold, int expected, int length, bool hasWork, string expectedDeparture)
+        int now, int lastWrite, int lastTold, int pendingReaders, int length, bool hasWork, string expectedDeparture)
     {
         var policy = new TurnPolicy();
         policy.AfterWrite(At(lastWrite), 1, 0, hasWork: false);
         policy.OnReaderNotified(At(lastTold));
-        Assert.Equal(expectedDeparture, policy.AfterWrite(At(now), length, expected, hasWork).ToString());
+        Assert.Equal(expectedDeparture, policy.AfterWrite(At(now), length, pendingReaders, hasWork).ToString());
     }
 
-    /// <summary>Whatever a writer does takes 20 µs, as a call of some systems does.</summary>
+    /// <summary>Each write takes 20 µs, as a system call does on some platforms.</summary>
     [Theory]
     [InlineData(1, 8)]
     [InlineData(5, 8)]
@@ -93,8 +91,8 @@ public sealed class TurnPolicyTests
 
     [Theory]
     [InlineData(0, false), InlineData(3, false), InlineData(4, true)]
-    public void A_turn_on_the_scheduler_lets_many_go_first(int expected, bool goesBehind) =>
-        Assert.Equal(goesBehind, TurnPolicy.ShouldQueueAfterReaders(expected));
+    public void A_turn_on_the_scheduler_lets_many_go_first(int pendingReaders, bool goesBehind) =>
+        Assert.Equal(goesBehind, TurnPolicy.ShouldQueueAfterReaders(pendingReaders));
 
     [Fact]
     public void A_guest_does_less_than_a_host()

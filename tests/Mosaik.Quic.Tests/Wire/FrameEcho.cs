@@ -2,7 +2,7 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Tests.Wire;
 
-/// <summary>Writes a frame that was read, as it was read.</summary>
+/// <summary>Re-encodes a parsed frame.</summary>
 internal static class FrameEcho
 {
     /// <summary>False when the frame does not fit, or is one we never write (ACK with ECN counts).</summary>

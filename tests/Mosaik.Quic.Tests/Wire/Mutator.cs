@@ -20,7 +20,7 @@ internal static class Mutator
 
     private static byte[] Step(byte[] input, byte[][] corpus, SeededRandom random)
     {
-        // Headers are where decoders decide; half of all positions are near the start.
+        // Decoders branch mostly on headers, so half of all positions are near the start.
         var at = random.Chance(0.5) ? Math.Min(random.Below(48), input.Length) : random.Below(input.Length + 1);
         switch (random.Below(6))
         {

@@ -17,7 +17,7 @@ public sealed class PacketHeaderTests
             var offset = 0;
             foreach (var packet in datagram.Packets)
             {
-                // Both sides of some traces offered to grease the fixed bit, which we never do: such packets are not for us.
+                // Some traces negotiated greasing of the fixed bit. Mosaik never offers that, so it rejects such packets.
                 var greased = (bytes[offset] & PacketHeader.FixedBit) == 0;
                 Assert.Equal(!greased, PacketHeader.TryParse(bytes, offset, out var header));
                 bytes[offset] |= PacketHeader.FixedBit;
@@ -142,7 +142,7 @@ public sealed class PacketHeaderTests
     public void Knows_only_the_invariants_of_other_versions()
     {
         byte[] packet = [0x80, 0xff, 0, 0, 0x1d, 21, .. new SeededRandom(1).Bytes(21), 0, 1, 2, 3];
-        Assert.True(PacketHeader.TryParse(packet, 0, out var parsed));   // fixed bit and length are version 1
+        Assert.True(PacketHeader.TryParse(packet, 0, out var parsed));   // the fixed bit and id length limit apply only to version 1
         Assert.Equal((PacketType.UnknownVersion, 0xff00001du, packet.Length), (parsed.Type, parsed.Version, parsed.End));
         Assert.Equal((6, 21), parsed.DestinationIdRange);
         Assert.False(parsed.IsProtected);

@@ -23,7 +23,7 @@ public sealed class PacketNumberTests
         Assert.Equal(1, PacketNumber.EncodedLength(127, null));
         Assert.Equal(2, PacketNumber.EncodedLength(128, null));
         Assert.Equal(0UL, PacketNumber.Decode(0, 1, null));
-        Assert.Equal(1UL, PacketNumber.Decode(1, 1, null));   // number 0 may be the one that is left out
+        Assert.Equal(1UL, PacketNumber.Decode(1, 1, null));   // number 0 may have been skipped
         Assert.Equal(127UL, PacketNumber.Decode(127, 1, null));
     }
 

@@ -75,7 +75,7 @@ public sealed class TransportParametersTests
     [InlineData("01", "truncated")]
     [InlineData("0104800075", "truncated")]
     [InlineData("01ffffffffffffffff00", "truncated")]
-    [InlineData("01058000753000", "malformed")]              // bytes behind the number
+    [InlineData("01058000753000", "malformed")]              // trailing bytes after the number
     [InlineData("0100", "malformed")]                          // no number
     [InlineData("020f000102030405060708090a0b0c0d0e", "malformed")]
     [InlineData("0f15000000000000000000000000000000000000000000", "malformed")]   // 21-byte connection id

@@ -3,7 +3,7 @@ using Mosaik.Quic.Driver.Sockets.Apple;
 
 namespace Mosaik.Quic.Tests.Driver.Sockets;
 
-/// <summary>The driver of macOS on Linux: its options, addresses, control messages and errors are translated.</summary>
+/// <summary>Runs the macOS socket code on Linux by translating its options, addresses, control messages and errors.</summary>
 internal sealed unsafe class AppleStandIn(Socket socket) : AppleSocket(socket)
 {
     private const int HeaderLength = 12;
@@ -18,7 +18,7 @@ internal sealed unsafe class AppleStandIn(Socket socket) : AppleSocket(socket)
         errno = ToApple(errno);
         if (length < 0)
             return length;
-        // The length, then the family: 2 and 30.
+        // On macOS, a sockaddr starts with its length, then the family: AF_INET is 2 and AF_INET6 is 30.
         (linux.Name[0], linux.Name[1]) = linux.Name[0] == 2 ? ((byte)16, (byte)2) : ((byte)28, (byte)30);
         linux.Name.CopyTo(new Span<byte>(message->Name, (int)message->NameLength));
         message->NameLength = (uint)linux.NameLength;
@@ -63,7 +63,7 @@ internal sealed unsafe class AppleStandIn(Socket socket) : AppleSocket(socket)
 
     protected override bool TrySetOption(int level, int name, int value) => (level, name) switch
     {
-        // IPv6 sockets refuse the options of IPv4, and their own serve IPv4 datagrams as well.
+        // On macOS, IPv6 sockets reject IPv4 options, and the IPv6 options also apply to IPv4 datagrams.
         (0, _) when IsIpv6 => false,
         (0, 26) => base.TrySetOption(0, 8, value),
         (0, 27) => base.TrySetOption(0, 13, value),

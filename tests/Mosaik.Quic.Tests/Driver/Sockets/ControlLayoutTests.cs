@@ -8,7 +8,7 @@ using Mosaik.Quic.Driver.Sockets.Windows;
 
 namespace Mosaik.Quic.Tests.Driver.Sockets;
 
-/// <summary>What systems say beside the bytes of a datagram, read from bytes that their headers describe.</summary>
+/// <summary>Parses the control messages (ancillary data) of received datagrams, laid out as in each operating system's C headers.</summary>
 public sealed class ControlLayoutTests
 {
     private static readonly byte[] Address = IPAddress.Parse("2001:db8::7").GetAddressBytes();
@@ -43,7 +43,7 @@ public sealed class ControlLayoutTests
         AssertRead(WindowsMessages.Read, [Message(41, 50, [2, 0, 0, 0]), Message(41, 19, [.. Address, 9, 0, 0, 0])], 0, Ecn.Ect0, Address);
     }
 
-    /// <summary>What WSARecvMsg gave under Wine 10: on a socket of IPv4, and for each family on a dual-stack one.</summary>
+    /// <summary>Output of WSARecvMsg recorded under Wine 10: on an IPv4 socket, and for each address family on a dual-stack socket.</summary>
     [Theory]
     [InlineData("0200d6667f0000010000000000000000", "180000000000000000000000130000007f00000201000000", "127.0.0.1:54886", "127.0.0.2")]
     [InlineData(

@@ -6,8 +6,8 @@ using Mosaik.Quic.Driver.Sockets.Linux;
 namespace Mosaik.Quic.Tests.Driver.Sockets;
 
 /// <summary>
-/// One datagram through the calls of Linux, for stand-ins of other systems: they translate what the code under test says in the
-/// numbers and layouts of those systems. These are written out here once more, as the systems' headers have them.
+/// Sends or receives one datagram with Linux system calls, for the macOS and Windows stand-ins. The stand-ins repeat the constants and
+/// layouts from those systems' C headers, independently of the code under test.
 /// </summary>
 internal sealed unsafe class LinuxMessage
 {
@@ -21,12 +21,15 @@ internal sealed unsafe class LinuxMessage
 
     public int ControlLength { get; private set; }
 
-    /// <summary>The address, as Linux has it; all but the family is the same everywhere.</summary>
+    /// <summary>The socket address in Linux layout. Only the family field differs between systems.</summary>
     public Span<byte> Name => _name.AsSpan(0, NameLength);
 
     public ReadOnlySpan<byte> Control => _control.AsSpan(0, ControlLength);
 
-    /// <summary>Takes an address that begins with the given bytes for IPv4.</summary>
+    /// <summary>
+    /// Converts another system's socket address to Linux layout. It is IPv4 if it starts with <paramref name="ipv4First"/> and
+    /// <paramref name="ipv4Second"/>.
+    /// </summary>
     public void SetName(void* name, int length, byte ipv4First, byte ipv4Second)
     {
         NameLength = length;
@@ -39,7 +42,7 @@ internal sealed unsafe class LinuxMessage
     public void Add(int level, int type, ReadOnlySpan<byte> data) => ControlLength +=
         Write(_control.AsSpan(ControlLength), 16, 8, level, type, data);
 
-    /// <summary>The length; -1 with the error of Linux.</summary>
+    /// <summary>Returns the length of the received datagram, or -1 with the Linux error in <paramref name="errno"/>.</summary>
     public int Receive(Socket socket, void* buffer, nuint length, int flags, out int errno)
     {
         fixed (byte* name = _name, control = _control)
@@ -62,7 +65,7 @@ internal sealed unsafe class LinuxMessage
         }
     }
 
-    /// <summary>0, or the error of Linux.</summary>
+    /// <summary>Returns 0 on success, or the Linux errno.</summary>
     public int Send(Socket socket, void* buffer, nuint length)
     {
         fixed (byte* name = _name, control = _control)
@@ -81,7 +84,7 @@ internal sealed unsafe class LinuxMessage
         }
     }
 
-    /// <summary>The messages in a buffer of any system.</summary>
+    /// <summary>Parses control messages with the given header size and alignment.</summary>
     public static List<(int Level, int Type, byte[] Data)> Read(ReadOnlySpan<byte> buffer, int header, int alignment)
     {
         var messages = new List<(int, int, byte[])>();
@@ -98,7 +101,7 @@ internal sealed unsafe class LinuxMessage
         return messages;
     }
 
-    /// <summary>Writes one, and returns its length with padding.</summary>
+    /// <summary>Writes a control message and returns its padded length.</summary>
     public static int Write(Span<byte> buffer, int header, int alignment, int level, int type, ReadOnlySpan<byte> data)
     {
         var length = header + data.Length;

@@ -8,7 +8,7 @@ using Mosaik.Quic.Driver.Sockets.Windows;
 
 namespace Mosaik.Quic.Tests.Driver.Sockets;
 
-/// <summary>The bytes that systems want, as their headers lay them out (little-endian machines of 64 bits).</summary>
+/// <summary>Checks socket addresses and control messages against the layouts in each system's C headers (64-bit, little-endian).</summary>
 public sealed class MessageLayoutTests
 {
     public static TheoryData<string, string, string> Sources => new()
@@ -132,7 +132,7 @@ public sealed class MessageLayoutTests
         var buffer = new byte[ControlLayout.BufferLength];
         var length = system switch
         {
-            "Linux" => LinuxMessages.WriteSource(buffer, source!), // Linux is not told of marks in this way
+            "Linux" => LinuxMessages.WriteSource(buffer, source!), // on Linux, ECN is not set by control message
             "Windows" => WindowsMessages.Write(buffer, remote.AddressFamily, source, ecn),
             _ => AppleMessages.Write(buffer, remote.AddressFamily, source, ecn),
         };

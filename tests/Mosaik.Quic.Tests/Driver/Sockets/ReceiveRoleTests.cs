@@ -4,7 +4,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Quic.Tests.Driver.Sockets;
 
-/// <summary>Which thread receives, while continuations of any length run on the one that does.</summary>
+/// <summary>Tests which thread holds the receive role when continuations, which may block, run on the receive thread.</summary>
 public sealed class ReceiveRoleTests
 {
     private static readonly TimeSpan Patience = BusyMachine.Patience;
@@ -33,7 +33,7 @@ public sealed class ReceiveRoleTests
         var next = await second.Task.WaitAsync(Patience);
         Assert.NotSame(blocked, next);
         release.Set();
-        Assert.True(blocked.Join(Patience)); // it finds that it has lost the role
+        Assert.True(blocked.Join(Patience)); // the blocked thread exits because it has lost the role
         Assert.False(next.Join(TimeSpan.Zero));
     }
 
@@ -44,7 +44,7 @@ public sealed class ReceiveRoleTests
         using var release = new ManualResetEventSlim();
         var blocked = await receivers.BlockAsync(release);
         var next = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
-        receivers.Deliver(() => next.SetResult(receivers.Role.CanRunInline)); // on the next thread, run in spite of the advice
+        receivers.Deliver(() => next.SetResult(receivers.Role.CanRunInline)); // runs inline on the replacement thread regardless
         Assert.False(await next.Task.WaitAsync(Patience));
         release.Set();
         Assert.True(blocked.Join(Patience));
@@ -76,7 +76,7 @@ public sealed class ReceiveRoleTests
         using var receivers = new Receivers();
         using var closing = new ManualResetEventSlim();
         var ran = new TaskCompletionSource<Thread>(TaskCreationOptions.RunContinuationsAsynchronously);
-        // Delivered while the role is closed already, as by a thread whose last datagram came just before.
+        // The continuation is dispatched after the supervisor has closed, as when a last datagram arrives just before the close.
         var delivered = receivers.DeliverAfter(closing, () => ran.SetResult(Thread.CurrentThread));
         var close = new Thread(receivers.Close) { IsBackground = true };
         close.Start();
@@ -86,7 +86,7 @@ public sealed class ReceiveRoleTests
         Assert.NotSame(delivered, await ran.Task.WaitAsync(Patience));
     }
 
-    /// <summary>Threads that receive continuations from a queue, as those of a socket do from the network.</summary>
+    /// <summary>Simulates a socket's receive threads, with a queue of continuations in place of the network.</summary>
     private sealed class Receivers : IDisposable
     {
         private readonly object _lock = new();
@@ -122,7 +122,7 @@ public sealed class ReceiveRoleTests
 
         public void Deliver(Action action) => Deliver(new Work(action, null));
 
-        /// <summary>Delivers what runs until it is released. Returns the thread on which it does.</summary>
+        /// <summary>Delivers a continuation that blocks until <paramref name="release"/> is set, and returns the thread that runs it.</summary>
         public Task<Thread> BlockAsync(ManualResetEventSlim release)
         {
             var started = new TaskCompletionSource<Thread>(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -134,7 +134,9 @@ public sealed class ReceiveRoleTests
             return started.Task.WaitAsync(Patience);
         }
 
-        /// <summary>The thread takes it at once, and runs it when it may. Returns that thread.</summary>
+        /// <summary>
+        /// Delivers a continuation that the receive thread holds until <paramref name="gate"/> is set, and returns that thread.
+        /// </summary>
         public Thread DeliverAfter(ManualResetEventSlim gate, Action action)
         {
             Deliver(new Work(action, gate));

@@ -78,7 +78,7 @@ public sealed class SegmentedSenderTests
         Assert.Equal(DatagramSendResult.Sent, sender.Send(new byte[100], 100));
         Assert.Equal(DatagramSendResult.Sent, sender.Send(new byte[100], 100));
         Assert.Equal(["send 100", "segment 0", "send 100", "send 100"], sender.Calls);
-        if (error != SocketError.MessageSize) // which says of a batch that its datagrams are too large
+        if (error != SocketError.MessageSize) // for a batch, this error means that its datagrams are too large
         {
             for (var i = 0; i < 2 * SegmentedSender.RefusalLimit; i++)
                 Assert.Equal(DatagramSendResult.Sent, sender.Send(new byte[2400], 1200));
@@ -123,7 +123,7 @@ public sealed class SegmentedSenderTests
 
         public SocketError SegmentedError { get; init; }
 
-        /// <summary>The answer to everything while a segment size is in force.</summary>
+        /// <summary>The error that every send returns while a segment size is set.</summary>
         public SocketError RefusesSizeInForce { get; set; }
 
         public bool RefusesOption { get; init; }

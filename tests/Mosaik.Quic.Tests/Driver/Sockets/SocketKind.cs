@@ -5,33 +5,33 @@ using Mosaik.Quic.Driver.Sockets;
 
 namespace Mosaik.Quic.Tests.Driver.Sockets;
 
-/// <summary>The ways to use a socket that can be tested on this machine.</summary>
+/// <summary>The socket implementations under test.</summary>
 public enum SocketKind
 {
-    /// <summary>The one for this system.</summary>
+    /// <summary>The implementation for the current operating system.</summary>
     Own,
 
-    /// <summary>The one for every system.</summary>
+    /// <summary>The portable implementation, which runs on every system.</summary>
     Portable,
 
-    /// <summary>That of macOS, whose calls are translated.</summary>
+    /// <summary>The macOS implementation, with its system calls translated to Linux.</summary>
     Apple,
 
-    /// <summary>That of Windows, whose calls are translated.</summary>
+    /// <summary>The Windows implementation, with its system calls translated to Linux.</summary>
     Windows,
 }
 
-/// <summary>What the kinds are, and which of them there are here.</summary>
+/// <summary>Lists and opens the socket kinds that are available on this machine.</summary>
 internal static class SocketKinds
 {
-    /// <summary>Where calls can be translated.</summary>
+    /// <summary>The macOS and Windows stand-ins require 64-bit Linux.</summary>
     private static readonly bool HasStandIns = OperatingSystem.IsLinux() && Environment.Is64BitProcess;
 
     public static TheoryData<SocketKind> All => HasStandIns
         ? [SocketKind.Own, SocketKind.Portable, SocketKind.Apple, SocketKind.Windows]
         : [SocketKind.Own, SocketKind.Portable];
 
-    /// <summary>Those that know to which address a datagram came, and how it was marked.</summary>
+    /// <summary>The kinds that report the destination address and ECN mark of a received datagram.</summary>
     public static SocketKind[] Informed => HasStandIns ? [SocketKind.Own, SocketKind.Apple, SocketKind.Windows] : [SocketKind.Own];
 
     public static UdpSocketDriver Open(

@@ -14,7 +14,7 @@ public sealed class UdpSocketDriverTests
 
     public static TheoryData<SocketKind> Informed => [.. SocketKinds.Informed];
 
-    /// <summary>Bound to, dialled from, dialled.</summary>
+    /// <summary>Rows of bind address, sender address, destination address and socket kind.</summary>
     public static TheoryData<string, string, string, SocketKind> Ways =>
     [
         .. SocketKinds.Informed.SelectMany<SocketKind, (string, string, string, SocketKind)>(static kind =>
@@ -87,7 +87,7 @@ public sealed class UdpSocketDriverTests
     public void Datagrams_leave_where_no_segmentation_is_allowed()
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "segmentation offload is a Linux option here");
-        const int NoChecksums = 11; // SO_NO_CHECK: Linux refuses all that is sent with a segment size
+        const int NoChecksums = 11; // SO_NO_CHECK: makes Linux reject every send with a segment size
         using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
         socket.Bind(new IPEndPoint(IPAddress.Loopback, 0));
         var system = new LinuxSocket(socket);
@@ -118,7 +118,7 @@ public sealed class UdpSocketDriverTests
             Send(a, b, Bytes(100), 100);
             received.WaitFor(i);
         }
-        b.Dispose(); // while it looks for the next one
+        b.Dispose(); // while it is busy-polling
         Assert.Equal(3, received.Datagrams.Count);
     }
 
@@ -172,7 +172,7 @@ public sealed class UdpSocketDriverTests
         receivedByB.WaitFor(1);
         var (local, remote) = (receivedByB.Datagrams[0].Local, receivedByB.Datagrams[0].Remote);
         Assert.Equal(IPAddress.Parse(asked), local);
-        // A batch, so that a source goes together with segmentation.
+        // Send a batch, to combine a source address with segmentation.
         b.Send(new OutgoingDatagrams(Bytes(2500), 1200, remote, Ecn.NotEct) { LocalAddress = local });
         receivedByA.WaitFor(3);
         Assert.All(receivedByA.Datagrams, d => Assert.Equal(target, d.Remote));
@@ -187,11 +187,11 @@ public sealed class UdpSocketDriverTests
         using var b = Open(IPAddress.Any, kind);
         var received = new Collector();
         a.Start(received);
-        var gone = IPAddress.Parse("192.0.2.1"); // an address for documents, which no host has
+        var gone = IPAddress.Parse("192.0.2.1"); // a documentation address, which no host has
         b.Send(new OutgoingDatagrams(Bytes(2500), 1200, a.LocalEndPoint, Ecn.NotEct) { LocalAddress = gone });
         received.WaitFor(3);
         Assert.Equal(Bytes(2500), received.Datagrams.SelectMany(static d => d.Bytes));
-        Assert.Equal(a.MaxSegments, b.MaxSegments); // and segmentation is not to blame
+        Assert.Equal(a.MaxSegments, b.MaxSegments); // the failure does not disable segmentation
     }
 
     [Theory]
@@ -284,7 +284,7 @@ public sealed class UdpSocketDriverTests
         var held = new Holder();
         b.Start(held);
         const int Count = 100;
-        // A new size each time keeps the kernel from joining them.
+        // Different sizes prevent the kernel from coalescing the datagrams.
         for (var i = 1; i <= Count; i++)
             Send(a, b, Bytes(i), i);
         held.ReleaseAllUntil(Count, Patience);
@@ -374,7 +374,7 @@ public sealed class UdpSocketDriverTests
         }
     }
 
-    /// <summary>A driver that is busy: it keeps what it gets.</summary>
+    /// <summary>Simulates a busy driver that holds on to its receive buffers.</summary>
     private sealed class Holder : IDatagramReceiver
     {
         private readonly Queue<ReceivedDatagrams> _held = new();

@@ -3,7 +3,7 @@ using Mosaik.Quic.Driver.Sockets.Windows;
 
 namespace Mosaik.Quic.Tests.Driver.Sockets;
 
-/// <summary>The driver of Windows on Linux: its options, addresses, control messages and errors are translated.</summary>
+/// <summary>Runs the Windows socket code on Linux by translating its options, addresses, control messages and errors.</summary>
 internal sealed unsafe class WindowsStandIn(Socket socket) : WindowsSocket(socket)
 {
     private const int HeaderLength = 16;
